@@ -5,8 +5,8 @@ import { buildSync } from "esbuild";
 import MarkdownIt from "markdown-it";
 
 /**
- * Makes `dist/dashboard/` from `src/dashboard/`: a module, `#dashboard`, that the Worker contains. So the dashboard is there wherever
- * the Worker runs, also as a part of another one, and needs no settings.
+ * Makes `dist/dashboard/` from `src/dashboard/`: a module, `#dashboard`, that the Worker contains. So the
+ * dashboard is there wherever the Worker runs, also as a part of another one, and needs no settings.
  */
 export function buildDashboard(): void {
   const root = fileURLToPath(new URL("..", import.meta.url));
@@ -41,8 +41,8 @@ function replace(path: string, text: string): void {
 }
 
 /**
- * The guide for incidents as HTML, without its exercise. Of links to other documents only the words stay, because a deployed dashboard
- * does not have them.
+ * The guide for incidents as HTML, without its exercise. Of links to other documents only the words stay,
+ * because a deployed dashboard does not have them.
  */
 function incidentGuide(root: string): string {
   const [text = ""] = readFileSync(`${root}/docs/guides/incidents.md`, "utf8").split("\n## Practise");

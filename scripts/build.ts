@@ -6,9 +6,9 @@ import { bundleWorker } from "../src/tools/local/bundle.ts";
 import { buildDashboard } from "./build-dashboard.ts";
 
 /**
- * Makes `dist/`, what the package contains: the dashboard, a module and its types for each other file of `src/`, and the whole
- * Worker, the Worker of a rehearsal, the strict runtime and the simulated distance in one module each,
- * so that they run without a bundler.
+ * Makes `dist/`, what the package contains: the dashboard, a module and its types for each other file of
+ * `src/`, and the whole Worker, the Worker of a rehearsal, the strict runtime and the simulated distance in
+ * one module each, so that they run without a bundler.
  */
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -17,7 +17,10 @@ process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const { npm_command: command, npm_lifecycle_event: event } = process.env;
 if (command === "exec" && event === "prepare" && existsSync("dist/worker.bundle.js")) process.exit();
 
-/** Each part of `src/` has the types of the runtimes that it is for. A part may also contain files of later ones. */
+/**
+ * Each part of `src/` has the types of the runtimes that it is for. A part may also contain files of later
+ * ones.
+ */
 const projects = [
   "tsconfig.json",
   "src/tools/local/tsconfig.json",

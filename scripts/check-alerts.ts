@@ -10,9 +10,9 @@ import { startPrometheus } from "./monitoring/prometheus.ts";
 import { Victim } from "./monitoring/victim.ts";
 
 /**
- * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster: `npm run check:alerts`. Each panel must
- * show something under load, and each alert must fire when its fault is made. Takes some minutes, and needs `prometheus`,
- * from the package of the same name of Debian.
+ * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster:
+ * `npm run check:alerts`. Each panel must show something under load, and each alert must fire when its fault
+ * is made. Takes some minutes, and needs `prometheus`, from the package of the same name of Debian.
  */
 
 /** How long anything may take, ms. */

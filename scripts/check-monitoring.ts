@@ -7,8 +7,9 @@ import { dashboardPanels } from "./monitoring/dashboard.ts";
 import { Victim } from "./monitoring/victim.ts";
 
 /**
- * Checks the metrics of a real cluster, the alert rules with their tests, and the queries of the Grafana dashboard with Prometheus'
- * own tool: `npm run check:monitoring`. Needs `promtool`, from the package `prometheus` of Debian.
+ * Checks the metrics of a real cluster, the alert rules with their tests, and the queries of the Grafana
+ * dashboard with Prometheus' own tool: `npm run check:monitoring`. Needs `promtool`, from the package
+ * `prometheus` of Debian.
  */
 
 const promtool = (args: readonly string[], input = ""): void => {

@@ -11,7 +11,10 @@ const SECONDS = "60";
 const TIMBERLINE_SLEEP_AFTER_MS = "1000";
 const ASLEEP_TIMEOUT_MS = 60_000;
 const POLL_MS = 100;
-/** Longer than two election timeouts of a local cluster: by then, alarms that were set before it slept have fired. */
+/**
+ * Longer than two election timeouts of a local cluster: by then, alarms that were set before it slept have
+ * fired.
+ */
 const SETTLE_MS = 2_500;
 /** An object without requests for some 10 s loses its memory, and with it the counters. */
 const LOOK_MS = 5_000;

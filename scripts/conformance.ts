@@ -103,7 +103,10 @@ async function moveLeader(url: string, over: AbortSignal): Promise<string> {
   return `Leadership moved ${moves} times`;
 }
 
-/** Splits the widest shard again and again. A shard refuses while its last split is not complete. Throws if none has split. */
+/**
+ * Splits the widest shard again and again. A shard refuses while its last split is not complete. Throws if
+ * none has split.
+ */
 async function splitShards(url: string, over: AbortSignal): Promise<string> {
   const first = await shardsNow(url);
   let shards = first;

@@ -6,7 +6,9 @@ import { manifest } from "../src/tools/local/manifest.ts";
 /** The folders with packages of their own, which `npm start` and `npm test` don't need. */
 export const extras = ["test", "site", "scripts/bench"];
 
-/** Installs the packages of a folder, unless they were installed from the same `package.json` and lock file. */
+/**
+ * Installs the packages of a folder, unless they were installed from the same `package.json` and lock file.
+ */
 function install(folder: string): void {
   const cwd = join(import.meta.dirname, "..", folder);
   const read = (file: string) => readFileSync(join(cwd, file), "utf8");

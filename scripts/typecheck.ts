@@ -6,8 +6,9 @@ import { dirname, resolve } from "node:path";
 import { buildDashboard } from "./build-dashboard.ts";
 
 /**
- * Checks the types of each folder that has a `tsconfig.json`: each is for the runtimes that its files run in. Folders with the same
- * options are checked together, because each check repeats all of the source that it imports.
+ * Checks the types of each folder that has a `tsconfig.json`: each is for the runtimes that its files run in.
+ * Folders with the same options are checked together, because each check repeats all of the source that it
+ * imports.
  */
 // The Worker imports it.
 buildDashboard();
@@ -31,7 +32,10 @@ const projects = [
 /** The checks that have not begun. */
 const waiting = [...Map.groupBy(projects, ({ options }) => options).values()].values();
 
-/** Runs checks until none is left. Each has one thread: several threads repeat each other's work, and take twice the processor time. */
+/**
+ * Runs checks until none is left. Each has one thread: several threads repeat each other's work, and take
+ * twice the processor time.
+ */
 async function work(joined: string): Promise<void> {
   for (const group of waiting) {
     const paths = group.map(({ path }) => path);

@@ -18,8 +18,8 @@ export interface Verdict {
 }
 
 /**
- * Compares Timberline's processor times with those that the repository keeps. Both are ratios to a yardstick of the same
- * rounds, so neither the speed of the machine nor its load counts.
+ * Compares Timberline's processor times with those that the repository keeps. Both are ratios to a yardstick
+ * of the same rounds, so neither the speed of the machine nor its load counts.
  */
 export function check(measured: readonly Measured[], figures: readonly Result[]): readonly Verdict[] {
   const own = measured.filter(({ contender }) => contender === "timberline");

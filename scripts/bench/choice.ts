@@ -11,8 +11,8 @@ export const contenderNames = Object.keys(contenders) as ContenderName[];
 export const workloadNames = Object.keys(workloads) as WorkloadName[];
 
 /**
- * What `--only` names: contenders, workloads, and families of workloads, such as `append`. All contenders if it names none,
- * and so for workloads. Throws `UsageError`.
+ * What `--only` names: contenders, workloads, and families of workloads, such as `append`. All contenders if
+ * it names none, and so for workloads. Throws `UsageError`.
  */
 export function choiceOf(text: string): Choice {
   const names = text.split(",").filter((name) => name !== "");

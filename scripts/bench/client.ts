@@ -40,7 +40,10 @@ interface Round {
   readonly nodesUs: number;
 }
 
-/** Appends `count` records in each round, with the raw session and with the producer in turn. One row for each. */
+/**
+ * Appends `count` records in each round, with the raw session and with the producer in turn. One row for
+ * each.
+ */
 export async function compareClient(
   directory: string,
   rounds: number,

@@ -43,7 +43,10 @@ const WARM_UP_SECONDS = 1;
 /** Before each measurement: a cluster that fell asleep meanwhile wakes. */
 const WAKE_SECONDS = 0.1;
 
-/** Measures all contenders in turn, round after round, so that other load on the machine affects all of them equally. */
+/**
+ * Measures all contenders in turn, round after round, so that other load on the machine affects all of them
+ * equally.
+ */
 export async function compare(options: CompareOptions): Promise<readonly Measured[]> {
   return withDirectory(options.directory, async (directory) => {
     const servers = new Map<ContenderName, Server>();

@@ -21,7 +21,10 @@ export const following = (makeLog: MakeLog): Works => ({
   "follow-append": followWork(makeLog, { readers: 1_000, rate: 20 }, "appends"),
 });
 
-/** Measures how long records are on the way from their writer to each live reader, or how long their appends take. */
+/**
+ * Measures how long records are on the way from their writer to each live reader, or how long their appends
+ * take.
+ */
 function followWork(makeLog: MakeLog, { readers, rate }: Audience, measured: "delays" | "appends"): Work {
   let log = new URL("about:blank");
   let see = (_sentAt: number): void => {};
@@ -49,7 +52,10 @@ function followWork(makeLog: MakeLog, { readers, rate }: Audience, measured: "de
   };
 }
 
-/** The live readers of a log. They stay until the server ends, or another workload crashes the node that they are at. */
+/**
+ * The live readers of a log. They stay until the server ends, or another workload crashes the node that they
+ * are at.
+ */
 class Readers {
   readonly #log: URL;
   readonly #see: (sentAt: number) => void;

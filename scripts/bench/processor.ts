@@ -3,7 +3,9 @@ import { readFile } from "node:fs/promises";
 /** A clock tick of /proc, µs. */
 const tickUs = 10_000;
 
-/** The processor time that processes have used together, µs: fields 14 and 15 of `stat`, user and system time. */
+/**
+ * The processor time that processes have used together, µs: fields 14 and 15 of `stat`, user and system time.
+ */
 export async function processorUs(pids: readonly number[]): Promise<number> {
   const ticks = await Promise.all(pids.map(ticksOf));
   return ticks.reduce((sum, each) => sum + each, 0) * tickUs;

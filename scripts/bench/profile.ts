@@ -8,7 +8,10 @@ import { connectInspector } from "./inspector.ts";
 const SAMPLING_INTERVAL_US = 200;
 const WARM_UP_SECONDS = 2;
 
-/** A profile in the form of the inspector: https://chromedevtools.github.io/devtools-protocol/v8/Profiler/#type-Profile */
+/**
+ * A profile in the form of the inspector:
+ * https://chromedevtools.github.io/devtools-protocol/v8/Profiler/#type-Profile
+ */
 interface CpuProfile {
   readonly nodes: readonly { readonly id: number; readonly callFrame: CallFrame }[];
   readonly samples: readonly number[];
@@ -26,7 +29,10 @@ export interface SelfTime {
   readonly share: number;
 }
 
-/** Profiles the nodes under load, writes the profile to `file`, and returns the functions that took the most time. */
+/**
+ * Profiles the nodes under load, writes the profile to `file`, and returns the functions that took the most
+ * time.
+ */
 export async function profile(work: Work, seconds: number, file: string): Promise<readonly SelfTime[]> {
   return withTimberline(tmpdir(), { inspect: true }, async (cluster) => {
     const server = serverOf(cluster);

@@ -1,7 +1,9 @@
 import type { Measured, Round } from "./compare.ts";
 import { yardstickOf } from "./workloads.ts";
 
-/** The figures of each round against those of the yardstick in the same round. Null if that was not measured. */
+/**
+ * The figures of each round against those of the yardstick in the same round. Null if that was not measured.
+ */
 export function ratiosOf({ workload, rounds }: Measured, all: readonly Measured[]): readonly Round[] | null {
   const yardstick = yardstickOf(workload);
   const unit = all.find(

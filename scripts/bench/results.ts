@@ -10,7 +10,10 @@ export interface Result {
   readonly workload: WorkloadName;
   readonly contender: ContenderName;
   readonly medians: Round;
-  /** Against the yardstick, in each round, because the load on the machine changes meanwhile. Null if it was not measured. */
+  /**
+   * Against the yardstick, in each round, because the load on the machine changes meanwhile. Null if it was
+   * not measured.
+   */
   readonly ratios: Round | null;
 }
 

@@ -7,7 +7,10 @@ export interface Yardstick {
 
 interface Workload {
   readonly title: string;
-  /** Absent: the workload waits for something that happens. Only its time means anything, not the rate or the work. */
+  /**
+   * Absent: the workload waits for something that happens. Only its time means anything, not the rate or the
+   * work.
+   */
   readonly yardstick?: Yardstick;
 }
 
@@ -16,7 +19,10 @@ const skeletonAt64: Yardstick = { contender: "skeleton", workload: "append-64" }
 const naive: Yardstick = { contender: "naive" };
 const naivePages: Yardstick = { contender: "naive", workload: "read-json" };
 
-/** What the contenders are compared by. A name begins with its family, so that `--only append` chooses all of one. */
+/**
+ * What the contenders are compared by. A name begins with its family, so that `--only append` chooses all of
+ * one.
+ */
 export const workloads = {
   "append-1": { title: "Append 100 bytes, 1 connection", yardstick: skeleton },
   "append-16": { title: "Append 100 bytes, 16 connections", yardstick: skeleton },

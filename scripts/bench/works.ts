@@ -26,7 +26,10 @@ export function singleAppends(request: LoadRequest): Works {
   };
 }
 
-/** Requests that read one record, over one connection: with all that was acknowledged before, or what the server has. */
+/**
+ * Requests that read one record, over one connection: with all that was acknowledged before, or what the
+ * server has.
+ */
 export function singleReads(linearizable: LoadRequest, local: LoadRequest, prepare?: Prepare): Works {
   return {
     "get-linearizable": { ...overHttp(1, 1, same(linearizable)), ...(prepare && { prepare }) },

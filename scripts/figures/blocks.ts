@@ -17,7 +17,10 @@ import {
   timedWorkloads,
 } from "./workloads.ts";
 
-/** The paragraphs between `<!-- figures: NAME -->` and `<!-- /figures -->`. A mark without a name gets `readme`. */
+/**
+ * The paragraphs between `<!-- figures: NAME -->` and `<!-- /figures -->`. A mark without a name gets
+ * `readme`.
+ */
 export const blocks: Readonly<Record<string, (figures: Figures) => readonly string[]>> = {
   readme,
   summary: (figures) => [

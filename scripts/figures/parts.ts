@@ -10,7 +10,10 @@ import { measureHandlers } from "./handlers.ts";
 import { measureRegions } from "./regions.ts";
 import { type Comparison, peerTitles, peerWorkloads, rateTitles, timedWorkloads } from "./workloads.ts";
 
-/** What `npm run figures` measures. Each part gives an object that is saved as JSON, and `blocks.ts` makes text of it. */
+/**
+ * What `npm run figures` measures. Each part gives an object that is saved as JSON, and `blocks.ts` makes
+ * text of it.
+ */
 export const parts = {
   three: () => measureRegions(setups.three),
   five: () => measureRegions(setups.five),

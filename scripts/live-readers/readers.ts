@@ -1,6 +1,6 @@
 /**
- * Many readers of one log, in a separate process. It receives the log to follow, reports when all are connected, receives
- * the final number of records, and reports what the readers saw.
+ * Many readers of one log, in a separate process. It receives the log to follow, reports when all are
+ * connected, receives the final number of records, and reports what the readers saw.
  */
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";

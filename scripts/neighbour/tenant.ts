@@ -1,4 +1,7 @@
-/** A tenant that does all at once what others could suffer from, in a process of its own. It ignores `Retry-After`, and never stops. */
+/**
+ * A tenant that does all at once what others could suffer from, in a process of its own. It ignores
+ * `Retry-After`, and never stops.
+ */
 import { once } from "node:events";
 import { connect } from "node:net";
 import { setTimeout } from "node:timers/promises";

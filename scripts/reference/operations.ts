@@ -119,7 +119,10 @@ function exampleOfRoute([method, path, operation]: Route): readonly string[] {
 
 const block = (language: string, text: string): string => `\`\`\`${language}\n${text}\n\`\`\``;
 
-/** With the examples of the parameters in the path, and of those in the query that the request needs. A deletion needs all of them. */
+/**
+ * With the examples of the parameters in the path, and of those in the query that the request needs. A
+ * deletion needs all of them.
+ */
 function urlOf(method: string, path: string, parameters: readonly Parameter[]): string {
   const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
     String(parameters.find((parameter) => parameter.name === name)?.schema.example ?? 1),

@@ -5,7 +5,10 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
   return [line(head), `|${head.map(() => "---|").join("")}`, ...rows.map(line)].join("\n");
 }
 
-/** Texts of the code name pages by their path in the repository. On a page of `docs/reference/` these are links. */
+/**
+ * Texts of the code name pages by their path in the repository. On a page of `docs/reference/` these are
+ * links.
+ */
 export function withLinks(text: string): string {
   return text.replaceAll(
     /\bdocs\/(\w+)\/([\w-]+)\.md/g,

@@ -27,7 +27,8 @@ export default defineConfig({
   vite: {
     plugins: [
       {
-        // Vite would look for VitePress's dependencies in `srcDir`, and warn that they are missing. They work without being bundled first.
+        // Vite would look for VitePress's dependencies in `srcDir`, and warn that they are missing. They work
+        // without being bundled first.
         name: "packages-of-the-site",
         configResolved({ optimizeDeps }) {
           optimizeDeps.include = optimizeDeps.include?.filter((name) => !name.startsWith("vitepress >"));
@@ -35,7 +36,8 @@ export default defineConfig({
       },
     ],
     esbuild: {
-      // For the simulation. A string keeps VitePress's older esbuild from reading tsconfig.json, whose target it does not know.
+      // For the simulation. A string keeps VitePress's older esbuild from reading tsconfig.json, whose target
+      // it does not know.
       tsconfigRaw: JSON.stringify({ compilerOptions: { jsx: "react-jsx", jsxImportSource: "preact" } }),
     },
   },

@@ -20,7 +20,10 @@ interface AppendContext {
   readonly now: number;
 }
 
-/** Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only when the outcome is certain. */
+/**
+ * Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only when the outcome is
+ * certain.
+ */
 export function serveAppend(
   { raft, log, waiting, now }: AppendContext,
   { text, producer }: AppendRequest,
@@ -125,7 +128,9 @@ function batchOf(entry: Entry): Batch | null {
 /** The text of the record in an entry; null if there is none. */
 export const textOf = (entry: Entry): string | null => batchOf(entry)?.text ?? null;
 
-/** Decides on the append of one record as a leader with these entries does: is it new, or in the log already? */
+/**
+ * Decides on the append of one record as a leader with these entries does: is it new, or in the log already?
+ */
 function decideRecord(
   text: string,
   producer: ProducerTuple,

@@ -27,7 +27,10 @@ interface ClientSetup {
   readonly tell: (text: string) => void;
 }
 
-/** A client that appends one record after the other, and asks again until it knows that a record is in the log. */
+/**
+ * A client that appends one record after the other, and asks again until it knows that a record is in the
+ * log.
+ */
 export class Client {
   readonly records: ClientRecord[] = [];
   readonly #setup: ClientSetup;

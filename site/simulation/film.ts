@@ -65,7 +65,10 @@ interface Cue {
   readonly action: Action;
 }
 
-/** A run that can be rewound. It keeps no copies: to go back it begins again, and repeats what the visitor did until then. */
+/**
+ * A run that can be rewound. It keeps no copies: to go back it begins again, and repeats what the visitor did
+ * until then.
+ */
 export class Film {
   readonly story: Story;
   #run: Run;
@@ -115,7 +118,10 @@ export class Film {
     while (isSame() && this.#next(Number.MAX_VALUE)) {}
   }
 
-  /** Goes back to the end of the last beat before this moment, or to the beginning. What the visitor changed is undone. */
+  /**
+   * Goes back to the end of the last beat before this moment, or to the beginning. What the visitor changed
+   * is undone.
+   */
   back(): void {
     const { beatEnds, steps, isLeft } = this.#run;
     const end = beatEnds.findLast((end) => isLeft || end < steps) ?? 0;
@@ -166,8 +172,8 @@ export class Film {
 }
 
 /**
- * Random numbers that are the same in each run, so that a story can be told. They differ little, so that the nodes keep their
- * order.
+ * Random numbers that are the same in each run, so that a story can be told. They differ little, so that the
+ * nodes keep their order.
  */
 function draws(): () => number {
   let last = 0;
@@ -177,7 +183,10 @@ function draws(): () => number {
   };
 }
 
-/** One run of a story: its world, and how far it has got. Two runs of a story with the same actions are the same. */
+/**
+ * One run of a story: its world, and how far it has got. Two runs of a story with the same actions are the
+ * same.
+ */
 export class Run {
   readonly world: World;
   readonly story: Story;

@@ -100,7 +100,9 @@ function voteOf({ disk }: Server): string {
 
 type Standing = "committed" | "written" | "dropped";
 
-/** The state of an entry as the node knows it. A node that is down knows nothing, so it shows the true state. */
+/**
+ * The state of an entry as the node knows it. A node that is down knows nothing, so it shows the true state.
+ */
 function standingOf({ index, term }: Entry, { state }: Server, { committed }: World): Standing {
   const isCommitted = state === null ? committed[index - 1]?.term === term : index <= state.commitIndex;
   return isCommitted ? "committed" : "written";

@@ -109,13 +109,19 @@ interface Task {
   readonly run: () => void;
 }
 
-/** The clock of the simulated world, in ms. Time passes only from one event to the next, so a run can be repeated. */
+/**
+ * The clock of the simulated world, in ms. Time passes only from one event to the next, so a run can be
+ * repeated.
+ */
 export class Agenda {
   now = 0;
   /** The tasks, in the order in which they happen. */
   readonly #tasks: Task[] = [];
 
-  /** Lets `run` happen after `ms`, after everything that is already planned for then. Returns a function that cancels it. */
+  /**
+   * Lets `run` happen after `ms`, after everything that is already planned for then. Returns a function that
+   * cancels it.
+   */
   after(ms: number, run: () => void): () => void {
     const task = { at: this.now + ms, run };
     const later = this.#tasks.findIndex(({ at }) => at > task.at);

@@ -22,8 +22,9 @@ interface ServerSetup {
 }
 
 /**
- * A node: the core that runs in production, with a simulated disk, clock and network. It is driven as `src/node/member.ts`
- * drives it: consensus decides, the disk writes, and only then do messages and answers leave.
+ * A node: the core that runs in production, with a simulated disk, clock and network. It is driven as
+ * `src/node/member.ts` drives it: consensus decides, the disk writes, and only then do messages and answers
+ * leave.
  */
 export class Server {
   readonly clock: LocalClock;
@@ -62,7 +63,9 @@ export class Server {
     this.#armAlarm();
   }
 
-  /** Crashes the node. It loses its memory, the writes that were not durable, and the mail that was not sent. */
+  /**
+   * Crashes the node. It loses its memory, the writes that were not durable, and the mail that was not sent.
+   */
   crash(): void {
     this.#raft = null;
     this.#waiting = new Waiting();
@@ -109,7 +112,8 @@ export class Server {
   }
 
   /**
-   * Waits for the disk in two events, because a node can die between them: first the data is durable, then its messages leave.
+   * Waits for the disk in two events, because a node can die between them: first the data is durable, then
+   * its messages leave.
    */
   #awaitDisk(raft: Raft): void {
     const { written } = this.disk;
@@ -172,7 +176,9 @@ class LocalClock {
     this.#rate = rate;
   }
 
-  /** How long the world has to wait until this clock shows `time`: whole ms, so that it is certainly reached. */
+  /**
+   * How long the world has to wait until this clock shows `time`: whole ms, so that it is certainly reached.
+   */
   msUntil(time: number): number {
     return Math.max(0, Math.ceil((time - this.now()) / this.#rate));
   }

@@ -149,7 +149,10 @@ function FlightMark({ flight, size, now, committed }: FlightMarkProps) {
   );
 }
 
-/** Whether mail brings nothing new: heartbeats and their answers. `committed` counts the entries that are committed. */
+/**
+ * Whether mail brings nothing new: heartbeats and their answers. `committed` counts the entries that are
+ * committed.
+ */
 export function isRoutine(mail: Mail, committed: number): boolean {
   if (mail.type === "AppendEntries") return mail.entries.length === 0;
   return mail.type === "AppendEntriesAccepted" && mail.matchIndex <= committed;
@@ -209,7 +212,9 @@ const widthOf = (label: string): number => 12 + 7 * label.length;
 
 const MARK_HEIGHT = 20;
 
-/** Where mail is now, or where it was lost. It leaves and arrives beside a place, and covers nothing there. */
+/**
+ * Where mail is now, or where it was lost. It leaves and arrives beside a place, and covers nothing there.
+ */
 function positionOf(flight: Flight, label: string, size: number, now: number): Point {
   const { from, to, leftAt, arrivesAt, lostAt } = flight;
   const [a, b] = [pointOf(from, size), pointOf(to, size)];

@@ -6,8 +6,8 @@ import { Agenda, CLIENT, type Flight, Network } from "./network.ts";
 import { Server } from "./server.ts";
 
 /**
- * The options of production, with two changes: the times are shorter than between regions, and sleep is off, because it would
- * hide the heartbeats.
+ * The options of production, with two changes: the times are shorter than between regions, and sleep is off,
+ * because it would hide the heartbeats.
  */
 export const options: Omit<Options, "rank" | "ranks"> = {
   electionTimeoutMs: 800,
@@ -188,7 +188,10 @@ const refusals: Readonly<Record<VoteRefusal, string>> = {
   "no-member": "that is no member",
 };
 
-/** An event in the core as a sentence; null if other sentences say it already. `log` is the node's, before the event. */
+/**
+ * An event in the core as a sentence; null if other sentences say it already. `log` is the node's, before the
+ * event.
+ */
 function tellEvent(id: NodeId, event: RaftEvent, log: readonly Entry[]): string | null {
   switch (event.kind) {
     case "vote": {

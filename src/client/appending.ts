@@ -5,7 +5,8 @@ import type { Signalled } from "./options.ts";
 /** The conditions of an append, and what else it does. */
 export interface AppendOptions extends Signalled {
   /**
-   * Append only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the actual one.
+   * Append only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the
+   * actual one.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
@@ -17,9 +18,10 @@ export interface AppendOptions extends Signalled {
   /** Closes the log with this batch. That can't be undone. @default false */
   readonly close?: boolean | undefined;
   /**
-   * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is stored, and the answer
-   * is that batch's position (`duplicate`). Give an id if your program may repeat the call, for example after a crash. The log knows
-   * the name as long as it has the records, archived ones too, and for at least seven days.
+   * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is
+   * stored, and the answer is that batch's position (`duplicate`). Give an id if your program may repeat the
+   * call, for example after a crash. The log knows the name as long as it has the records, archived ones too,
+   * and for at least seven days.
    * @default only the client's own retries are recognized
    */
   readonly id?: string | undefined;
@@ -50,7 +52,10 @@ export interface Appended {
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /** The append's position among all changes of its log's shard. Another client that reads with this `min_index` sees the records. */
+  /**
+   * The append's position among all changes of its log's shard. Another client that reads with this
+   * `min_index` sees the records.
+   */
   readonly index: number;
   /** The term of the leader that stored it. */
   readonly term: number;
@@ -70,8 +75,8 @@ interface Sending extends AppendTerms, Pick<ApiCall, "history" | "signal"> {
 }
 
 /**
- * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if no log ever had this name. A deleted
- * log stays deleted, because this may be the retry of an append to it.
+ * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if no log ever had
+ * this name. A deleted log stays deleted, because this may be the retry of an append to it.
  */
 export async function appendBatch(
   connection: Connection,
@@ -121,8 +126,9 @@ export interface BatchNumber {
 }
 
 /**
- * The producers that make single appends to one log happen exactly once. Each append uses one producer alone, and returns it to
- * the pool afterwards. So the pool grows to the highest number of appends that were in flight at the same time.
+ * The producers that make single appends to one log happen exactly once. Each append uses one producer alone,
+ * and returns it to the pool afterwards. So the pool grows to the highest number of appends that were in
+ * flight at the same time.
  */
 export class ProducerPool {
   /** The producers without an append in flight, each with the number of its next batch. */

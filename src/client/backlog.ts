@@ -5,20 +5,20 @@ import type { LogRecord } from "./codec.ts";
 /** How a producer gathers records into batches. */
 export interface BatchingOptions {
   /**
-   * How long a record waits for others to share its batch, ms. A longer wait gives fewer batches, which cost less, but delays
-   * each record. Choose the delay that your readers can accept.
+   * How long a record waits for others to share its batch, ms. A longer wait gives fewer batches, which cost
+   * less, but delays each record. Choose the delay that your readers can accept.
    * @default 5
    */
   readonly lingerMs?: number;
   /**
-   * The most bytes of a batch's JSON, up to 1,048,576. A larger record goes alone. Readers get whole batches, so lower it for
-   * readers on slow connections.
+   * The most bytes of a batch's JSON, up to 1,048,576. A larger record goes alone. Readers get whole batches,
+   * so lower it for readers on slow connections.
    * @default 262_144
    */
   readonly batchBytes?: number;
   /**
-   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record makes no other record fail, but
-   * each record costs a write.
+   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record makes no
+   * other record fail, but each record costs a write.
    * @default 1_000
    */
   readonly batchRecords?: number;
@@ -36,7 +36,10 @@ const MEMORY_MAX = 6_000_000;
 const notAscii = /[^\0-\x7f]/;
 const utf8 = new TextEncoder();
 
-/** The batches of a producer that have no outcome yet, in their order. The last batch takes records until it is sent. */
+/**
+ * The batches of a producer that have no outcome yet, in their order. The last batch takes records until it
+ * is sent.
+ */
 export class Backlog {
   readonly batches: PendingBatch[] = [];
   #memory = 0;
@@ -148,7 +151,9 @@ export class PendingBatch {
     return position;
   }
 
-  /** Returns the JSON of all records, with commas between them. After this the batch takes no more records. */
+  /**
+   * Returns the JSON of all records, with commas between them. After this the batch takes no more records.
+   */
   seal(): string {
     this.#sealed ??= this.#records.join(",");
     this.#records = [];
@@ -170,34 +175,39 @@ export class PendingBatch {
 /** Which producer appends, and on which conditions. */
 export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   /**
-   * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the earlier one of the same
-   * name in this log. Give a name to stop the writes of an earlier program that seems dead but may still run.
+   * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the
+   * earlier one of the same name in this log. Give a name to stop the writes of an earlier program that seems
+   * dead but may still run.
    * @default a random name
    */
   readonly name?: string | undefined;
   /**
-   * Counts the producers of this name: it must be higher than the previous producer's epoch. Give an epoch if you count your
-   * runs, or don't trust the clocks.
+   * Counts the producers of this name: it must be higher than the previous producer's epoch. Give an epoch if
+   * you count your runs, or don't trust the clocks.
    * @default Date.now()
    */
   readonly epoch?: number | undefined;
   /**
-   * Begin only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the actual one.
+   * Begin only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the
+   * actual one.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
 }
 
 /**
- * The log sees 1,000 epochs for each epoch of `ProducerIdentity`. So two producers that start together rarely collide, and each can still
- * raise its epoch.
+ * The log sees 1,000 epochs for each epoch of `ProducerIdentity`. So two producers that start together rarely
+ * collide, and each can still raise its epoch.
  */
 const EPOCHS_EACH = 1_000;
 
 /** How many epochs a producer chooses from when it takes over: as many as a second has. */
 const TAKE_OVER_EPOCHS = 1_000 * EPOCHS_EACH;
 
-/** Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these batches. */
+/**
+ * Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these
+ * batches.
+ */
 export class Sequencer {
   readonly #identity: ProducerIdentity;
   readonly #id: string;
@@ -219,7 +229,10 @@ export class Sequencer {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
-  /** The append options of a batch. `expectedSeq` applies only until a batch is stored: the other batches follow that one. */
+  /**
+   * The append options of a batch. `expectedSeq` applies only until a batch is stored: the other batches
+   * follow that one.
+   */
   terms(at: number, { closesLog }: PendingBatch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
     const isFirst = at === 0 && !this.#hasStored;
@@ -248,8 +261,8 @@ export class Sequencer {
   }
 
   /**
-   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. This is the case if even a producer
-   * that begins now would get a lower epoch.
+   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. This is the case
+   * if even a producer that begins now would get a lower epoch.
    */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * EPOCHS_EACH;

@@ -31,8 +31,8 @@ export interface ClusterStatus {
   /** Whether leadership moves to the region where most appends enter. */
   readonly followsWriters: boolean;
   /**
-   * The last transfer of leadership. It began at `at`, ms since the epoch, and may have failed. Its cause is `writers` if most
-   * appends entered near that node, and `request` if someone asked for it.
+   * The last transfer of leadership. It began at `at`, ms since the epoch, and may have failed. Its cause is
+   * `writers` if most appends entered near that node, and `request` if someone asked for it.
    */
   readonly lastTransfer: {
     readonly to: number;
@@ -72,8 +72,8 @@ export interface ShardSplit {
   /** The id of the new shard. That shard shows its own `clearing` too. */
   readonly into: string;
   /**
-   * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have started. `clearing`: the shard
-   * deletes its copies of the other shard's logs.
+   * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have
+   * started. `clearing`: the shard deletes its copies of the other shard's logs.
    */
   readonly step: "copying" | "bootstrapping" | "clearing";
   /** The time since the split's last step, ms. */
@@ -86,7 +86,10 @@ export interface ShardSplit {
 export interface ShardOverload {
   /** `load`: more than 300 writes a second. `storage`: half of it is used. */
   readonly threshold: "load" | "storage";
-  /** `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard can be. */
+  /**
+   * `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard
+   * can be.
+   */
   readonly reason: "uneven" | "shards-max";
 }
 
@@ -96,11 +99,15 @@ export interface ClusterMember {
   readonly id: number;
   /** Its location hint. */
   readonly region: string;
-  /** `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete. */
+  /**
+   * `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is
+   * complete.
+   */
   readonly suffrage: "voter" | "learner" | "outgoing";
   /**
-   * `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it.
-   * `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.
+   * `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split
+   * will never start it. `damaged`: it has found a bad checksum, and takes no part. The leader replaces an
+   * `absent` or `damaged` member.
    */
   readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
   /** Why it is `unreachable`, with the platform's message. */
@@ -115,13 +122,18 @@ export interface ClusterMember {
   readonly commitIndex?: number | undefined;
   /** Its last entry. */
   readonly lastIndex?: number | undefined;
-  /** The term of its last entry. The newest log has the highest last term, and then the highest last index. */
+  /**
+   * The term of its last entry. The newest log has the highest last term, and then the highest last index.
+   */
   readonly lastTerm?: number | undefined;
   /** Its log is compacted up to this entry. */
   readonly snapshotIndex?: number | undefined;
   /** The newest format of entries that it understands. An older version has a lower one. */
   readonly format?: number | undefined;
-  /** Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's clock. */
+  /**
+   * Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's
+   * clock.
+   */
   readonly clock?: number | undefined;
   /** Alarms fired, calls to peers made and rows written since its object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;

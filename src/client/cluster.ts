@@ -9,8 +9,9 @@ export interface MembersChange {
   /** The numbers of the members to remove. @default [] */
   readonly remove?: readonly number[];
   /**
-   * Change only if this is the status's `configuration.index`. Otherwise the problem `stale-configuration` has the current one.
-   * Give it if you can: without it, the client does not send the change again after a lost answer.
+   * Change only if this is the status's `configuration.index`. Otherwise the problem `stale-configuration`
+   * has the current one. Give it if you can: without it, the client does not send the change again after a
+   * lost answer.
    * @default no condition
    */
   readonly expectedIndex?: number;
@@ -50,12 +51,15 @@ export interface Purged {
 
 /** The options of a request about the nodes of one shard. */
 export interface InShard extends Signalled {
-  /** Only for a cluster with several shards: the shard's id, as the status lists it. @default the first shard */
+  /**
+   * Only for a cluster with several shards: the shard's id, as the status lists it. @default the first shard
+   */
   readonly shard?: string | undefined;
 }
 
 /**
- * The nodes and tenants of the cluster. Every method throws `TimberlineError`. A change that may have happened throws `OutcomeUnknownError`.
+ * The nodes and tenants of the cluster. Every method throws `TimberlineError`. A change that may have
+ * happened throws `OutcomeUnknownError`.
  */
 export class Cluster {
   readonly #connection: Connection;
@@ -66,8 +70,9 @@ export class Cluster {
 
   /**
    * The state of the cluster and of each member. It does not wake the cluster.
-   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000. `shard`: only
-   * this shard is asked. Without it, a cluster with several shards shows its first shard, and a summary of each in `shards`.
+   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000.
+   *   `shard`: only this shard is asked. Without it, a cluster with several shards shows its first shard, and
+   *   a summary of each in `shards`.
    * @example const { leader, members } = await cluster.status();
    */
   status({
@@ -140,8 +145,9 @@ export class Cluster {
   }
 
   /**
-   * Begins to move about half of a shard's logs to a new shard, while the cluster serves. The split goes on by itself, and the
-   * status shows it as `split`. **Shards never join again.** The problem `split-refused` says what is in the way.
+   * Begins to move about half of a shard's logs to a new shard, while the cluster serves. The split goes on
+   * by itself, and the status shows it as `split`. **Shards never join again.** The problem `split-refused`
+   * says what is in the way.
    * @example const { into } = await cluster.split();
    */
   split({ shard = "0", signal }: InShard = {}): Promise<SplitPlanned> {
@@ -192,7 +198,10 @@ export interface Limits {
 export interface Tenant {
   /** Empty: the tokens for all logs. */
   readonly prefix: string;
-  /** The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token also apply. */
+  /**
+   * The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token also
+   * apply.
+   */
   readonly limits: Limits;
   /** Logs whose names begin with the prefix. */
   readonly logs: number;
@@ -201,8 +210,8 @@ export interface Tenant {
   /** False: the tenant has more logs than were counted. */
   readonly complete: boolean;
   /**
-   * The tenant's activity on all nodes. Null if it is not among the 20 busiest tenants of any node, or if the token is not for
-   * all logs.
+   * The tenant's activity on all nodes. Null if it is not among the 20 busiest tenants of any node, or if the
+   * token is not for all logs.
    */
   readonly activity: {
     /** The estimated processor time of its work since the nodes last started. */

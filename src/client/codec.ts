@@ -3,7 +3,10 @@ import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
 
-/** A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and `bytes`. */
+/**
+ * A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and
+ * `bytes`.
+ */
 export interface LogRecord<Json = unknown> {
   /** Its position in the log: counts from 0 without gaps. */
   readonly seq: number;
@@ -68,7 +71,10 @@ export function parseRecord(text: string): WireRecord {
   return record;
 }
 
-/** The state of an application at a position in its log. It has the form in which it was saved: one of `json`, `data` and `bytes`. */
+/**
+ * The state of an application at a position in its log. It has the form in which it was saved: one of `json`,
+ * `data` and `bytes`.
+ */
 export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
   /** A record does not have this field. */
   readonly isSnapshot: true;
@@ -109,8 +115,8 @@ export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Sn
 export type Schema<In, Out = unknown> = StandardSchemaV1<In, Out> | undefined;
 
 /**
- * The JSON text of each record of a batch. A value is stored as it was given, not as the schema transforms it. Throws
- * the problem `invalid-value`.
+ * The JSON text of each record of a batch. A value is stored as it was given, not as the schema transforms
+ * it. Throws the problem `invalid-value`.
  */
 export async function encodeBatch<In>(
   schema: Schema<In>,
@@ -120,7 +126,10 @@ export async function encodeBatch<In>(
   return records.map((record) => encoded(record as Partial<LogRecord>));
 }
 
-/** The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is asynchronous. */
+/**
+ * The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is
+ * asynchronous.
+ */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
   const result = schema?.["~standard"].validate(asRead(record));
   if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
@@ -159,8 +168,8 @@ export async function decode<Out>(
 }
 
 /**
- * Decodes pages, and skips empty ones. A snapshot is a page of its own. If a record does not fit the schema, the reader first gets
- * all records before it.
+ * Decodes pages, and skips empty ones. A snapshot is a page of its own. If a record does not fit the schema,
+ * the reader first gets all records before it.
  */
 export async function* decodePages<Out>(
   schema: Schema<unknown, Out>,
@@ -176,8 +185,8 @@ export async function* decodePages<Out>(
 }
 
 /**
- * The JSON text of a record. Other fields are left out, so a record that was read can be appended again. Throws a `TypeError`
- * here, because the API's refusal would use other field names.
+ * The JSON text of a record. Other fields are left out, so a record that was read can be appended again.
+ * Throws a `TypeError` here, because the API's refusal would use other field names.
  */
 function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;

@@ -13,15 +13,18 @@ import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
 /** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
 const ATTEMPT_MS = 15_000;
-/** The slowest upload that an attempt waits for, bytes per ms. The server allows the same rate for its largest body. */
+/**
+ * The slowest upload that an attempt waits for, bytes per ms. The server allows the same rate for its largest
+ * body.
+ */
 const UPLOAD_RATE = 32;
 const RETRY_FOR_MS = 60_000;
 /** The most items in one page of a list. */
 const LISTED_MAX = 1_000;
 
 /**
- * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`, and their `Request`
- * has no property `cache`.
+ * Keeps Next.js from caching each `GET`. Workers with an old compatibility date refuse the option `cache`,
+ * and their `Request` has no property `cache`.
  */
 const freshAnswers: RequestInit = "cache" in Request.prototype ? { cache: "no-store" } : {};
 
@@ -42,7 +45,10 @@ export interface ApiCall {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly signal?: AbortSignal | undefined;
-  /** Whether sending the request twice has the same effect as sending it once. Then it can be sent again after a lost answer. */
+  /**
+   * Whether sending the request twice has the same effect as sending it once. Then it can be sent again after
+   * a lost answer.
+   */
   readonly isRepeatable?: boolean;
   /** Whether an earlier attempt of this write may have happened. The connection keeps it up to date. */
   readonly history?: AttemptHistory | undefined;
@@ -65,7 +71,9 @@ export class Connection {
   readonly #root: string | null;
   /** The newest committed index that this client has seen. */
   #index = 0;
-  /** Whether Timberline has answered at this address, or is expected to. Otherwise the address may be wrong. */
+  /**
+   * Whether Timberline has answered at this address, or is expected to. Otherwise the address may be wrong.
+   */
   #isKnown: boolean;
 
   constructor(options: TimberlineOptions) {
@@ -127,8 +135,8 @@ export class Connection {
   }
 
   /**
-   * Sends a request, and returns the answer as `read` parses it. Throws `TimberlineError` or the signal's reason. If a write may
-   * have happened, the error is an `OutcomeUnknownError`.
+   * Sends a request, and returns the answer as `read` parses it. Throws `TimberlineError` or the signal's
+   * reason. If a write may have happened, the error is an `OutcomeUnknownError`.
    */
   async request<T>(call: ApiCall, read: (answer: BufferedResponse) => T): Promise<T> {
     this.#requireRoot();

@@ -9,8 +9,8 @@ export interface ConsumerState {
   /** Grows with each write, also when a lease is taken. */
   readonly version: number;
   /**
-   * The worker that has the lease, and when the lease ends by the leader's clock, ms since the epoch. An expired lease may still
-   * be shown.
+   * The worker that has the lease, and when the lease ends by the leader's clock, ms since the epoch. An
+   * expired lease may still be shown.
    */
   readonly lease: { readonly holder: string; readonly until: number } | null;
 }
@@ -45,8 +45,8 @@ export class Consumer {
   }
 
   /**
-   * Moves the consumer forward or back to this record. Creates the consumer if it does not exist. Refused while a worker has the
-   * lease (`lease-held`).
+   * Moves the consumer forward or back to this record. Creates the consumer if it does not exist. Refused
+   * while a worker has the lease (`lease-held`).
    * @example await consumer.move(0);
    */
   move(position: number, options: Signalled = {}): Promise<ConsumerState> {
@@ -62,8 +62,8 @@ export class Consumer {
   }
 
   /**
-   * Changes the consumer if it has this `version` (0: it does not exist yet). Without a version the request is not repeated,
-   * because another worker may write between two attempts.
+   * Changes the consumer if it has this `version` (0: it does not exist yet). Without a version the request
+   * is not repeated, because another worker may write between two attempts.
    * @example
    * const { position, version } = await consumer.get();
    * await consumer.write({ position: position + 1 }, version);

@@ -12,9 +12,9 @@ const LEASE_MS_MIN = 1_000;
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
   /**
-   * How long other workers wait after this worker has died. It must be at least a second. The lease is prolonged while this
-   * worker lives, however long a record takes. Prolonging needs about three writes in this time, so choose minutes if records are
-   * rare.
+   * How long other workers wait after this worker has died. It must be at least a second. The lease is
+   * prolonged while this worker lives, however long a record takes. Prolonging needs about three writes in
+   * this time, so choose minutes if records are rare.
    * @default "30s"
    */
   readonly lease?: Duration;
@@ -24,7 +24,8 @@ export interface ConsumeOptions {
    */
   readonly commit?: "manual";
   /**
-   * With `false`, the loop ends once it has caught up: after the records that the log had when this worker took the lease.
+   * With `false`, the loop ends once it has caught up: after the records that the log had when this worker
+   * took the lease.
    * @default true: it waits for new records
    */
   readonly follow?: boolean;
@@ -38,8 +39,8 @@ type Follow<Json> = (options: {
 }) => AsyncIterable<LogRecord<Json>>;
 
 /**
- * The records that a consumer has not done yet, for one `for await`. Only one worker of a consumer gets records, and the others
- * wait to take over.
+ * The records that a consumer has not done yet, for one `for await`. Only one worker of a consumer gets
+ * records, and the others wait to take over.
  */
 export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #consumer: Consumer;
@@ -71,8 +72,8 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   /**
-   * Stores that the current record and all earlier ones are done. False: another worker has taken over, and gets the records
-   * after the last stored position.
+   * Stores that the current record and all earlier ones are done. False: another worker has taken over, and
+   * gets the records after the last stored position.
    * @example
    * const records = log.consume("export", { commit: "manual" });
    * for await (const { seq } of records) if (seq % 100 === 99) await records.commit();
@@ -101,11 +102,14 @@ const END_MS = 5_000;
 const takenOver = new Error("Another worker has taken the lease.");
 
 /**
- * A worker's lease on a consumer, and how far its work is. Each write expects the version that the previous write returned. So no
- * write takes effect after another worker's write, however late it arrives.
+ * A worker's lease on a consumer, and how far its work is. Each write expects the version that the previous
+ * write returned. So no write takes effect after another worker's write, however late it arrives.
  */
 class Lease {
-  /** Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a problem. */
+  /**
+   * Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a
+   * problem.
+   */
   readonly signal: AbortSignal;
   readonly #consumer: Consumer;
   readonly #ms: number;
@@ -114,8 +118,8 @@ class Lease {
   #timer: ReturnType<typeof setInterval> | undefined;
   #version = 0;
   /**
-   * When the lease ends unless it is prolonged, by a clock that goes on while the machine sleeps. The server counts from the
-   * arrival of the request, so on the server the lease ends later.
+   * When the lease ends unless it is prolonged, by a clock that goes on while the machine sleeps. The server
+   * counts from the arrival of the request, so on the server the lease ends later.
    */
   #until = 0;
   /** One after the current record. */
@@ -133,8 +137,8 @@ class Lease {
   }
 
   /**
-   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. If the server does not
-   * answer, this throws. But if it has answered before (`isKnown`), this keeps trying.
+   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. If
+   * the server does not answer, this throws. But if it has answered before (`isKnown`), this keeps trying.
    */
   async take(isKnown: boolean): Promise<number> {
     for (let mayWait = isKnown; ; mayWait = true) {
@@ -157,7 +161,10 @@ class Lease {
     }
   }
 
-  /** Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has ended. */
+  /**
+   * Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has
+   * ended.
+   */
   async deliver(seq: number): Promise<void> {
     while (Date.now() >= this.#until) await unlessAborted(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
@@ -171,10 +178,12 @@ class Lease {
   }
 
   /**
-   * Calls `done`, and waits until that is stored. False: another worker has taken over. Throws if the work has ended otherwise.
+   * Calls `done`, and waits until that is stored. False: another worker has taken over. Throws if the work
+   * has ended otherwise.
    */
   async commit(): Promise<boolean> {
-    // A worker that still waits for the lease has no position. To store one would move the consumer back to 0.
+    // A worker that still waits for the lease has no position. To store one would move the consumer back to
+    // 0.
     if (this.#position === undefined) return false;
     this.done();
     try {

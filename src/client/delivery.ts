@@ -47,7 +47,9 @@ const OPENING_MS = 5_000;
 /** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
 const PATIENCE_MS = 30_000;
 
-/** The time between two pings of an idle session, ms. Proxies end silent connections, often after a minute. */
+/**
+ * The time between two pings of an idle session, ms. Proxies end silent connections, often after a minute.
+ */
 const IDLE_PING_MS = 20_000;
 
 /** How often a session is checked, and how long it may be silent while a batch waits, ms. */
@@ -60,11 +62,12 @@ const BYTES_PER_MS_MIN = 20;
 /**
  * Appends the batches of a backlog in their order, each exactly once.
  *
- * A session has many batches in flight, and ends if anything goes wrong. Then the first batch goes alone, over HTTP, until its
- * outcome is known. The next session sends all others again, under the same numbers.
+ * A session has many batches in flight, and ends if anything goes wrong. Then the first batch goes alone,
+ * over HTTP, until its outcome is known. The next session sends all others again, under the same numbers.
  *
- * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored, and the later batches
- * get numbers of a new epoch. The log then refuses any batch of the old epoch that arrives late.
+ * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored,
+ * and the later batches get numbers of a new epoch. The log then refuses any batch of the old epoch that
+ * arrives late.
  */
 export class Delivery {
   readonly backlog: Backlog;
@@ -217,8 +220,8 @@ export class Delivery {
   }
 
   /**
-   * Throws if a batch is a duplicate although it was sent only once: then another producer wrote it. Only a session can detect
-   * this, because over HTTP the server may have tried twice.
+   * Throws if a batch is a duplicate although it was sent only once: then another producer wrote it. Only a
+   * session can detect this, because over HTTP the server may have tried twice.
    */
   #assertOwn({ duplicate }: Appended): void {
     if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
@@ -227,7 +230,10 @@ export class Delivery {
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
 
-  /** Closes the socket if a batch gets no answer for too long, and much sooner if a ping gets none: the node's region may hang. */
+  /**
+   * Closes the socket if a batch gets no answer for too long, and much sooner if a ping gets none: the node's
+   * region may hang.
+   */
   #watch(session: Session): ReturnType<typeof setInterval> {
     const { socket } = session;
     let oldest: PendingBatch | undefined;

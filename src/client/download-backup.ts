@@ -12,7 +12,10 @@ import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { failureIn, unreachable } from "./failure.ts";
 import { backoffMs, pause } from "./pause.ts";
 
-/** How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and then for silent nodes. */
+/**
+ * How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and
+ * then for silent nodes.
+ */
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The most attempts in a row that bring nothing. */
 const ATTEMPTS_MAX = 10;
@@ -44,7 +47,8 @@ interface Received {
 
 /**
  * Downloads a backup to its end, one shard after the other, even if connections are lost. Throws
- * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be reached.
+ * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be
+ * reached.
  */
 export async function download(
   connection: Connection,
@@ -84,8 +88,8 @@ async function downloadShard(
 }
 
 /**
- * The next sections, until the answer ends or breaks off. Throws only if it makes no sense to ask again. `isKnown`: the cluster has
- * answered an earlier attempt.
+ * The next sections, until the answer ends or breaks off. Throws only if it makes no sense to ask again.
+ * `isKnown`: the cluster has answered an earlier attempt.
  */
 async function* received(
   sections: AsyncIterable<Received>,

@@ -2,7 +2,9 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
-/** A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind. */
+/**
+ * A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind.
+ */
 export class TimberlineError extends Error {
   override readonly name: string = "TimberlineError";
   /** What went wrong, and the facts about it. */
@@ -15,8 +17,8 @@ export class TimberlineError extends Error {
 }
 
 /**
- * A write may have happened, or may still happen. `cause` is the last answer, or the reason why no answer came. The client has
- * already tried again as long as that was safe.
+ * A write may have happened, or may still happen. `cause` is the last answer, or the reason why no answer
+ * came. The client has already tried again as long as that was safe.
  */
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
@@ -38,7 +40,10 @@ export function isProblem<Kind extends Problem["kind"]>(
   return error instanceof TimberlineError && kinds.some((kind) => kind === error.problem.kind);
 }
 
-/** Whether the server itself refused. An error of a proxy, such as the login page of a hotel's network, may go away. */
+/**
+ * Whether the server itself refused. An error of a proxy, such as the login page of a hotel's network, may go
+ * away.
+ */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
@@ -64,7 +69,10 @@ interface Facts {
   /** `deleted`: a log had this name before. Only answers to writes have this field. */
   "log-not-found": { readonly deleted?: true };
   "account-limit": { readonly accountLimit: AccountLimit };
-  /** `accountLimit`: the limit that cut the write off. An `OutcomeUnknownError` has this problem in its `cause`. */
+  /**
+   * `accountLimit`: the limit that cut the write off. An `OutcomeUnknownError` has this problem in its
+   * `cause`.
+   */
   "outcome-unknown": { readonly accountLimit?: AccountLimit };
   "sequence-mismatch": {
     readonly expectedSeq: number;
@@ -87,7 +95,10 @@ interface Facts {
     readonly closed: boolean;
     readonly producerSeq: number;
   };
-  /** One of `bytesMax` and `recordsMax` is the limit. `record`: the position of a record that is too large by itself. */
+  /**
+   * One of `bytesMax` and `recordsMax` is the limit. `record`: the position of a record that is too large by
+   * itself.
+   */
   "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
   "fork-too-deep": { readonly depthMax: number };
   "members-change-in-progress": Configured;
@@ -114,8 +125,9 @@ interface ProblemBase<Kind> {
 }
 
 /**
- * Why a request failed (RFC 9457): `kind` is the last part of the problem's `type`. `GET /problems/KIND` of any cluster
- * explains it. The union is closed: these are all problems of this version of the server, and of the client.
+ * Why a request failed (RFC 9457): `kind` is the last part of the problem's `type`. `GET /problems/KIND` of
+ * any cluster explains it. The union is closed: these are all problems of this version of the server, and of
+ * the client.
  */
 export type Problem = {
   [Kind in ProblemName | OwnProblemName]: ProblemBase<Kind> &
@@ -125,8 +137,8 @@ export type Problem = {
 export type ProblemKind = Problem["kind"];
 
 /**
- * A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. Don't use it for records, whose
- * names belong to the user.
+ * A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. Don't use it
+ * for records, whose names belong to the user.
  */
 export const camelCased = <T>(value: unknown): T =>
   withNames(value, (name) => name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()));

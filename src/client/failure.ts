@@ -2,17 +2,26 @@ import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
 import { unlessAborted, whenAborted } from "./pause.ts";
 
-/** A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have happened. */
+/**
+ * A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have
+ * happened.
+ */
 export interface AttemptFailure {
   readonly fate: "refused" | "later" | "unknown";
   readonly error: TimberlineError;
   readonly retryAfterMs: number;
 }
 
-/** The pause after a limit of the account, ms. Such a limit lasts for hours. With the default `retryForMs`, no retry follows. */
+/**
+ * The pause after a limit of the account, ms. Such a limit lasts for hours. With the default `retryForMs`, no
+ * retry follows.
+ */
 const LIMIT_PAUSE_MS = 60_000;
 
-/** The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error does not. */
+/**
+ * The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error
+ * does not.
+ */
 export function failureIn(answer: BufferedResponse): AttemptFailure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
@@ -27,7 +36,10 @@ export function failureIn(answer: BufferedResponse): AttemptFailure {
   return { fate, error: new TimberlineError(problem), retryAfterMs: isLimit ? LIMIT_PAUSE_MS : retryAfterMs };
 }
 
-/** The problem for error 1027. Cloudflare sends it instead of the Worker's answer once the free plan's requests are used up. */
+/**
+ * The problem for error 1027. Cloudflare sends it instead of the Worker's answer once the free plan's
+ * requests are used up.
+ */
 export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
@@ -37,15 +49,18 @@ export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" 
 }
 
 /**
- * The failure for a successful answer that does not have the API's form. `isKnown`: Timberline has answered at this address
- * before. Otherwise the address is probably wrong, and no attempt follows.
+ * The failure for a successful answer that does not have the API's form. `isKnown`: Timberline has answered
+ * at this address before. Otherwise the address is probably wrong, and no attempt follows.
  */
 export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolean): AttemptFailure {
   const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
   return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
 
-/** The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see `unread`). */
+/**
+ * The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see
+ * `unread`).
+ */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
@@ -109,8 +124,8 @@ export interface BufferedResponse {
 const SILENCE_MS = 15_000;
 
 /**
- * Sends a request and reads the whole answer, even a slow one. The answer must begin within `patienceMs`. Rejects if no answer
- * comes, or with the signal's reason.
+ * Sends a request and reads the whole answer, even a slow one. The answer must begin within `patienceMs`.
+ * Rejects if no answer comes, or with the signal's reason.
  */
 export async function fetchBuffered(
   send: (signal: AbortSignal) => Promise<Response>,
@@ -136,7 +151,10 @@ export async function fetchBuffered(
   }
 }
 
-/** The text of a body, piece by piece. Rejects when the signal is aborted, even if a custom `fetch` ignores the signal. */
+/**
+ * The text of a body, piece by piece. Rejects when the signal is aborted, even if a custom `fetch` ignores
+ * the signal.
+ */
 export async function* piecesOf(
   body: Response["body"],
   signal: AbortSignal,

@@ -23,7 +23,8 @@ export interface TailOptions<From = Position>
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
-   * Called once, when the loop has handled everything that the log had when the live reader began. That happens in an empty log too.
+   * Called once, when the loop has handled everything that the log had when the live reader began. That
+   * happens in an empty log too.
    * @default none
    */
   readonly onCaughtUp?: () => void;
@@ -33,13 +34,18 @@ export interface TailOptions<From = Position>
    */
   readonly onStatus?: (status: "connecting" | "live") => void;
   /**
-   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other kinds.
-   * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is read `cached`
+   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other
+   * kinds.
+   * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is
+   *   read `cached`
    */
   readonly via?: Transport;
 }
 
-/** How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long polls). */
+/**
+ * How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long
+ * polls).
+ */
 type Transport = "websocket" | "events" | "poll";
 
 type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, undefined>;
@@ -49,8 +55,8 @@ const PAGE_BYTES = 65_536;
 /** The longest wait of a long poll, ms. */
 const POLL_MS = 30_000;
 /**
- * A connection or a long poll counts as failed if it ends within this time, ms. The server always waits longer, even for a log
- * that lives only for a second.
+ * A connection or a long poll counts as failed if it ends within this time, ms. The server always waits
+ * longer, even for a log that lives only for a second.
  */
 const SHORT_MS = 400;
 /** The time after which a better transport is tried again, ms. The network may have changed. */
@@ -61,8 +67,9 @@ const PING_MS = 1_000;
 /**
  * Follows a log until it is closed. Throws the problem that ends the live reader, or the signal's reason.
  *
- * A live reader begins with a request for a page, and sends another request after each lost connection. The answer has the next records,
- * or says why there are none. So it does not matter how a connection ends, or whether it opens at all.
+ * A live reader begins with a request for a page, and sends another request after each lost connection. The
+ * answer has the next records, or says why there are none. So it does not matter how a connection ends, or
+ * whether it opens at all.
  */
 export class LiveReader {
   readonly #connection: Connection;
@@ -70,7 +77,10 @@ export class LiveReader {
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
   readonly #heartbeat = new Heartbeat(PING_MS);
-  /** The transports that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or hold back event streams. */
+  /**
+   * The transports that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or
+   * hold back event streams.
+   */
   readonly #transports: readonly Transport[];
   /** How many of the transports have failed although requests work, and when the last one did. */
   #transportsFailed = 0;
@@ -83,7 +93,10 @@ export class LiveReader {
   /** The log's tail in the first page since a connection was lost. Null: there is no such page yet. */
   #liveAt: number | null = null;
   #isLive = false;
-  /** When the server last said that the log is crowded. For `RETRY_MS` after that, the live reader polls through the cache. */
+  /**
+   * When the server last said that the log is crowded. For `RETRY_MS` after that, the live reader polls
+   * through the cache.
+   */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
@@ -116,7 +129,10 @@ export class LiveReader {
     }
   }
 
-  /** A live reader delivers the same records with any consistency. So the server's hint counts, unless the caller has chosen. */
+  /**
+   * A live reader delivers the same records with any consistency. So the server's hint counts, unless the
+   * caller has chosen.
+   */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
     const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < RETRY_MS;
@@ -231,12 +247,16 @@ export class LiveReader {
 type Update = readonly WireRecord[] | "closed" | "deleted";
 
 /**
- * A connection that follows a log. The first item, which may be empty, shows that the connection is open. It finishes when the
- * connection is lost, and never throws: the request for the next page then tells the reason.
+ * A connection that follows a log. The first item, which may be empty, shows that the connection is open. It
+ * finishes when the connection is lost, and never throws: the request for the next page then tells the
+ * reason.
  */
 type Live = AsyncGenerator<Update, void, undefined>;
 
-/** Whether a live reader's last message or event says that the log itself has ended, and not only the connection. */
+/**
+ * Whether a live reader's last message or event says that the log itself has ended, and not only the
+ * connection.
+ */
 function isLogEnd(kind: string): kind is "closed" | "deleted" {
   return kind === "closed" || kind === "deleted";
 }
@@ -253,7 +273,10 @@ interface Message {
   readonly bytes?: number;
 }
 
-/** Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the caller takes pages. */
+/**
+ * Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the caller
+ * takes pages.
+ */
 async function* followSocket(
   connection: Connection,
   path: string,
@@ -290,8 +313,8 @@ async function* followSocket(
 const RENEWAL_MS_MAX = 86_400_000;
 
 /**
- * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams renew it by
- * themselves. A socket can't, because its node sleeps while it is idle.
+ * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams
+ * renew it by themselves. A socket can't, because its node sleeps while it is idle.
  */
 function keepRenewing(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
   const over = new AbortController();
@@ -311,9 +334,14 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
   return () => over.abort();
 }
 
-/** How often the server shows that it is alive while there are no new records, ms. It may take twice as long. */
+/**
+ * How often the server shows that it is alive while there are no new records, ms. It may take twice as long.
+ */
 const BEAT_MS = 10_000;
-/** The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy holds it back. */
+/**
+ * The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy
+ * holds it back.
+ */
 const SILENCE_MS = 25_000;
 
 /** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
@@ -351,7 +379,10 @@ async function* followEvents(
   }
 }
 
-/** Parses whole events into records and, if it has come, the end of the log. Each event has a name, and its data in one line. */
+/**
+ * Parses whole events into records and, if it has come, the end of the log. Each event has a name, and its
+ * data in one line.
+ */
 function updatesOf(events: string): readonly Update[] {
   const records: WireRecord[] = [];
   let name = "";

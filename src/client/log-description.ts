@@ -22,7 +22,10 @@ export interface LogDescription extends Settings {
   readonly createdAt: number;
   /** The time of its last append or change, ms since the epoch. */
   readonly timestamp: number;
-  /** The backup or the file that the log was restored from, if any. The log takes no appends until it is `whole`. */
+  /**
+   * The backup or the file that the log was restored from, if any. The log takes no appends until it is
+   * `whole`.
+   */
   readonly restored?: { readonly from: string; readonly whole: boolean } | undefined;
 }
 

@@ -43,8 +43,8 @@ import {
 export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "fencingToken">;
 
 /**
- * One log. `In` is the type of the JSON values that are appended, and `Out` the type of the values that are read. Every method
- * throws `TimberlineError`. A write that may have happened throws `OutcomeUnknownError`.
+ * One log. `In` is the type of the JSON values that are appended, and `Out` the type of the values that are
+ * read. Every method throws `TimberlineError`. A write that may have happened throws `OutcomeUnknownError`.
  */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
@@ -61,8 +61,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. The first append
-   * creates the log. If it has only JSON values, the log has the type `application/json`, and takes no texts or bytes.
+   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. The
+   * first append creates the log. If it has only JSON values, the log has the type `application/json`, and
+   * takes no texts or bytes.
    * @example
    * const { end } = await log.append({ json: { id: 1 } });
    * await log.append([{ json: { id: 2 } }, { json: { id: 3 } }], { expectedSeq: end });
@@ -107,8 +108,8 @@ export class Log<In = unknown, Out = In> {
    */
   read(options?: ReadOptions): Records<Out>;
   /**
-   * Reads the log's snapshot, if it has one, and then the records after it. If a trim passes the loop, the newer snapshot comes
-   * next. Throws `trimmed` if no snapshot covers the trimmed records.
+   * Reads the log's snapshot, if it has one, and then the records after it. If a trim passes the loop, the
+   * newer snapshot comes next. Throws `trimmed` if no snapshot covers the trimmed records.
    * @example
    * let count = 0;
    * for await (const item of log.read<number>({ from: "snapshot" })) count = item.isSnapshot ? item.json : count + 1;
@@ -122,9 +123,10 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as needed, and ends when the
-   * log is closed. Throws if the log is deleted (`log-not-found`), if its next records are `trimmed`, or if the token may not
-   * read the log. It leaves a node that hangs within three seconds, or later if the connection has been slow.
+   * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as
+   * needed, and ends when the log is closed. Throws if the log is deleted (`log-not-found`), if its next
+   * records are `trimmed`, or if the token may not read the log. It leaves a node that hangs within three
+   * seconds, or later if the connection has been slow.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;
@@ -140,8 +142,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at that position or a later
-   * one, it keeps it. Throws `beyond-tail`, and `trimmed` if the records from `before` on are not all there.
+   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at
+   * that position or a later one, it keeps it. Throws `beyond-tail`, and `trimmed` if the records from
+   * `before` on are not all there.
    * @example await log.saveSnapshot(1_000, { json: { count: 1_000 } }, { trim: true });
    */
   async saveSnapshot(
@@ -167,7 +170,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log's snapshot. The request is not repeated after a lost answer: there may be a new snapshot by then.
+   * Deletes the log's snapshot. The request is not repeated after a lost answer: there may be a new snapshot
+   * by then.
    * @example await log.deleteSnapshot();
    */
   deleteSnapshot(options: Signalled = {}): Promise<void> {
@@ -175,7 +179,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log. An existing log keeps its records and settings, but takes `retention`, `archive` and `public` if they are given.
+   * Creates the log. An existing log keeps its records and settings, but takes `retention`, `archive` and
+   * `public` if they are given.
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
@@ -220,8 +225,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Sets the fencing token: appends with another one are refused from now on. The answer's `tail` is the position at which the
-   * token took effect, also if it was set already.
+   * Sets the fencing token: appends with another one are refused from now on. The answer's `tail` is the
+   * position at which the token took effect, also if it was set already.
    * @param token the new token; null: none
    * @param options `expected`: only if this is the current token (null: none)
    * @example await log.fence("writer-2", { expected: "writer-1" });
@@ -235,7 +240,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log with its records. The request is not repeated after a lost answer: a new log may have the name by then.
+   * Deletes the log with its records. The request is not repeated after a lost answer: a new log may have the
+   * name by then.
    * @example await log.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
@@ -243,9 +249,10 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * The records that the consumer `name` has not done yet, for one `for await`. Only one worker of a consumer gets records. When
-   * that worker ends or dies, another one takes over. A record is done when the loop asks for the next one. If the loop ends
-   * before that, the record comes again. Throws the problem that ends the work, such as `trimmed`, or the signal's reason.
+   * The records that the consumer `name` has not done yet, for one `for await`. Only one worker of a consumer
+   * gets records. When that worker ends or dies, another one takes over. A record is done when the loop asks
+   * for the next one. If the loop ends before that, the record comes again. Throws the problem that ends the
+   * work, such as `trimmed`, or the signal's reason.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
@@ -291,7 +298,10 @@ export interface SnapshotOptions extends Signalled {
 export interface SnapshotSaved {
   /** The position of the log's snapshot now. */
   readonly before: number;
-  /** False: the log had a snapshot at this position or a later one, maybe from an earlier attempt, and keeps it. */
+  /**
+   * False: the log had a snapshot at this position or a later one, maybe from an earlier attempt, and keeps
+   * it.
+   */
   readonly stored: boolean;
 }
 

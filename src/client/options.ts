@@ -1,7 +1,8 @@
 /**
- * A bearer token, or a function that gives one. The client keeps the function's token until it is about to expire (the claim
- * `exp` of a signed token). So don't share a client between users. If the server refuses a token, the function is called again,
- * with the refused token. If the function throws, the request fails with that error, but a live reader that has begun tries again.
+ * A bearer token, or a function that gives one. The client keeps the function's token until it is about to
+ * expire (the claim `exp` of a signed token). So don't share a client between users. If the server refuses a
+ * token, the function is called again, with the refused token. If the function throws, the request fails with
+ * that error, but a live reader that has begun tries again.
  */
 export type TokenSource = string | ((refused?: string) => string | Promise<string>);
 
@@ -31,17 +32,17 @@ export interface TimberlineOptions {
   /** The token for all requests. A local cluster needs none. @default no token */
   readonly token?: TokenSource | undefined;
   /**
-   * How long the client retries a request, if retries are safe, ms. Keep it above 10,000, so that a request outlasts an election.
-   * With less, more writes end in an `OutcomeUnknownError`.
+   * How long the client retries a request, if retries are safe, ms. Keep it above 10,000, so that a request
+   * outlasts an election. With less, more writes end in an `OutcomeUnknownError`.
    *
-   * Without this option, an address that has never answered as Timberline counts as wrong. A request to it fails at once if
-   * another program answers, or if nothing could be sent (only Node and Bun report this).
+   * Without this option, an address that has never answered as Timberline counts as wrong. A request to it
+   * fails at once if another program answers, or if nothing could be sent (only Node and Bun report this).
    * @default 60_000
    */
   readonly retryForMs?: number;
   /**
-   * Whether an append creates a missing log. Creating needs a token with the action `admin`. With `false` the append fails with
-   * `log-not-found`, so a mistyped name is noticed.
+   * Whether an append creates a missing log. Creating needs a token with the action `admin`. With `false` the
+   * append fails with `log-not-found`, so a mistyped name is noticed.
    * @default true
    */
   readonly createsLogs?: boolean;
@@ -50,13 +51,14 @@ export interface TimberlineOptions {
   /** Called after each attempt of a request. @default none */
   readonly onAttempt?: (attempt: Attempt) => void;
   /**
-   * Sends the requests, for example through a service binding. With this option, live readers and producers use no WebSocket unless
-   * `WebSocket` is given too.
+   * Sends the requests, for example through a service binding. With this option, live readers and producers
+   * use no WebSocket unless `WebSocket` is given too.
    * @default the global fetch
    */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;
   /**
-   * Opens the WebSockets. With null, live readers are event streams, and a producer has only one batch in flight, which is slower.
+   * Opens the WebSockets. With null, live readers are event streams, and a producer has only one batch in
+   * flight, which is slower.
    * @default the global WebSocket
    */
   readonly WebSocket?: typeof WebSocket | null;
@@ -64,7 +66,10 @@ export interface TimberlineOptions {
 
 /** The option that every method takes. */
 export interface Signalled {
-  /** Aborts the request: the promise rejects with the signal's reason. A write that was sent may still happen. @default none */
+  /**
+   * Aborts the request: the promise rejects with the signal's reason. A write that was sent may still
+   * happen. @default none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 

@@ -10,7 +10,9 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
 
-/** How long to wait before attempt `attempt + 1`, ms: random, so that clients do not come back all at once. */
+/**
+ * How long to wait before attempt `attempt + 1`, ms: random, so that clients do not come back all at once.
+ */
 export function backoffMs(attempt: number): number {
   return Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** attempt);
 }
@@ -34,10 +36,11 @@ class Stops extends Set<() => void> {
 const stopsOf = new WeakMap<AbortSignal, Stops>();
 
 /**
- * Calls `stop` when the signal is aborted, or at once if it already is. Returns a function that ends the wait.
+ * Calls `stop` when the signal is aborted, or at once if it already is. Returns a function that ends the
+ * wait.
  *
- * A signal may live for months, and serve many requests at once. It gets one listener for all of them: Node warns of more than
- * ten listeners, and Node 20 leaks memory with each `AbortSignal.any` of a signal.
+ * A signal may live for months, and serve many requests at once. It gets one listener for all of them: Node
+ * warns of more than ten listeners, and Node 20 leaks memory with each `AbortSignal.any` of a signal.
  */
 export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
   const stops = stopsOf.get(signal) ?? new Stops();

@@ -8,7 +8,8 @@ import { Delivery } from "./delivery.ts";
 /** Who a producer is, and how it gathers records into batches. */
 export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
   /**
-   * Ends the producer at once. Records that were sent and have no answer yet fail with an `OutcomeUnknownError`.
+   * Ends the producer at once. Records that were sent and have no answer yet fail with an
+   * `OutcomeUnknownError`.
    * @default none
    */
   readonly signal?: AbortSignal | undefined;
@@ -17,11 +18,11 @@ export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
 const room = Promise.resolve();
 
 /**
- * Appends many records fast, in the order of the calls, each exactly once. It gathers them into batches, and has many batches
- * in flight. Close it at the end.
+ * Appends many records fast, in the order of the calls, each exactly once. It gathers them into batches, and
+ * has many batches in flight. Close it at the end.
  *
- * If the log can't take a value or its batch, only that value or batch fails. Any other failure ends the producer, and no later
- * record is stored.
+ * If the log can't take a value or its batch, only that value or batch fails. Any other failure ends the
+ * producer, and no later record is stored.
  * @example
  * await using producer = log.producer();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
@@ -43,11 +44,11 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Appends a record. The promise resolves with the record's position, or rejects with the reason. You may await it, or leave the
-   * failures to `flush` and `close`. The problem `batch-trimmed` is not a failure: the record was stored, and is trimmed by now.
-   * Throws if the producer is closed.
-   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more. It does so even
-   * if an earlier record failed: call `flush` first to be sure of them.
+   * Appends a record. The promise resolves with the record's position, or rejects with the reason. You may
+   * await it, or leave the failures to `flush` and `close`. The problem `batch-trimmed` is not a failure: the
+   * record was stored, and is trimmed by now. Throws if the producer is closed.
+   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more.
+   *   It does so even if an earlier record failed: call `flush` first to be sure of them.
    * @example
    * producer.append({ json: { word: "Hello" } });
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
@@ -69,8 +70,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is room for more records. Call it between appends, so that memory stays bounded. Throws as `flush` does if
-   * the producer has ended.
+   * Waits until there is room for more records. Call it between appends, so that memory stays bounded. Throws
+   * as `flush` does if the producer has ended.
    * @example
    * for (let id = 0; id < 1_000_000; id++) {
    *   producer.append({ json: { id } });

@@ -9,7 +9,10 @@ import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
 
-/** A position in a log: a sequence number, an end of the log, the last N records, or a time (ms since the epoch). */
+/**
+ * A position in a log: a sequence number, an end of the log, the last N records, or a time (ms since the
+ * epoch).
+ */
 export type Position =
   | number
   | "earliest"
@@ -35,10 +38,11 @@ export interface ReadOptions<From = Position> {
   /** Where to end: no record at or after this sequence number is read. @default the log's tail */
   readonly until?: number;
   /**
-   * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has, which saves a round
-   * trip between regions but may miss the newest appends. `local` always sees what this client has appended or read, except for
-   * records that the client got through a live reader. `cached` sees what was true at most two seconds ago, and reaches no node if other
-   * readers ask the same. A client that reads a public log without a token always reads `cached`.
+   * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has,
+   * which saves a round trip between regions but may miss the newest appends. `local` always sees what this
+   * client has appended or read, except for records that the client got through a live reader. `cached` sees
+   * what was true at most two seconds ago, and reaches no node if other readers ask the same. A client that
+   * reads a public log without a token always reads `cached`.
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local" | "cached" | undefined;
@@ -51,11 +55,15 @@ export interface PageOptions extends ReadOptions<Start> {
   /** The most records in the page. @default 1_000 */
   readonly limit?: number;
   /**
-   * The most stored bytes in the page, in whole batches. The first batch always fits. Lower it for a slow connection.
+   * The most stored bytes in the page, in whole batches. The first batch always fits. Lower it for a slow
+   * connection.
    * @default 1_048_576
    */
   readonly maxBytes?: number;
-  /** How long to wait if there is no record yet, ms; at most 30,000. A long wait costs less than many requests. @default 0 */
+  /**
+   * How long to wait if there is no record yet, ms; at most 30,000. A long wait costs less than many
+   * requests. @default 0
+   */
   readonly waitMs?: number;
   /**
    * Reads a log that does not exist yet as an empty one, so that the reader can wait for its first record. A
@@ -102,7 +110,10 @@ export function consistencyParameters(
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
 }
 
-/** As `consistencyParameters`, for records. A chosen `linearizable` is sent too, because it is not the default of a public log. */
+/**
+ * As `consistencyParameters`, for records. A chosen `linearizable` is sent too, because it is not the default
+ * of a public log.
+ */
 export const recordsQuery = (
   connection: Connection,
   consistency: ReadOptions["consistency"],
@@ -131,8 +142,8 @@ const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
 const CACHED_MS = 2_000;
 
 /**
- * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets the newer
- * snapshot instead.
+ * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets
+ * the newer snapshot instead.
  */
 export async function pageOfLoop(
   connection: Connection,
@@ -151,15 +162,16 @@ export async function pageOfLoop(
     // Without a token it is cached anyway, and so it may be from before the trim.
     if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
       page = await pause(CACHED_MS, options.signal).then(read);
-    // Without a snapshot, these are the records of a new log with the same name. They don't continue the loop's state.
+    // Without a snapshot, these are the records of a new log with the same name. They don't continue the
+    // loop's state.
     if (!page.snapshot) throw error;
     return page;
   }
 }
 
 /**
- * A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was appended. A snapshot is the
- * first line.
+ * A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was
+ * appended. A snapshot is the first line.
  */
 export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
@@ -210,7 +222,10 @@ function fromParameter(position: Start): string {
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
-/** Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for one page. */
+/**
+ * Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for
+ * one page.
+ */
 export async function* readPages<
   Options extends ReadOptions<Start>,
   Found extends Pick<Page, "next" | "tail">,
@@ -265,8 +280,8 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
 type Result<Item> = IteratorResult<Item, undefined>;
 
 /**
- * Gives the records of pages one by one. A generator would cost several times as much for each record, and could not be stopped
- * while it waits.
+ * Gives the records of pages one by one. A generator would cost several times as much for each record, and
+ * could not be stopped while it waits.
  */
 class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, undefined> {
   readonly #stop = new AbortController();

@@ -2,7 +2,10 @@ import { parseWithRecords, toBase64Url } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
-/** The sub-protocol of sessions and live readers, and the prefix of the sub-protocol with a token (docs/guides/browsers.md). */
+/**
+ * The sub-protocol of sessions and live readers, and the prefix of the sub-protocol with a token
+ * (docs/guides/browsers.md).
+ */
 const PROTOCOL = "timberline.v1";
 const TOKEN_PROTOCOL = "timberline.bearer.";
 
@@ -22,11 +25,11 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
 }
 
 /**
- * Decides when a silent socket is lost. A region that hangs closes no socket, so only pings can tell. Silence is counted in beats
- * of a timer, so a blocked event loop or a throttled tab adds only one beat.
+ * Decides when a silent socket is lost. A region that hangs closes no socket, so only pings can tell. Silence
+ * is counted in beats of a timer, so a blocked event loop or a throttled tab adds only one beat.
  *
- * A WebSocket shows nothing of a message until all of it has come, so a slow link looks like a hang. That is why the timeout is
- * twice the longest recent silence, also of earlier sockets.
+ * A WebSocket shows nothing of a message until all of it has come, so a slow link looks like a hang. That is
+ * why the timeout is twice the longest recent silence, also of earlier sockets.
  */
 export class Heartbeat {
   readonly intervalMs: number;
@@ -74,8 +77,8 @@ export class Socket<Message> {
   }
 
   /**
-   * Begins to connect. A connection that can't be opened acts like a lost one. The signal closes the socket. Throws the signal's
-   * reason if it is aborted already.
+   * Begins to connect. A connection that can't be opened acts like a lost one. The signal closes the socket.
+   * Throws the signal's reason if it is aborted already.
    */
   static async to<Message>(
     connection: Connection,

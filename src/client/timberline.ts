@@ -14,7 +14,9 @@ import { consistencyParameters, type ReadOptions } from "./reading.ts";
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
   readonly prefix?: string;
-  /** Only logs whose names contain this, in upper or lower case. It is slower than `prefix`. @default any name */
+  /**
+   * Only logs whose names contain this, in upper or lower case. It is slower than `prefix`. @default any name
+   */
   readonly contains?: string;
   /** Only the forks of the log with this name, and at most the newest 1,000. @default forks and other logs */
   readonly forksOf?: string;
@@ -51,8 +53,8 @@ const POOLS_MAX = 1_000;
 const IDLE_WAIT_MS = 20_000;
 
 /**
- * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them, and it reuses the
- * producers of its appends.
+ * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them,
+ * and it reuses the producers of its appends.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
@@ -150,10 +152,15 @@ export class Timberline {
   }
 }
 
-/** A token that expires within this time is replaced before it is used, ms. The request takes time, and clocks differ. */
+/**
+ * A token that expires within this time is replaced before it is used, ms. The request takes time, and clocks
+ * differ.
+ */
 const SPARE_MS = 10_000;
 
-/** Caches the tokens of a function: it is called again only if its last token was refused, or expires soon. */
+/**
+ * Caches the tokens of a function: it is called again only if its last token was refused, or expires soon.
+ */
 function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   if (typeof source !== "function") return source;
   let last: Promise<string> | null = null;

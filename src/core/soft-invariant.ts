@@ -1,6 +1,7 @@
 /**
- * Soft invariants guard bookkeeping, such as counters and positions. A broken one is an error in this program, but it endangers no
- * record. So production only counts it, while tests, the simulator and local clusters stop. Consensus uses `invariant`, which always stops.
+ * Soft invariants guard bookkeeping, such as counters and positions. A broken one is an error in this
+ * program, but it endangers no record. So production only counts it, while tests, the simulator and local
+ * clusters stop. Consensus uses `invariant`, which always stops.
  */
 export const softInvariants = {
   /** How often a soft invariant was broken in this isolate. */

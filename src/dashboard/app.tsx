@@ -34,7 +34,10 @@ const nodes: View = { name: "cluster", title: "Nodes", Content: ClusterView, nee
 /** The views under "Cluster". */
 const clusterViews: readonly View[] = [nodes, { name: "rates", title: "Rates", Content: Rates }];
 
-/** The guide is not in the navigation: other views link to it. It asks the cluster for nothing, so it needs no token. */
+/**
+ * The guide is not in the navigation: other views link to it. It asks the cluster for nothing, so it needs no
+ * token.
+ */
 const guide: View = { name: "incidents", title: "Incidents", Content: Incidents };
 
 /** Where a token is kept until the tab is closed. */

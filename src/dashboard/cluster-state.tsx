@@ -25,13 +25,16 @@ export const NODE_TIMEOUT_MS = 3_000;
 const LATE_MS = 5_000;
 
 /**
- * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this to show the cluster's
- * health, or that something is live.
+ * What is known about the cluster, and whether that is still current. Every part of the dashboard uses this
+ * to show the cluster's health, or that something is live.
  */
 interface ClusterState extends QueryState<ClusterStatus> {
   /** `value` is what the nodes say now. False: it is old, or there is none. */
   readonly isCurrent: boolean;
-  /** No leader confirms what a node has, in at least one shard, so there may be newer records. False if that is not known. */
+  /**
+   * No leader confirms what a node has, in at least one shard, so there may be newer records. False if that
+   * is not known.
+   */
   readonly isLeaderless: boolean;
   /** The one verdict; null: it is not known now. */
   readonly health: Health | null;

@@ -10,7 +10,10 @@ export interface QueryState<T> {
   readonly value?: T;
   /** When it came, ms since the epoch. */
   readonly at?: number;
-  /** Why the last attempt was refused or failed; undefined: no failure. `HealthBanner` reports an API that does not answer. */
+  /**
+   * Why the last attempt was refused or failed; undefined: no failure. `HealthBanner` reports an API that
+   * does not answer.
+   */
   readonly error?: unknown;
   /** Asks again at once. */
   readonly refetch: () => void;
@@ -20,9 +23,9 @@ export interface QueryState<T> {
 const RETRY_MS = 1_000;
 
 /**
- * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it asks again that long
- * after each answer, while the dashboard is visible. A dashboard that nobody uses asks less often. `isCostly` ends the
- * polling after an answer that took too much work.
+ * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it
+ * asks again that long after each answer, while the dashboard is visible. A dashboard that nobody uses asks
+ * less often. `isCostly` ends the polling after an answer that took too much work.
  */
 export function useQuery<T>(
   ask: (signal: AbortSignal) => Promise<T>,
@@ -62,7 +65,9 @@ export function useQuery<T>(
   return { ...answer, refetch: () => setRound((before) => before + 1) };
 }
 
-/** Whether somebody has used the dashboard lately. `App` calls it once, and the session tells all other parts. */
+/**
+ * Whether somebody has used the dashboard lately. `App` calls it once, and the session tells all other parts.
+ */
 export function useUserActivity(): boolean {
   const [isUserActive, setUserActive] = useState(true);
   useEffect(() => {
@@ -91,9 +96,9 @@ export interface Polled<T> {
 }
 
 /**
- * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such history, so a view
- * that is opened again continues it. A history is about one shard, and begins again for another. `at` is when the answer
- * came, which may be before its view was opened.
+ * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such
+ * history, so a view that is opened again continues it. A history is about one shard, and begins again for
+ * another. `at` is when the answer came, which may be before its view was opened.
  */
 export function historyHook<T, H>(
   add: (history: readonly H[], before: Polled<T>, now: Polled<T>) => readonly H[],

@@ -1,6 +1,6 @@
 /**
- * How often the dashboard polls. Each request is billed: a status each second would use up the free plan's daily requests in nine
- * hours.
+ * How often the dashboard polls. Each request is billed: a status each second would use up the free plan's
+ * daily requests in nine hours.
  */
 
 /** How often the nodes are asked how they are, ms: in the view that shows them, and in the other views. */

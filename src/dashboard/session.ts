@@ -12,7 +12,10 @@ export interface Access {
   readonly client: Timberline;
   /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
   readonly prefix: string;
-  /** Whether the token allows an action on a log, or on the cluster if no log is given. True if only the server knows. */
+  /**
+   * Whether the token allows an action on a log, or on the cluster if no log is given. True if only the
+   * server knows.
+   */
   readonly allows: (action: "append" | "admin", log?: string) => boolean;
 }
 

@@ -19,7 +19,10 @@ import {
 /** The most rows of the table. Any other tenant can be looked up. */
 const SHOWN_MAX = 100;
 
-/** The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each answer. */
+/**
+ * The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each
+ * answer.
+ */
 export function Tenants() {
   const { client, prefix: own, allows } = useSession();
   const cluster = client.cluster();

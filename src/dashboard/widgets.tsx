@@ -51,7 +51,10 @@ export function Check({ label, ...input }: FieldProps) {
   );
 }
 
-/** The attributes of a field for a limit, which the person gives in multiples of `unit`. An empty field means no limit. */
+/**
+ * The attributes of a field for a limit, which the person gives in multiples of `unit`. An empty field means
+ * no limit.
+ */
 export function limitField(limit: number | null | undefined, unit = 1) {
   const defaultValue = typeof limit === "number" ? String(limit / unit) : "";
   return { type: "number", min: 0, step: unit === 1 ? 1 : "any", defaultValue } as const;
@@ -80,8 +83,8 @@ export interface ConfirmedAction {
 const Confirm = createContext<(change: ConfirmedAction) => void>(() => undefined);
 
 /**
- * Shows the dialogs of its children. A dialog that is rendered next to its button would get the style of a table cell, and would
- * vanish with the row.
+ * Shows the dialogs of its children. A dialog that is rendered next to its button would get the style of a
+ * table cell, and would vanish with the row.
  */
 export function DialogHost({ children }: { readonly children: ComponentChildren }) {
   const [change, setChange] = useState<ConfirmedAction | null>(null);
@@ -156,7 +159,10 @@ interface MenuProps {
   readonly onDone: () => void;
 }
 
-/** A button with a list of changes. Changes that can't be undone stand apart, at its end. A dialog closes the list. */
+/**
+ * A button with a list of changes. Changes that can't be undone stand apart, at its end. A dialog closes the
+ * list.
+ */
 export function Menu({ of, changes, onDone }: MenuProps) {
   const id = useId();
   if (changes.length === 0) return null;
@@ -290,7 +296,10 @@ export function ErrorNotice({ of: error }: { readonly of: unknown }) {
   );
 }
 
-/** A time, ms since the epoch. Without children it shows its distance from now. The tooltip has the exact time. */
+/**
+ * A time, ms since the epoch. Without children it shows its distance from now. The tooltip has the exact
+ * time.
+ */
 export function Time({ at, children }: { readonly at: number; readonly children?: ComponentChildren }) {
   const date = new Date(at);
   return (

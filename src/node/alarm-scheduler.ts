@@ -35,7 +35,8 @@ export class AlarmScheduler {
       return;
     }
     const { role } = raft.state;
-    // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the past.
+    // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the
+    // past.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? now() + options.heartbeatMs : raft.wakeAt();
     if (dueAt !== null) host.wakeAt(this.#clock.toWall(dueAt));
@@ -43,9 +44,10 @@ export class AlarmScheduler {
   }
 
   /**
-   * Defers the alarm of a node that has just woken, and returns whether it is deferred. Most nodes sleep again after a moment.
-   * An alarm costs a write, and a request when it fires, so at first a timer replaces it. If the timer is lost with the object's
-   * memory, the next event sets the alarm. A sleeping shard whose leader dies also waits for the next event.
+   * Defers the alarm of a node that has just woken, and returns whether it is deferred. Most nodes sleep
+   * again after a moment. An alarm costs a write, and a request when it fires, so at first a timer replaces
+   * it. If the timer is lost with the object's memory, the next event sets the alarm. A sleeping shard whose
+   * leader dies also waits for the next event.
    */
   #defer(): boolean {
     const { host, raft, options } = this.#deps;

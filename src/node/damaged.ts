@@ -11,8 +11,8 @@ const WAKE_MS = 5_000;
 type Known = Pick<Identity, "configuration" | "configurationIndex">;
 
 /**
- * A node that has found a bad checksum (decision 30). It never votes, leads, stores an entry or serves a read again. It keeps its
- * rows for a salvage, and names the members that it knew, so that Workers find them.
+ * A node that has found a bad checksum (decision 30). It never votes, leads, stores an entry or serves a read
+ * again. It keeps its rows for a salvage, and names the members that it knew, so that Workers find them.
  */
 export class Damaged {
   readonly #host: Host;
@@ -44,7 +44,10 @@ export class Damaged {
       if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
   }
 
-  /** How its status differs from that of a node that is only prepared. Its stored term may be wrong, and would hide the leader. */
+  /**
+   * How its status differs from that of a node that is only prepared. Its stored term may be wrong, and would
+   * hide the leader.
+   */
   get status(): Partial<Status> {
     if (this.boot === null || this.known === null) return {};
     const { configuration, configurationIndex } = this.known;

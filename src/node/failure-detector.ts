@@ -3,7 +3,9 @@ import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { NodeDeps } from "./host.ts";
 
-/** A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message. */
+/**
+ * A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message.
+ */
 const SILENCE_SHARE = 0.8;
 
 /** A ping in flight. */
@@ -11,16 +13,19 @@ interface Ping {
   readonly leader: NodeId;
   readonly term: Term;
   isAnswered: boolean;
-  /** Whether the leader has sent a message of its own since. Its calls may hang while its answers get through. */
+  /**
+   * Whether the leader has sent a message of its own since. Its calls may hang while its answers get through.
+   */
   isHeard: boolean;
   readonly cancelTimer: () => void;
   readonly waiters: (() => void)[];
 }
 
 /**
- * Lets a follower find out that its leader is gone while a client waits, long before the election timeout (decision 31). Any doubt
- * leads to a ping, and only a failed ping of its own makes a node campaign or grant a pre-vote early. So a leader is replaced only if
- * a majority can't reach it. Only timing depends on this class: to consensus, a suspicion is an election timeout.
+ * Lets a follower find out that its leader is gone while a client waits, long before the election timeout
+ * (decision 31). Any doubt leads to a ping, and only a failed ping of its own makes a node campaign or grant
+ * a pre-vote early. So a leader is replaced only if a majority can't reach it. Only timing depends on this
+ * class: to consensus, a suspicion is an election timeout.
  */
 export class FailureDetector {
   readonly #deps: NodeDeps;
@@ -52,8 +57,9 @@ export class FailureDetector {
   }
 
   /**
-   * Whether to drop a message. A leader that nobody can reach may still send heartbeats, and each would end the election. So a node
-   * ignores a leader that has left a ping unanswered, but only briefly, and only until it answers anything: the fault may be this node's.
+   * Whether to drop a message. A leader that nobody can reach may still send heartbeats, and each would end
+   * the election. So a node ignores a leader that has left a ping unanswered, but only briefly, and only
+   * until it answers anything: the fault may be this node's.
    */
   ignores({ type, term, from }: Message): boolean {
     const isOfSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
@@ -79,8 +85,8 @@ export class FailureDetector {
   }
 
   /**
-   * Watches the leader while a forwarded request waits for it. Calls `abandon` if the request is overdue and a newer term has begun.
-   * Returns a function that ends the watch.
+   * Watches the leader while a forwarded request waits for it. Calls `abandon` if the request is overdue and
+   * a newer term has begun. Returns a function that ends the watch.
    */
   watch(abandon: () => void): () => void {
     const { host, raft, now, enter } = this.#deps;
@@ -147,7 +153,10 @@ export class FailureDetector {
     for (const done of ping.waiters) done();
   }
 
-  /** Another node wants to lead. Nodes that suspect a leader do so at the same moment, so random timeouts don't keep them apart. */
+  /**
+   * Another node wants to lead. Nodes that suspect a leader do so at the same moment, so random timeouts
+   * don't keep them apart.
+   */
   #preVoted(message: PreVote): void {
     const { raft, now } = this.#deps;
     const { id, leader, role, currentTerm, lastTerm, lastIndex, configuration } = raft.state;

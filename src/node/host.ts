@@ -14,13 +14,15 @@ import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
 
 /**
- * What a node needs from the world. A Durable Object provides it, and so does the simulator. Every method returns at
- * once. The host holds back all that leaves the node (`send`, `forward`, answers) until all earlier writes are durable:
- * the platform's output gate.
+ * What a node needs from the world. A Durable Object provides it, and so does the simulator. Every method
+ * returns at once. The host holds back all that leaves the node (`send`, `forward`, answers) until all
+ * earlier writes are durable: the platform's output gate.
  */
 export interface Host {
   readonly storage: Storage;
-  /** Space to drop when the platform's storage is full. Null: the storage always reaches its configured size. */
+  /**
+   * Space to drop when the platform's storage is full. Null: the storage always reaches its configured size.
+   */
   readonly ballast: Ballast | null;
   /** Null: there is no archive. */
   readonly archive: ObjectStore | null;
@@ -31,11 +33,17 @@ export interface Host {
   random(): number;
   /** Sends messages to a peer. Its answers arrive by `Node.receive`, a failure by `Node.unreachable`. */
   send(to: NodeId, messages: readonly Message[]): void;
-  /** Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer in time. */
+  /**
+   * Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer
+   * in time.
+   */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /** As `forward`, for a node that is no peer. That node may forward the request to its leader. */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it may get lost. */
+  /**
+   * Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it
+   * may get lost.
+   */
   updateBootstrapRecord(id: NodeId): void;
   /** Calls `done` once all that has been written so far is durable. */
   sync(done: () => void): void;
@@ -66,7 +74,9 @@ export interface HandlerHost {
 export interface NodeDeps {
   readonly host: Host;
   readonly raft: Raft;
-  /** Unlike the host's storage, this one also shows the entries that the current cycle has not written yet. */
+  /**
+   * Unlike the host's storage, this one also shows the entries that the current cycle has not written yet.
+   */
   readonly storage: Storage;
   readonly splits: Splits;
   readonly identity: Identity;
@@ -74,7 +84,9 @@ export interface NodeDeps {
   readonly counters: NodeCounters;
   /** Writes what consensus asks for, so that it can continue. Call it within a cycle. */
   readonly write: () => void;
-  /** Proposes an entry for which no request waits. Call it within a cycle. False: the leader accepts no more. */
+  /**
+   * Proposes an entry for which no request waits. Call it within a cycle. False: the leader accepts no more.
+   */
   readonly propose: (entry: LogEntry) => boolean;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
@@ -83,11 +95,15 @@ export interface NodeDeps {
 }
 
 /**
- * Where segments are kept: objects outside the cluster, which never change once they are written. Each call returns at once,
- * and calls back once, in bounded time. A call that failed may still take effect, also much later.
+ * Where segments are kept: objects outside the cluster, which never change once they are written. Each call
+ * returns at once, and calls back once, in bounded time. A call that failed may still take effect, also much
+ * later.
  */
 export interface ObjectStore {
-  /** Writes an object, unless an object with this name exists. Only `get` can tell whether the write succeeded. */
+  /**
+   * Writes an object, unless an object with this name exists. Only `get` can tell whether the write
+   * succeeded.
+   */
   put(name: string, bytes: Uint8Array, done: () => void): void;
   /** A range of an object; null: it can't be read now, or there is no such object. */
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void;

@@ -54,7 +54,9 @@ export class NodeCounters implements Counters {
     this.#now = now;
   }
 
-  /** The counts so far. The lost calls of each present peer start at 0, for the same reason as the failures. */
+  /**
+   * The counts so far. The lost calls of each present peer start at 0, for the same reason as the failures.
+   */
   measures({ id, configuration }: State) {
     const peers = membersOf(configuration).filter((peer) => peer !== id);
     const lostCalls = { ...zeros(peers), ...this.#counts.lostCalls };
@@ -80,7 +82,10 @@ export class NodeCounters implements Counters {
     this.rows += append.length + (snapshot?.rows.length ?? 0) + (isNodeWritten ? 1 : 0);
   }
 
-  /** Counts elections, new leaders, and the time without a leader. Call it whenever consensus may have changed. */
+  /**
+   * Counts elections, new leaders, and the time without a leader. Call it whenever consensus may have
+   * changed.
+   */
   watchLeader({ role, currentTerm, leader }: State): void {
     const now = this.#now();
     if (role.name === "candidate" && this.#ownTerm !== currentTerm) {
@@ -158,7 +163,10 @@ function increment(counts: Record<string, number>, key: string | number): void {
 const msSince = (since: number | null, now: number): number =>
   since === null ? 0 : Math.max(0, now - since);
 
-/** The buckets reach from a read in memory to a wait for an election. They are finest around the round trips between regions. */
+/**
+ * The buckets reach from a read in memory to a wait for an election. They are finest around the round trips
+ * between regions.
+ */
 const boundsMs: readonly number[] = [5, 10, 25, 50, 75, 100, 150, 200, 300, 500, 1_000, 2_500, 5_000, 10_000];
 
 class Histogram implements Durations {
@@ -174,7 +182,10 @@ class Histogram implements Durations {
   }
 }
 
-/** The round trip to a peer is the shortest of its last `CALLS_MAX` calls. Longer calls include a disk or a busy node. */
+/**
+ * The round trip to a peer is the shortest of its last `CALLS_MAX` calls. Longer calls include a disk or a
+ * busy node.
+ */
 const CALLS_MAX = 16;
 
 /** Counts what only a node's Durable Object sees: what Cloudflare bills, and how long calls to peers take. */
@@ -236,7 +247,10 @@ export class ObjectCounters {
   }
 }
 
-/** The log line for a traced request: what was asked, and the result at this node. Null: the request has no trace. */
+/**
+ * The log line for a traced request: what was asked, and the result at this node. Null: the request has no
+ * trace.
+ */
 export function servedLine(
   request: Request,
   answer: Answer,

@@ -12,9 +12,10 @@ import { type MemberDeps, wire } from "./wiring.ts";
 type Input = () => void;
 
 /**
- * The drive loop of a node that takes part in a shard, like the `Ready` loop of etcd. It feeds consensus, does the writes that
- * consensus asks for, sends its messages, and answers waiting requests. All inputs that arrive during a write form one cycle.
- * A cycle may write several times, but it has one round of messages, and waits for the disk at most once (group commit).
+ * The drive loop of a node that takes part in a shard, like the `Ready` loop of etcd. It feeds consensus,
+ * does the writes that consensus asks for, sends its messages, and answers waiting requests. All inputs that
+ * arrive during a write form one cycle. A cycle may write several times, but it has one round of messages,
+ * and waits for the disk at most once (group commit).
  *
  * Requests enter through `requests/admission.ts`. The background tasks are in `tasks/task-list.ts`.
  */
@@ -24,8 +25,9 @@ export class Member {
   /** The output of the current cycle. */
   #outbox = new CycleOutput();
   /**
-   * What the current cycle has written. `before`: something that is stored before the messages are sent. `behind`: only entries,
-   * which are stored after the messages are sent. `removed`: the cycle only removed rows.
+   * What the current cycle has written. `before`: something that is stored before the messages are sent.
+   * `behind`: only entries, which are stored after the messages are sent. `removed`: the cycle only removed
+   * rows.
    */
   #wrote: "before" | "behind" | "removed" | null = null;
   /** Writes that are not durable yet. */
@@ -39,7 +41,10 @@ export class Member {
     this.deps = wire(host, options, boot, { enter, write: () => this.#takeReady() });
   }
 
-  /** Runs a cycle, unless a write is in flight. Inputs that arrive during a write wait, and then form one cycle. */
+  /**
+   * Runs a cycle, unless a write is in flight. Inputs that arrive during a write wait, and then form one
+   * cycle.
+   */
   #drain(): void {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
@@ -56,13 +61,14 @@ export class Member {
       // Each write is atomic, and a crash between two writes is no worse than a crash after both.
       this.#step(inputs);
     } catch (error) {
-      // The cause may be that a newer instance has replaced this one: then messages can contradict this instance's state.
+      // The cause may be that a newer instance has replaced this one: then messages can contradict this
+      // instance's state.
       storage.assertCurrent();
       throw error;
     }
-    // A newer instance of this object may have voted in a later term. Then this instance must not confirm reads, answer peers, or
-    // report commits. Every write also detects a newer instance. If the messages only bring entries, the write just after them
-    // detects it soon enough.
+    // A newer instance of this object may have voted in a later term. Then this instance must not confirm
+    // reads, answer peers, or report commits. Every write also detects a newer instance. If the messages only
+    // bring entries, the write just after them detects it soon enough.
     const isNew = this.#wrote === null || raft.state.commitIndex > commitIndex;
     const isProved = this.#wrote === "before" || this.#wrote === "removed";
     if (isNew && !isProved && !outbox.isEmpty) storage.assertCurrent();
@@ -98,13 +104,14 @@ export class Member {
     raft.replicate(now(), maySleep && !alarm.isKeptAwake);
     this.#takeReady();
     this.#compact(sleepState !== null && sleepState === raft.state.sleepState);
-    // A leader sends its peers the same entries at the same time, unless one lags. So committed entries count as sent.
+    // A leader sends its peers the same entries at the same time, unless one lags. So committed entries count
+    // as sent.
     log.shrink(raft.state.role.name === "leader" ? raft.state.commitIndex : raft.state.lastIndex);
   }
 
   /**
-   * Takes the output of consensus, and writes it. The next input sees the write at once, even if the write is stored only after
-   * the messages are sent.
+   * Takes the output of consensus, and writes it. The next input sees the write at once, even if the write is
+   * stored only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
     const { raft, storage, log, splits, counters, compaction, storageLimit } = this.deps;
@@ -126,7 +133,10 @@ export class Member {
     this.#outbox.add(afterPersist, reply);
   }
 
-  /** Adds the hints to the write of a leader that falls asleep, because the leader may lose its memory before it wakes. */
+  /**
+   * Adds the hints to the write of a leader that falls asleep, because the leader may lose its memory before
+   * it wakes.
+   */
   #withHints(persist: Persist): Write {
     const { role, sleepState } = this.deps.raft.state;
     if (role.name !== "leader" || sleepState === null || persist.sleep === null) return persist;
@@ -135,8 +145,9 @@ export class Member {
   }
 
   /**
-   * A candidate's vote for itself and a leader's own copy count only when they are durable. New requests gather meanwhile. A
-   * follower waits only if it commits by itself. Otherwise the output gate holds back its answers.
+   * A candidate's vote for itself and a leader's own copy count only when they are durable. New requests
+   * gather meanwhile. A follower waits only if it commits by itself. Otherwise the output gate holds back its
+   * answers.
    */
   #awaitDisk(): void {
     const { raft, host, now } = this.deps;
@@ -155,8 +166,9 @@ export class Member {
   }
 
   /**
-   * Compacts the log. This comes after the messages are made, because they may need the compacted entries. A follower also
-   * compacts as it falls asleep, and may remove rows while it is asleep: no other node notices that.
+   * Compacts the log. This comes after the messages are made, because they may need the compacted entries. A
+   * follower also compacts as it falls asleep, and may remove rows while it is asleep: no other node notices
+   * that.
    */
   #compact(staysAsleep: boolean): void {
     const { compaction, logs, quotas } = this.deps;
@@ -169,7 +181,10 @@ export class Member {
     if (compaction.isClean) quotas.collected();
   }
 
-  /** Handles the messages of a peer. An entry is committed here, or in `#awaitDisk`, once a majority holds it (`core/raft/answers.ts`). */
+  /**
+   * Handles the messages of a peer. An entry is committed here, or in `#awaitDisk`, once a majority holds it
+   * (`core/raft/answers.ts`).
+   */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
     const { raft, readers, detector, compaction, storageLimit, enter, now } = this.deps;
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
@@ -191,8 +206,8 @@ export class Member {
   }
 
   /**
-   * Runs a cycle at once, even during a write: a leader must notice that it hears from no peer, and the alarm must be set
-   * again.
+   * Runs a cycle at once, even during a write: a leader must notice that it hears from no peer, and the alarm
+   * must be set again.
    */
   alarm(): void {
     const { raft, counters, storageLimit, tasks, splitter, now } = this.deps;

@@ -35,8 +35,8 @@ import { rankIn } from "./tasks/placement.ts";
 /**
  * One node, which may not belong to a shard yet. It is synchronous throughout; `Host` is the world around it.
  *
- * After an exception from any method, or from a callback that the host was given, memory and disk may differ. The host must
- * then call `noteDamage`, drop this object, and make a new one from storage.
+ * After an exception from any method, or from a callback that the host was given, memory and disk may differ.
+ * The host must then call `noteDamage`, drop this object, and make a new one from storage.
  */
 export class Node {
   readonly #host: Host;
@@ -60,8 +60,8 @@ export class Node {
   }
 
   /**
-   * If an exception is about a bad checksum, stores that fact: the node takes no further part (decision 30). Returns whether it did.
-   * The host should then let that write become durable before it drops this object.
+   * If an exception is about a bad checksum, stores that fact: the node takes no further part (decision 30).
+   * Returns whether it did. The host should then let that write become durable before it drops this object.
    */
   noteDamage(error: unknown): boolean {
     if (!isFault(error, "damaged")) return false;
@@ -100,9 +100,9 @@ export class Node {
   }
 
   /**
-   * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is never committed
-   * does no harm: it also names the voters of the previous configuration, unless a committed joint configuration has already
-   * removed them. And its index hides no later one.
+   * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is
+   * never committed does no harm: it also names the voters of the previous configuration, unless a committed
+   * joint configuration has already removed them. And its index hides no later one.
    */
   membersAfter(knownIndex: Index): Members | null {
     const state = this.#member?.deps.raft.state;
@@ -113,7 +113,10 @@ export class Node {
     return { members: votersIn(known.configuration), configurationIndex };
   }
 
-  /** Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another one, or is damaged. */
+  /**
+   * Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another one, or is
+   * damaged.
+   */
   prepare(identity: Identity): boolean {
     if (this.#damaged !== null) return false;
     if (this.#boot !== null) return isSameIdentity(this.#boot.identity, identity);
@@ -122,7 +125,10 @@ export class Node {
     return true;
   }
 
-  /** Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be initialized (`Bootstrapping`). */
+  /**
+   * Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be
+   * initialized (`Bootstrapping`).
+   */
   start(): boolean {
     if (this.#boot === null || this.#bootstrapping !== null || this.#damaged !== null) return false;
     if (this.#member !== null) return true;
@@ -153,8 +159,9 @@ export class Node {
   }
 
   /**
-   * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that is only prepared
-   * starts now, because the messages show that its shard has started. At a node of a new shard they wait until it is initialized.
+   * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that
+   * is only prepared starts now, because the messages show that its shard has started. At a node of a new
+   * shard they wait until it is initialized.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
@@ -177,8 +184,9 @@ export class Node {
   }
 
   /**
-   * Serves a request, and calls `answer` exactly once. `mayForward`: the request may go to the leader, if this node does not lead.
-   * Returns a function that cancels the request, for when its caller is gone. Appends and reads go on in `requests/admission.ts`.
+   * Serves a request, and calls `answer` exactly once. `mayForward`: the request may go to the leader, if
+   * this node does not lead. Returns a function that cancels the request, for when its caller is gone.
+   * Appends and reads go on in `requests/admission.ts`.
    */
   request(
     request: Request,
@@ -213,7 +221,10 @@ export class Node {
     return { kind: "joined", isJoined: this.prepare(identity) && this.start() };
   }
 
-  /** After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not initialized again. */
+  /**
+   * After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not
+   * initialized again.
+   */
   #bootstrap(request: BootstrapRequest, waitMs: number, answer: (answer: BootstrapAnswer) => void): void {
     const report = (): void => {
       const { state = "initialized", upTo = 0 } = this.#bootstrapping ?? {};
@@ -230,7 +241,10 @@ export class Node {
     else this.#bootstrapping.called(request, waitMs, report);
   }
 
-  /** The replica, which serves reads from this node's rows at once; null while the node takes no part in a shard. */
+  /**
+   * The replica, which serves reads from this node's rows at once; null while the node takes no part in a
+   * shard.
+   */
   get replica(): Replica | null {
     return this.#member?.deps.replica ?? null;
   }
@@ -274,8 +288,9 @@ const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null 
 const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
 
 /**
- * Whether a node was removed, has lost its storage, and was set up again only to name the members (`leaveTombstones`). It has forgotten its
- * votes and entries. A node that has missed the removal would count it, and the two could be a second shard.
+ * Whether a node was removed, has lost its storage, and was set up again only to name the members
+ * (`leaveTombstones`). It has forgotten its votes and entries. A node that has missed the removal would count
+ * it, and the two could be a second shard.
  */
 const isTombstone = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);

@@ -41,7 +41,9 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers">
 /** How long the timer of the deadlines may keep an object without work in memory, ms. */
 const LINGER_MS = 100;
 
-/** The world around a node in a Durable Object, whose output gate holds back what must not leave too early. */
+/**
+ * The world around a node in a Durable Object, whose output gate holds back what must not leave too early.
+ */
 export class ObjectHost implements Host {
   readonly storage: Storage;
   readonly ballast: Ballast;
@@ -150,10 +152,10 @@ export class ObjectHost implements Host {
   }
 
   /**
-   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new link would make the
-   * chain of calls deeper, and Cloudflare refuses the 16th call in a chain. A kept link keeps its depth, but
-   * fails if the peer's object was reset meanwhile. Messages can then be sent again. But a request that
-   * failed this way would have an unknown outcome, so each request gets a new link.
+   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new
+   * link would make the chain of calls deeper, and Cloudflare refuses the 16th call in a chain. A kept link
+   * keeps its depth, but fails if the peer's object was reset meanwhile. Messages can then be sent again. But
+   * a request that failed this way would have an unknown outcome, so each request gets a new link.
    */
   #keptLink(to: NodeId): NodeLink {
     const link = this.#links.get(to) ?? { ...this.#linkTo(to), spares: [] };

@@ -36,7 +36,10 @@ export class CycleOutput {
     this.#replies.push(reply);
   }
 
-  /** Adds output. An answer to the calling peer goes back with its call. All other messages are sent separately. */
+  /**
+   * Adds output. An answer to the calling peer goes back with its call. All other messages are sent
+   * separately.
+   */
   add({ messages, reads }: AfterPersist, reply: MessageReply | null): void {
     this.reads.push(...reads);
     for (const message of messages) {

@@ -9,8 +9,8 @@ import { type Storage, StorageError } from "./storage/contract.ts";
 const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reason, leader: null });
 
 /**
- * The next rows up to the node's last index, committed or not. They come straight from the storage, so a node can give them without
- * a leader, and even if it takes no part in its shard. Nothing is written.
+ * The next rows up to the node's last index, committed or not. They come straight from the storage, so a node
+ * can give them without a leader, and even if it takes no part in its shard. Nothing is written.
  */
 export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged | Failure {
   const boot = storage.load();

@@ -29,20 +29,20 @@ import { Ballast, type Database, isFullError } from "./storage/database.ts";
 import { SqliteStorage } from "./storage/sqlite.ts";
 
 /**
- * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's maintenance, setting
- * it again costs no more than a write.
+ * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's
+ * maintenance, setting it again costs no more than a write.
  */
 const ALARM_LOST_AFTER_MS = 2_000;
 
 /**
- * The objects whose last instance ended because their database was full. They could not store this fact. If an object restarts in
- * another isolate, it fails once more, and that isolate notes it.
+ * The objects whose last instance ended because their database was full. They could not store this fact. If
+ * an object restarts in another isolate, it fails once more, and that isolate notes it.
  */
 const endedFull = new Set<string>();
 
 /**
- * The ids of the objects that a limit of the account has stopped. They can't store this fact, but their isolate usually outlives
- * them.
+ * The ids of the objects that a limit of the account has stopped. They can't store this fact, but their
+ * isolate usually outlives them.
  */
 const stoppedByLimit = new Set<string>();
 
@@ -62,8 +62,8 @@ export interface NodeEnv extends NodeVars {
 }
 
 /**
- * A node as a Durable Object: a thin shell around `Node`. All of its state is in storage and in the attachments of its
- * sockets, so it can be stopped at any moment and resume from there.
+ * A node as a Durable Object: a thin shell around `Node`. All of its state is in storage and in the
+ * attachments of its sockets, so it can be stopped at any moment and resume from there.
  */
 export class TimberlineNode extends DurableObject<NodeEnv> {
   readonly #alarm: Alarm;
@@ -81,7 +81,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), ALARM_LOST_AFTER_MS);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
-    // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the variable is wrong.
+    // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the
+    // variable is wrong.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.TIMBERLINE_NODES.jurisdiction(own) : env.TIMBERLINE_NODES;
     const options = optionsFrom(env);
@@ -123,7 +124,10 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return new SqliteStorage(this.#counted());
   }
 
-  /** The object's storage, wrapped to count its rows. A statement that writes has run to its end when `exec` returns. */
+  /**
+   * The object's storage, wrapped to count its rows. A statement that writes has run to its end when `exec`
+   * returns.
+   */
   #counted(): Database {
     const { storage } = this.ctx;
     const { sql } = storage;
@@ -215,7 +219,10 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return this.#run(() => sockets.open(request));
   }
 
-  /** Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster without that code. */
+  /**
+   * Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster
+   * without that code.
+   */
   async #loadSockets(): Promise<Sockets> {
     const { Sockets } = await import("./sessions/sockets.ts");
     this.#sockets ??= new Sockets({
@@ -230,8 +237,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Throws the platform's error while a limit of the account blocks writes. Otherwise a node that can read, but not write, would
-   * seem healthy.
+   * Throws the platform's error while a limit of the account blocks writes. Otherwise a node that can read,
+   * but not write, would seem healthy.
    */
   #probeLimit(): void {
     const id = this.ctx.id.toString();
@@ -243,8 +250,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   #status(): Status | null {
     this.#probeLimit();
-    // A local process that was killed may have stored entries without the alarm. A request for the status may be the only event
-    // that follows.
+    // A local process that was killed may have stored entries without the alarm. A request for the status may
+    // be the only event that follows.
     this.#run(() => this.#node.keepAlarm());
     const status = this.#run(() => this.#node.status());
     if (status === null) return null;
@@ -341,8 +348,9 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Runs an event at the node. After an exception, memory and disk may differ. So the object is dropped, waiting callers
-   * learn that their outcome is unknown, and the next event starts a new instance from storage.
+   * Runs an event at the node. After an exception, memory and disk may differ. So the object is dropped,
+   * waiting callers learn that their outcome is unknown, and the next event starts a new instance from
+   * storage.
    */
   #run<T>(body: () => T): T {
     if (this.#isEnding) throw new Error("the node is damaged, and starts again");
@@ -356,7 +364,10 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     }
   }
 
-  /** As `#run`, for an event without a caller. To a session, an instance that ends must look like one that has crashed. */
+  /**
+   * As `#run`, for an event without a caller. To a session, an instance that ends must look like one that has
+   * crashed.
+   */
   #guard(body: () => void): void {
     try {
       this.#run(body);

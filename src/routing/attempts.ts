@@ -6,10 +6,16 @@ import { type AccountLimit, describeLimit } from "../protocol/transport/account-
 import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { Call, World } from "./world.ts";
 
-/** The pause between attempts grows by this much with each one, ms. It must stay short for as long as an election takes. */
+/**
+ * The pause between attempts grows by this much with each one, ms. It must stay short for as long as an
+ * election takes.
+ */
 const BACKOFF_STEP_MS = 20;
 const BACKOFF_MS_MAX = 250;
-/** The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case its node hangs. */
+/**
+ * The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case
+ * its node hangs.
+ */
 const ATTEMPT_MS_MIN = 500;
 
 /** The problem if it is not known whether a request happened. */
@@ -18,7 +24,10 @@ function outcomeUnknown(cause?: unknown): ProblemError {
   return new ProblemError("outcome-unknown", detail, { cause });
 }
 
-/** The problem for a shard whose members have all lost their storage. Its cause tells it from a shard that only has no leader now. */
+/**
+ * The problem for a shard whose members have all lost their storage. Its cause tells it from a shard that
+ * only has no leader now.
+ */
 export function shardLost(shard: string): ProblemError {
   const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
   return new ProblemError("no-leader", detail, { cause: new ProblemError("node-lost", detail) });
@@ -117,14 +126,19 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /** Whether to check the shard's status. True only once, when as many attempts have failed as it has members, and one of them was empty. */
+  /**
+   * Whether to check the shard's status. True only once, when as many attempts have failed as it has members,
+   * and one of them was empty.
+   */
   takeStatusCheck(members: number): boolean {
     if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasChecked) return false;
     this.#hasChecked = true;
     return true;
   }
 
-  /** Whether to set up the nodes instead of the next pause. True only once, when they belong to no shard yet. */
+  /**
+   * Whether to set up the nodes instead of the next pause. True only once, when they belong to no shard yet.
+   */
   takeBootstrap(): boolean {
     if (this.#last !== "no-such-cluster" || this.#hasBootstrapped) return false;
     this.#hasBootstrapped = true;
@@ -132,7 +146,10 @@ export class Attempts {
     return true;
   }
 
-  /** Waits between two attempts. If the first attempt's answer named another node (`isNamed`), there is no wait. */
+  /**
+   * Waits between two attempts. If the first attempt's answer named another node (`isNamed`), there is no
+   * wait.
+   */
   async pause(isNamed: boolean): Promise<void> {
     this.#attempts++;
     if (isNamed && this.#attempts === 1) return;

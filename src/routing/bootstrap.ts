@@ -18,10 +18,11 @@ import {
 import type { Nodes } from "./world.ts";
 
 /**
- * Makes the nodes of a shard members, then lets them take part. No node takes part before all are prepared. Node 1 is prepared
- * first, so if two callers name different regions, one fails. It also fixes the number of shards, so the other shards come
- * after the first. Idempotent: after a failure a repeated call continues where the failed one stopped. Throws the problems
- * `node-lost` and `cluster-incomplete`. `onNew` is called if a first shard has neither nodes nor a record.
+ * Makes the nodes of a shard members, then lets them take part. No node takes part before all are prepared.
+ * Node 1 is prepared first, so if two callers name different regions, one fails. It also fixes the number of
+ * shards, so the other shards come after the first. Idempotent: after a failure a repeated call continues
+ * where the failed one stopped. Throws the problems `node-lost` and `cluster-incomplete`. `onNew` is called
+ * if a first shard has neither nodes nor a record.
  */
 export async function bootstrap(
   nodes: Nodes,
@@ -34,7 +35,8 @@ export async function bootstrap(
 }
 
 async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
-  // A shard that was split off is initialized only by its split. Empty nodes under its name would serve its slots without its logs.
+  // A shard that was split off is initialized only by its split. Empty nodes under its name would serve its
+  // slots without its logs.
   if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
   const shards = await setUp(nodes, shard, timeoutMs, onNew);
   // A later shard is set up alone if an earlier bootstrap did not come to it.
@@ -42,7 +44,9 @@ async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: (
   await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
 }
 
-/** The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over. */
+/**
+ * The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over.
+ */
 export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomplete: string): Promise<T> {
   const late = (): TransportError => new TransportError("the nodes took too long");
   try {
@@ -94,8 +98,9 @@ function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
 }
 
 /**
- * Throws the problem `node-lost` for members that were `empty`, although all nodes of their shard have been prepared. Such a node
- * has lost its votes. It is asked again, because another caller may have set it up meanwhile.
+ * Throws the problem `node-lost` for members that were `empty`, although all nodes of their shard have been
+ * prepared. Such a node has lost its votes. It is asked again, because another caller may have set it up
+ * meanwhile.
  */
 async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly NodeAddress[]): Promise<void> {
   const again = await Promise.all(empty.map((member) => nodes.status(member)));
@@ -122,10 +127,11 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
 const LOST_NODE_MS = 1_000;
 
 /**
- * Leaves node tombstones: former nodes that point to the present members. A new Worker knows only the first nodes of a shard, and asks
- * them. If all of them had lost their storage, it would have to `search`. So first nodes that were removed and have lost their
- * storage are set up again. A tombstone takes no part in consensus (`isTombstone`), so it is safe in a shard that was split off too.
- * The bootstrap record gets the numbers of all nodes, with those that are being `added`.
+ * Leaves node tombstones: former nodes that point to the present members. A new Worker knows only the first
+ * nodes of a shard, and asks them. If all of them had lost their storage, it would have to `search`. So first
+ * nodes that were removed and have lost their storage are set up again. A tombstone takes no part in
+ * consensus (`isTombstone`), so it is safe in a shard that was split off too. The bootstrap record gets the
+ * numbers of all nodes, with those that are being `added`.
  */
 export async function leaveTombstones(
   nodes: Nodes,

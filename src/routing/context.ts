@@ -96,7 +96,10 @@ export function ask<Q extends LogQuery>(
   return api.shards.query(call, shard, query.name, () => request);
 }
 
-/** Asks the context's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as `ask`. */
+/**
+ * Asks the context's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as
+ * `ask`.
+ */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
   { api, call, shard }: RequestContext,
   query: Q,
@@ -117,9 +120,9 @@ export const requestOf = <Q extends Query>(
 });
 
 /**
- * Does some work in each shard of a cluster, all at once. The results are in the order of the shards. `work` must ask a node of its
- * shard, whose answer names the shards that have split off. Then the work is done in those too. So no split can hide a log, but
- * the results of two shards may have the same log.
+ * Does some work in each shard of a cluster, all at once. The results are in the order of the shards. `work`
+ * must ask a node of its shard, whose answer names the shards that have split off. Then the work is done in
+ * those too. So no split can hide a log, but the results of two shards may have the same log.
  */
 export function inEachShard<T>(
   ctx: RequestContext,
@@ -147,7 +150,10 @@ async function inEach<Key, T>(
   }
 }
 
-/** The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node `moved`. */
+/**
+ * The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node
+ * `moved`.
+ */
 export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog | Moved>, log: string): R {
   if (!isNoLog(result)) return result;
   throw refusalProblem(
@@ -160,7 +166,9 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
   return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
-/** Sends a command to the leader of its log. Throws the problems of `Router.command`, and those of refusals. */
+/**
+ * Sends a command to the leader of its log. Throws the problems of `Router.command`, and those of refusals.
+ */
 export async function execute<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,
@@ -173,9 +181,9 @@ export async function execute<C extends Command>(
 }
 
 /**
- * Asks the leader whether a log has expired, if it can expire. Replicas do not know the leader's time, so this happens at any
- * consistency. `touch`: the log is being read, so its time to live begins again. Throws the problems `log-not-found` and
- * `log-gone`, and those of `Router.command`.
+ * Asks the leader whether a log has expired, if it can expire. Replicas do not know the leader's time, so
+ * this happens at any consistency. `touch`: the log is being read, so its time to live begins again. Throws
+ * the problems `log-not-found` and `log-gone`, and those of `Router.command`.
  */
 export async function renew(
   ctx: RequestContext,
@@ -187,27 +195,31 @@ export async function renew(
   await execute(ctx, { kind: "renew", name, touch });
 }
 
-/** Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the log alive. */
+/**
+ * Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the
+ * log alive.
+ */
 export function waitWithin({ ttlS }: Settings, waitMs: number): number {
   return ttlS === null ? waitMs : Math.min(waitMs, ttlS * 500);
 }
 
 /**
- * How many times one request may renew a log. Each renewal is a write. Without this limit, one request for a log with a short
- * time to live could cause very many writes.
+ * How many times one request may renew a log. Each renewal is a write. Without this limit, one request for a
+ * log with a short time to live could cause very many writes.
  */
 export const RENEWALS_MAX = 8;
 
 /**
- * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that its reader has
- * most of the time to live to ask again.
+ * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that
+ * its reader has most of the time to live to ask again.
  */
 export const lastsWithin = (settings: Settings, ms: number): number =>
   Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * waitWithin(settings, ms)));
 
 /**
- * Describes a log that has not expired, as of a committed index. `touch`: this counts as a read. Throws the problems
- * `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a command.
+ * Describes a log that has not expired, as of a committed index. `touch`: this counts as a read. Throws the
+ * problems `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a
+ * command.
  */
 export async function fetchDescription(
   ctx: RequestContext,

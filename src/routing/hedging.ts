@@ -5,16 +5,23 @@ import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/trans
 import type { Shard } from "./shard.ts";
 
 /**
- * How long a node may be silent before another one is asked too, ms: 400 by default, two round trips between continents (decision 33).
- * Where all nodes share one thread, a slow node only shows that all of them are busy.
+ * How long a node may be silent before another one is asked too, ms: 400 by default, two round trips between
+ * continents (decision 33). Where all nodes share one thread, a slow node only shows that all of them are
+ * busy.
  */
 export const hedgeMsOf = (env: Env): number =>
   isDistant(env) ? Number(env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS) / 5 : 3_000;
 
-/** The time between two pings on a socket from the Worker to a node, ms: a second by default. Each waiting reader has such a socket. */
+/**
+ * The time between two pings on a socket from the Worker to a node, ms: a second by default. Each waiting
+ * reader has such a socket.
+ */
 export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
 
-/** The calls of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso, "The Tail at Scale"). */
+/**
+ * The calls of one request that are in flight, at most one to each node: a hedged request (Dean and Barroso,
+ * "The Tail at Scale").
+ */
 export class HedgedCalls<T> {
   readonly #nodes = new Set<NodeId>();
   readonly #events: (Promise<T> | "slow")[] = [];
@@ -62,12 +69,17 @@ export class HedgedCalls<T> {
 
 /** The time between two probes of a silent node or region, ms. */
 const PROBE_EVERY_MS = 1_000;
-/** How long all members of a shard must be silent or without a leader before one request looks for others, ms. An election or a deployment is over by then. */
+/**
+ * How long all members of a shard must be silent or without a leader before one request looks for others, ms.
+ * An election or a deployment is over by then.
+ */
 const STATUS_CHECK_MS = 5_000;
 
 /** What shows that a node is at work. Times are in ms. */
 interface Liveness {
-  /** When it last served a request that needs a leader, and a moving average of how long such requests took. */
+  /**
+   * When it last served a request that needs a leader, and a moving average of how long such requests took.
+   */
   servedAt: number;
   usualMs: number;
   /** When it last got a probe because a call was slow, and when it last answered one. */
@@ -82,13 +94,17 @@ interface WatchedCall {
   readonly waitMs: number;
   readonly now: () => number;
   readonly onSlow: () => void;
-  /** Sends the node a question that it answers at once. True: it did, and knows a leader. Absent: no quota delays the call. */
+  /**
+   * Sends the node a question that it answers at once. True: it did, and knows a leader. Absent: no quota
+   * delays the call.
+   */
   readonly probe?: (() => Promise<boolean>) | undefined;
 }
 
 /**
- * Nodes that did not answer when last asked, and their regions, so that each shard need not find out again. Other nodes are asked
- * first. Only a probe finds out whether a silent node is back: no client waits for that.
+ * Nodes that did not answer when last asked, and their regions, so that each shard need not find out again.
+ * Other nodes are asked first. Only a probe finds out whether a silent node is back: no client waits for
+ * that.
  */
 export class SilentNodes {
   /** When the next probe is due, by the name of a node or a region. */
@@ -120,7 +136,10 @@ export class SilentNodes {
     else this.#leaderless.delete(name);
   }
 
-  /** A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to `hedgeMs`, so that one outage delays no later hedge. */
+  /**
+   * A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to
+   * `hedgeMs`, so that one outage delays no later hedge.
+   */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
     const liveness = this.#livenessOf(node);
@@ -129,8 +148,9 @@ export class SilentNodes {
   }
 
   /**
-   * When a call counts as slow: after twice the node's usual time, and not while the node serves other requests or answers probes.
-   * So a node that is only busy, or lets a tenant wait for its quota, gets one probe at a time instead of a hedge for each request.
+   * When a call counts as slow: after twice the node's usual time, and not while the node serves other
+   * requests or answers probes. So a node that is only busy, or lets a tenant wait for its quota, gets one
+   * probe at a time instead of a hedge for each request.
    */
   watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
@@ -179,7 +199,9 @@ export class SilentNodes {
     return this.#probeAt.size > 0 && (this.has(node) || this.#probeAt.has(node.region));
   }
 
-  /** The members that did not seem to lead when last asked. A node that follows one of them should ping it. */
+  /**
+   * The members that did not seem to lead when last asked. A node that follows one of them should ping it.
+   */
   suspectsIn({ members }: Shard): readonly NodeId[] {
     if (this.#probeAt.size + this.#leaderless.size === 0) return [];
     return members
@@ -187,7 +209,10 @@ export class SilentNodes {
       .map(({ id }) => id);
   }
 
-  /** Whether to probe a node now. True once in `PROBE_EVERY_MS` for a silent region, or for a silent node in a region that answers. */
+  /**
+   * Whether to probe a node now. True once in `PROBE_EVERY_MS` for a silent region, or for a silent node in a
+   * region that answers.
+   */
   takeProbe(node: NodeAddress, now: number): boolean {
     if (!this.isSuspect(node)) return false;
     const key = this.#probeAt.has(node.region) ? node.region : nameOf(node);
@@ -196,7 +221,10 @@ export class SilentNodes {
     return true;
   }
 
-  /** Whether to check a shard's status. True once in `STATUS_CHECK_MS`, while all its members are silent or know no leader. */
+  /**
+   * Whether to check a shard's status. True once in `STATUS_CHECK_MS`, while all its members are silent or
+   * know no leader.
+   */
   takeStatusCheck({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#statusCheckAt.delete(name);

@@ -21,8 +21,8 @@ import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
 /**
- * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem `misconfigured`, so that no
- * bootstrap makes the cluster a second time in another jurisdiction.
+ * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem
+ * `misconfigured`, so that no bootstrap makes the cluster a second time in another jurisdiction.
  */
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);

@@ -27,24 +27,29 @@ export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): Dura
   }
 }
 
-/** The nodes of the first shard outside of all jurisdictions that keep the pin. Each has it, in case another loses its storage. */
+/**
+ * The nodes of the first shard outside of all jurisdictions that keep the pin. Each has it, in case another
+ * loses its storage.
+ */
 const pinHolders = [1, 2, 3];
 
 /**
- * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with a wrong variable
- * would take the cluster for a new one: see decision 28. Throws the problem `misconfigured` then, and `TransportError`.
+ * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with
+ * a wrong variable would take the cluster for a new one: see decision 28. Throws the problem `misconfigured`
+ * then, and `TransportError`.
  */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
   if (firstSlotOf(empty.shard) === 0 && pinHolders.includes(empty.id)) await ask(env, empty, false);
 }
 
 /**
- * Fixes the jurisdiction, if this node is the first of its cluster. Without a jurisdiction, the node's own identity does that. Throws
- * as `assertSameJurisdiction`.
+ * Fixes the jurisdiction, if this node is the first of its cluster. Without a jurisdiction, the node's own
+ * identity does that. Throws as `assertSameJurisdiction`.
  */
 export async function pinJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
   if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
-  // The bootstrap record of a cluster without a jurisdiction shows that it exists, even if its first nodes are empty.
+  // The bootstrap record of a cluster without a jurisdiction shows that it exists, even if its first nodes
+  // are empty.
   await ask(env, { ...node, id: 0 }, false);
   // All are asked before one is pinned: an empty object may be a lost member of a cluster that runs.
   for (const pins of [false, true]) for (const id of pinHolders) await ask(env, { ...node, id }, pins);

@@ -5,7 +5,10 @@ import type { Shard } from "./shard.ts";
 /** The node to send a command to, and how. */
 export interface Target {
   readonly node: NodeAddress;
-  /** Whether the node may forward the command to the leader that it knows. Otherwise it answers itself, or names the leader. */
+  /**
+   * Whether the node may forward the command to the leader that it knows. Otherwise it answers itself, or
+   * names the leader.
+   */
   readonly mayForward: boolean;
 }
 
@@ -13,22 +16,25 @@ interface Hint {
   /** The last known leader. */
   readonly leader: number | null;
   /**
-   * Whether a command was lost, maybe with the leader. The other nodes may still think that the lost node leads. They find out
-   * only when they forward a command to it.
+   * Whether a command was lost, maybe with the leader. The other nodes may still think that the lost node
+   * leads. They find out only when they forward a command to it.
    */
   readonly isDoubtful: boolean;
   /** The leader's window (see `RecentRequests`), and when it was heard, ms. */
   readonly window?: { readonly id: string; readonly at: number } | undefined;
 }
 
-/** How long a window is used, ms. An idle leader loses its memory after ten seconds, and a window that it lacks costs a round trip. */
+/**
+ * How long a window is used, ms. An idle leader loses its memory after ten seconds, and a window that it
+ * lacks costs a round trip.
+ */
 const WINDOW_MS = 5_000;
 
 const noHint: Hint = { leader: null, isDoubtful: false };
 
 /**
- * The leaders of shards, as this isolate last heard. Only a hint. A node that answers a direct request must be the leader; a
- * node that may forward requests can also be a follower.
+ * The leaders of shards, as this isolate last heard. Only a hint. A node that answers a direct request must
+ * be the leader; a node that may forward requests can also be a follower.
  */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();

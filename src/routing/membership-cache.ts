@@ -6,9 +6,9 @@ import type { Status } from "../protocol/transport/status.ts";
 import { type Shard, shardsOf, splitOff } from "./shard.ts";
 
 /**
- * The members of shards, as this isolate last heard from their nodes. Each node, even a removed one, tells the members that it
- * knows to a caller that knows only older members. So a caller that knows any node that ever was a member finds the present
- * members, step by step.
+ * The members of shards, as this isolate last heard from their nodes. Each node, even a removed one, tells
+ * the members that it knows to a caller that knows only older members. So a caller that knows any node that
+ * ever was a member finds the present members, step by step.
  */
 export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
@@ -16,8 +16,8 @@ export class MembershipCache {
   readonly #shards = new Map<string, readonly Shard[]>();
 
   /**
-   * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next answer then says so.
-   * Null: no node has answered yet. The list stays the same object until it changes.
+   * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next
+   * answer then says so. Null: no node has answered yet. The list stays the same object until it changes.
    */
   shards(shard: Shard): readonly Shard[] | null {
     return this.#shards.get(shard.name) ?? null;
@@ -47,8 +47,8 @@ export class MembershipCache {
   }
 
   /**
-   * The shard with its present members, or those of its bootstrap if nothing newer is known. Each change of members gives a new
-   * object.
+   * The shard with its present members, or those of its bootstrap if nothing newer is known. Each change of
+   * members gives a new object.
    */
   present(shard: Shard): Shard {
     return this.#newest.get(shard.name)?.shard ?? shard;

@@ -13,7 +13,10 @@ import type { Call, World } from "./world.ts";
 /** The time limit of a probe, and to wake a follower, ms. */
 const PROBE_MS = 1_000;
 
-/** What the requests of one isolate have learned from the nodes: who the members are, who leads, and who is silent. */
+/**
+ * What the requests of one isolate have learned from the nodes: who the members are, who leads, and who is
+ * silent.
+ */
 export interface RoutingState {
   readonly world: World;
   readonly membership: MembershipCache;
@@ -40,8 +43,8 @@ export class NodeCalls {
   }
 
   /**
-   * Asks one node, and learns the members and shards from its answer. A request without an answer may have happened. `onSlow`
-   * is called from time to time while the node seems to hang.
+   * Asks one node, and learns the members and shards from its answer. A request without an answer may have
+   * happened. `onSlow` is called from time to time while the node seems to hang.
    */
   async ask<R extends Request>(
     { node, mayForward }: Target,
@@ -54,7 +57,8 @@ export class NodeCalls {
     const { world, membership, silent } = this.state;
     const now = (): number => world.now();
     const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
-    // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the sooner they replace it.
+    // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the
+    // sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
@@ -120,7 +124,10 @@ export class NodeCalls {
     };
   }
 
-  /** Wakes a follower. If the leader died while the shard slept, a follower must be awake to start an election. */
+  /**
+   * Wakes a follower. If the leader died while the shard slept, a follower must be awake to start an
+   * election.
+   */
   async wake(node: NodeAddress): Promise<void> {
     const timeoutMs = Math.min(PROBE_MS, this.call.deadline - this.state.world.now());
     if (timeoutMs > 0) await this.ask({ node, mayForward: false }, { kind: "read-index" }, timeoutMs);
@@ -138,15 +145,19 @@ export class NodeCalls {
   }
 
   /**
-   * Finds out in the background whether silent members are back. A probe ends with its client's request. That is long enough for
-   * a node that is nearer than the one which serves the request, and only such a node is missed.
+   * Finds out in the background whether silent members are back. A probe ends with its client's request. That
+   * is long enough for a node that is nearer than the one which serves the request, and only such a node is
+   * missed.
    */
   probeSilent(): void {
     const { silent, world } = this.state;
     for (const node of this.present.members) if (silent.takeProbe(node, world.now())) void this.probe(node);
   }
 
-  /** Whether a request must first look for other members. The known ones may be former members that lead nowhere. */
+  /**
+   * Whether a request must first look for other members. The known ones may be former members that lead
+   * nowhere.
+   */
   takeStatusCheck(): boolean {
     return this.state.silent.takeStatusCheck(this.present, this.state.world.now());
   }

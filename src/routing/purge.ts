@@ -16,9 +16,10 @@ export interface PurgeResult {
 }
 
 /**
- * Erases the objects and the archive of a cluster that no Worker serves any more. It needs no leader, and stores no state of its
- * own. An object that names others is erased after them, so a call that has failed can be repeated. Throws `TransportError`, and
- * the problem `misconfigured` if the cluster is in another jurisdiction.
+ * Erases the objects and the archive of a cluster that no Worker serves any more. It needs no leader, and
+ * stores no state of its own. An object that names others is erased after them, so a call that has failed can
+ * be repeated. Throws `TransportError`, and the problem `misconfigured` if the cluster is in another
+ * jurisdiction.
  */
 export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeResult> {
   const { env } = call;
@@ -31,13 +32,16 @@ export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeRes
   return { ...erased, segments };
 }
 
-/** Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a member or split meanwhile. */
+/**
+ * Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a
+ * member or split meanwhile.
+ */
 class Eraser {
   readonly #call: Call;
   readonly #cluster: Shard;
   /**
-   * The highest known node number of each shard, by its first slot. It begins with the slots at which shards usually begin, because
-   * the nodes that knew of a split may be lost.
+   * The highest known node number of each shard, by its first slot. It begins with the slots at which shards
+   * usually begin, because the nodes that knew of a split may be lost.
    */
   readonly #lastIds = new Map(Array.from({ length: SHARDS_MAX }, (_, at) => [(at * SLOTS) / SHARDS_MAX, 0]));
   /** The shards that the present round has begun to erase, by their first slots. */
@@ -89,7 +93,10 @@ class Eraser {
     await erase([recordAddress]);
   }
 
-  /** The nodes that a shard has now. It looks beyond the highest known number, because a node is set up before it is named. */
+  /**
+   * The nodes that a shard has now. It looks beyond the highest known number, because a node is set up before
+   * it is named.
+   */
   async #find(shard: Shard, recordedId: number) {
     const slot = firstSlotOf(shard.name);
     const found: NodeAddress[] = [];
@@ -113,7 +120,10 @@ class Eraser {
   }
 }
 
-/** The next `length` nodes after a number. A call may be the first to reach an object, and place it, so the first ones have regions. */
+/**
+ * The next `length` nodes after a number. A call may be the first to reach an object, and place it, so the
+ * first ones have regions.
+ */
 const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
   Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });
 

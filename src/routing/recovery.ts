@@ -40,7 +40,10 @@ async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number):
   if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
 
-/** Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of the time. */
+/**
+ * Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of
+ * the time.
+ */
 async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempts): Promise<void> {
   const { membership } = state;
   // A cluster that has changed, and then turns out to be new, was wiped while this isolate lived on.
@@ -57,8 +60,9 @@ async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempt
 }
 
 /**
- * Asks the members of a shard for their status, as `shardStatus` does, and learns newer members. Without a leader and its majority, it
- * also asks the first nodes and those that the bootstrap record names. If one is empty then, it searches the shard.
+ * Asks the members of a shard for their status, as `shardStatus` does, and learns newer members. Without a
+ * leader and its majority, it also asks the first nodes and those that the bootstrap record names. If one is
+ * empty then, it searches the shard.
  */
 export async function checkStatus(
   calls: NodeCalls,
@@ -76,7 +80,8 @@ export async function checkStatus(
   const { members } = calls.present;
   // If the only known node hangs, nobody else can name the members that were added since.
   const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
-  // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has the records.
+  // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has
+  // the records.
   const discover: NodeDiscovery = async (ask, asked, found) => {
     await orElse(patienceMs, asked, null);
     if (isLed(found)) return;

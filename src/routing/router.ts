@@ -24,8 +24,9 @@ import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
 import type { Call, World } from "./world.ts";
 
 /**
- * Sends requests to the nodes of one shard, until one answers or the time is over. It never goes to another shard: it throws
- * `moved`, and `Shards` does that. Writes try again in to-leader.ts, reads and sockets in to-any.ts.
+ * Sends requests to the nodes of one shard, until one answers or the time is over. It never goes to another
+ * shard: it throws `moved`, and `Shards` does that. Writes try again in to-leader.ts, reads and sockets in
+ * to-any.ts.
  */
 export class Router {
   readonly #state: RoutingState;
@@ -35,15 +36,19 @@ export class Router {
     this.#state = { world, membership, silent, hints: new LeaderHints(silent) };
   }
 
-  /** Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`. */
+  /**
+   * Sends a command to the leader. Throws the problems `no-leader`, `too-many-requests` and
+   * `outcome-unknown`.
+   */
   async command<C extends Command>(call: Call, shard: Shard, command: C): Promise<OutcomeOf<C>> {
     const request: CommandRequest<C> = { kind: "command", command };
     return (await this.toLeader(call, shard, request)).outcome;
   }
 
   /**
-   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and `outcome-unknown`, `moved`, and
-   * `node-not-found` for a transfer. Of several commands, one that fails has its failure among the answers.
+   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and
+   * `outcome-unknown`, `moved`, and `node-not-found` for a transfer. Of several commands, one that fails has
+   * its failure among the answers.
    */
   toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
     return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();
@@ -65,12 +70,18 @@ export class Router {
     return { ...answer, node: node.id };
   }
 
-  /** Opens a WebSocket to the nearest node that accepts it. Throws `no-leader`, `account-limit` and `too-many-requests`. */
+  /**
+   * Opens a WebSocket to the nearest node that accepts it. Throws `no-leader`, `account-limit` and
+   * `too-many-requests`.
+   */
   socket(call: Call, shard: Shard, opening: string): Promise<Response> {
     return socketToAny(new NodeCalls(this.#state, call, shard), opening);
   }
 
-  /** Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or `no-leader` if it is silent. */
+  /**
+   * Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or
+   * `no-leader` if it is silent.
+   */
   async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
     const target = { node: { shard: shard.name, id, region: "" }, mayForward: false };
     const timeoutMs = call.deadline - this.#state.world.now();

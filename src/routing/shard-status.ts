@@ -23,14 +23,23 @@ export interface ShardStatus {
   readonly statuses: readonly Status[];
   /** The leader in the newest term, if a node reports that. */
   readonly leader: Status | null;
-  /** The configuration in force at the leader; without a leader, the newest reported one. Null: no node reports any. */
+  /**
+   * The configuration in force at the leader; without a leader, the newest reported one. Null: no node
+   * reports any.
+   */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
-  /** Why all members are empty, if `Router.status` has found that out: they were never set up, or have lost their storage. */
+  /**
+   * Why all members are empty, if `Router.status` has found that out: they were never set up, or have lost
+   * their storage.
+   */
   readonly emptiness?: "new" | "lost";
 }
 
-/** Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first calls, and `found` grows meanwhile. */
+/**
+ * Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first
+ * calls, and `found` grows meanwhile.
+ */
 export type NodeDiscovery = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
@@ -38,8 +47,8 @@ export type NodeDiscovery = (
 ) => Promise<unknown>;
 
 /**
- * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each status at once.
- * Once a majority follows one leader, the other nodes have only `graceMs` more.
+ * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each
+ * status at once. Once a majority follows one leader, the other nodes have only `graceMs` more.
  */
 export async function shardStatus(
   nodes: Nodes,
@@ -88,8 +97,9 @@ export async function shardStatus(
 }
 
 /**
- * Whether a node shows that the configuration of `stale` does not count, whatever its index. That configuration is not known to be
- * committed, and this node has entries of a later leader, or a committed configuration that has removed `stale`.
+ * Whether a node shows that the configuration of `stale` does not count, whatever its index. That
+ * configuration is not known to be committed, and this node has entries of a later leader, or a committed
+ * configuration that has removed `stale`.
  */
 function overtakes(node: Status, stale: Status): boolean {
   const isCommitted = ({ configurationIndex, commitIndex, identity }: Status): boolean =>
@@ -109,7 +119,10 @@ function agreesWith({ leader, configuration: { voters } }: Status, found: ShardS
   return leader !== null && agreeing.length > voters.length / 2;
 }
 
-/** Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept through its own removal. */
+/**
+ * Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept
+ * through its own removal.
+ */
 export function isLed(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
@@ -122,7 +135,10 @@ export function isLed(found: ShardStatus["found"]): boolean {
   });
 }
 
-/** Whether all members answered that they belong to no shard. A silent node that was added later may be a member too. */
+/**
+ * Whether all members answered that they belong to no shard. A silent node that was added later may be a
+ * member too.
+ */
 export function isUninitialized({ found, configuration }: ShardStatus): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
@@ -183,7 +199,10 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
   }
 }
 
-/** All nodes that a shard ever had, according to its bootstrap record. They are placed already, so they need no region. */
+/**
+ * All nodes that a shard ever had, according to its bootstrap record. They are placed already, so they need
+ * no region.
+ */
 export function nodesSeenBy(
   record: BootstrapRecord | null | "unreachable",
   { name }: Shard,
@@ -192,16 +211,22 @@ export function nodesSeenBy(
   return Array.from({ length }, (_, at) => ({ shard: name, id: at + 1, region: "" }));
 }
 
-/** How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node that is only slow. */
+/**
+ * How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node
+ * that is only slow.
+ */
 const SEARCH_STEP_MS = 3_000;
 
-/** A search ends at this many silent nodes. They may be all the members, and the numbers after them unused. */
+/**
+ * A search ends at this many silent nodes. They may be all the members, and the numbers after them unused.
+ */
 const SILENT_MAX = 3;
 
 /**
- * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former members that lead nowhere. So
- * it asks the first nodes, and all that the bootstrap record names. If they are empty, the bootstrap record may have missed a change, so it tries the next
- * numbers. That goes one by one, because a call would place a later member in the wrong region. `heard` gets each status at once.
+ * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former
+ * members that lead nowhere. So it asks the first nodes, and all that the bootstrap record names. If they are
+ * empty, the bootstrap record may have missed a change, so it tries the next numbers. That goes one by one,
+ * because a call would place a later member in the wrong region. `heard` gets each status at once.
  *
  * It also returns how many shards the cluster had at its bootstrap. That is null if the shard may be new.
  */
@@ -216,7 +241,8 @@ export async function search(
   const discover: NodeDiscovery = async (ask) => ask(await later, SEARCH_STEP_MS);
   let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, heard, discover);
   const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
-  // Only answers that come after the bootstrap record show a loss, because another caller may be setting the nodes up.
+  // Only answers that come after the bootstrap record show a loss, because another caller may be setting the
+  // nodes up.
   if (record !== null && isUninitialized(seen)) seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, heard);
   // Only the shards of the bootstrap get requests before they are set up.
   const mayBeNew = !shard.isSplitOff;

@@ -8,12 +8,15 @@ import { neighbourOf } from "../protocol/platform/regions.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 
 /**
- * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for the whole cluster. At
- * the bootstrap, node k of each shard lives in the k-th region.
+ * A Raft group and the addresses of its nodes. The first shard has the name of its cluster, and stands for
+ * the whole cluster. At the bootstrap, node k of each shard lives in the k-th region.
  */
 export interface Shard {
   readonly name: string;
-  /** How many shards the cluster had at its bootstrap. This may be only what is configured: `MembershipCache.exact` has the true number. */
+  /**
+   * How many shards the cluster had at its bootstrap. This may be only what is configured:
+   * `MembershipCache.exact` has the true number.
+   */
   readonly shards: number;
   /** Set for a shard that a split has made. Its nodes bootstrap from the old shard, never empty. */
   readonly isSplitOff?: true;
@@ -40,7 +43,10 @@ export function splitOff({ name, shards }: Shard, { at, regions }: SplitPoint): 
   return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
-/** The address of a shard's bootstrap record (decision 3). All first nodes may be in one region, and lose their storage with it. */
+/**
+ * The address of a shard's bootstrap record (decision 3). All first nodes may be in one region, and lose
+ * their storage with it.
+ */
 export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAddress {
   return { shard: name, id: 0, region: neighbourOf(first) };
 }
@@ -49,8 +55,8 @@ export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAdd
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
 /**
- * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too, and run the same code when
- * they start.
+ * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too,
+ * and run the same code when they start.
  */
 let regionsInCode: readonly string[] | null = null;
 
@@ -64,7 +70,10 @@ export const ownRegions = (env: Env): readonly string[] => regionsOf(env, region
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
-/** This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the problem `misconfigured`. */
+/**
+ * This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the
+ * problem `misconfigured`.
+ */
 export function firstShard(env: Env): Shard {
   const name = clusterNameFrom(env);
   const variables = `${name}|${regionsInCode ?? env.TIMBERLINE_REGIONS}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;

@@ -43,17 +43,23 @@ function recordBytesIn(result: QueryResult): number {
 /** The most aliases that are remembered. If there are more, all are forgotten. */
 const ALIASES_MAX = 10_000;
 
-/** The most times that a request is redirected. Each shard can name a split that the isolate did not know, and an alias. */
+/**
+ * The most times that a request is redirected. Each shard can name a split that the isolate did not know, and
+ * an alias.
+ */
 const HOPS_MAX = 2 * SHARDS_MAX + 1;
 
 /**
- * Sends the requests about a log to the shard that holds it (decision 24). That is the shard with the slot of the log's name,
- * unless that shard has an alias for the name. What this class remembers only saves calls: a node refuses the logs of other shards.
+ * Sends the requests about a log to the shard that holds it (decision 24). That is the shard with the slot of
+ * the log's name, unless that shard has an alias for the name. What this class remembers only saves calls: a
+ * node refuses the logs of other shards.
  */
 export class Shards {
   readonly #router: Router;
   readonly #membership: MembershipCache;
-  /** The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one. */
+  /**
+   * The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one.
+   */
   readonly #aliases = new Map<string, number>();
 
   constructor(router: Router, membership: MembershipCache) {
@@ -62,8 +68,8 @@ export class Shards {
   }
 
   /**
-   * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws as `Router.command`, but
-   * never `moved`.
+   * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws
+   * as `Router.command`, but never `moved`.
    */
   async command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
@@ -76,7 +82,10 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but never `moved`. */
+  /**
+   * Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but
+   * never `moved`.
+   */
   async query<Q extends LogQuery>(
     call: Call,
     cluster: Shard,
@@ -93,8 +102,8 @@ export class Shards {
   }
 
   /**
-   * Which shard. It loops only because the log has turned out to be in another shard, after a split or by an alias. `send` finds the
-   * node. `isRepeatable`: see `canRepeat`.
+   * Which shard. It loops only because the log has turned out to be in another shard, after a split or by an
+   * alias. `send` finds the node. `isRepeatable`: see `canRepeat`.
    */
   async #toShard<A extends Outcome | QueryAnswer>(
     first: Call,
@@ -114,7 +123,8 @@ export class Shards {
         if (slot === null) return { answer, location };
         this.learn(cluster, name, slot);
       } catch (error) {
-        // The shard that refused has named its splits. A new isolate also learns so how many shards there are.
+        // The shard that refused has named its splits. A new isolate also learns so how many shards there
+        // are.
         if (isProblem(error, "moved")) continue;
         if (this.locate(cluster, name).shard.name === shard.name) throw error;
         // The bootstrap record of a lost first shard has told how many shards there are.
@@ -127,7 +137,10 @@ export class Shards {
     throw new Error(`no shard has answered for ${name} after ${HOPS_MAX} calls`);
   }
 
-  /** The location of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is in the given shard. */
+  /**
+   * The location of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is
+   * in the given shard.
+   */
   locate(cluster: Shard, name: string): LogLocation {
     const shards = this.#membership.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
@@ -142,14 +155,18 @@ export class Shards {
     this.#aliases.set(keyOf(cluster, name), slot);
   }
 
-  /** Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the fork's shard. */
+  /**
+   * Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the
+   * fork's shard.
+   */
   #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
     return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
   }
 
   /**
-   * Makes a fork. A shard says `source-not-found` also if another shard has the source. Then the name gets an alias if it can, and
-   * the command is sent again. So each round of this loop is a step of that protocol, and `#toShard` still finds the shard.
+   * Makes a fork. A shard says `source-not-found` also if another shard has the source. Then the name gets an
+   * alias if it can, and the command is sent again. So each round of this loop is a step of that protocol,
+   * and `#toShard` still finds the shard.
    */
   async #fork<C extends Command>(
     call: Call,
@@ -177,8 +194,8 @@ export class Shards {
   }
 
   /**
-   * Lets a name lead to a slot of another shard, unless the name was used or has an alias. The next attempt of the fork shows where
-   * the name leads. Returns any other refusal.
+   * Lets a name lead to a slot of another shard, unless the name was used or has an alias. The next attempt
+   * of the fork shows where the name leads. Returns any other refusal.
    */
   async #writeAlias(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     const { name } = fork;
@@ -198,7 +215,10 @@ export class Shards {
     }
   }
 
-  /** Why the shard of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this is asked first. */
+  /**
+   * Why the shard of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this
+   * is asked first.
+   */
   async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore that fails is run again, and then needs its alias.
     if (fork.kind !== "create") return null;

@@ -15,8 +15,8 @@ interface Answered<A> {
 }
 
 /**
- * Which node, for a request without effects. It goes to the next node as soon as a call has failed or is slow, and the first
- * answer counts. Throws `no-leader`, `moved` and the problems of full nodes.
+ * Which node, for a request without effects. It goes to the next node as soon as a call has failed or is
+ * slow, and the first answer counts. Throws `no-leader`, `moved` and the problems of full nodes.
  */
 export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
   calls: NodeCalls,
@@ -27,7 +27,8 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   let { present } = calls;
   let order = readOrder(calls);
   let at = 0;
-  // After some failures each node is asked only once: neither an overloaded node nor an archive that is down should get more requests.
+  // After some failures each node is asked only once: neither an overloaded node nor an archive that is down
+  // should get more requests.
   let isHopeless = false;
   let ifLost: FailureReason = "timeout";
 
@@ -83,7 +84,10 @@ function readOrder(calls: NodeCalls): readonly NodeAddress[] {
 /** How long one node may take to accept a socket, ms. */
 const OPENING_MS_MAX = 2_000;
 
-/** Which node, for a WebSocket. As `toAny`, but each node is asked only once, and a socket that opens second is closed. */
+/**
+ * Which node, for a WebSocket. As `toAny`, but each node is asked only once, and a socket that opens second
+ * is closed.
+ */
 export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
   const { call, shard } = calls;
   const { silent, world } = calls.state;
@@ -130,7 +134,9 @@ function nullIfLost(error: unknown): null {
   return null;
 }
 
-/** As `readOrder`. But if no node is near or preferred, followers come first, because they have less to do. */
+/**
+ * As `readOrder`. But if no node is near or preferred, followers come first, because they have less to do.
+ */
 function socketOrder(calls: NodeCalls): readonly NodeAddress[] {
   const { call, present, state } = calls;
   if (call.location !== null || call.preferred !== undefined) return readOrder(calls);

@@ -33,19 +33,25 @@ export type RoutedRequest =
   | HandlerRequest
   | IdleRequest;
 
-/** A request that can't be sent again waits at least this many hedge delays for its answer, even if another node leads by now. */
+/**
+ * A request that can't be sent again waits at least this many hedge delays for its answer, even if another
+ * node leads by now.
+ */
 const PATIENCE = 3;
 
 /**
- * One request on its way to the leader of a shard (decision 33). A request that may have happened is sent again only if that can't
- * make it happen twice. Any other request goes only to a node that is known to lead, so no other node's failure leaves it in doubt.
+ * One request on its way to the leader of a shard (decision 33). A request that may have happened is sent
+ * again only if that can't make it happen twice. Any other request goes only to a node that is known to lead,
+ * so no other node's failure leaves it in doubt.
  */
 export class LeaderCall<R extends RoutedRequest> {
   readonly #calls: NodeCalls;
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
-  /** What makes two copies of an append count as one. Set when the way through a follower is first considered. */
+  /**
+   * What makes two copies of an append count as one. Set when the way through a follower is first considered.
+   */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
   constructor(calls: NodeCalls, request: R) {
@@ -142,7 +148,9 @@ export class LeaderCall<R extends RoutedRequest> {
     return next;
   }
 
-  /** Asks who leads. If only the node that says so can reach that leader, the request goes through that node. */
+  /**
+   * Asks who leads. If only the node that says so can reach that leader, the request goes through that node.
+   */
   async #findLeader(): Promise<Target> {
     const calls = this.#calls;
     const { hints, silent } = calls.state;
@@ -189,8 +197,8 @@ export class LeaderCall<R extends RoutedRequest> {
   }
 
   /**
-   * Asks a node. While it is slow, the others are asked who leads, which makes them ping it. The call counts as lost once another node
-   * leads. So a leader that is only slow gets no second copy.
+   * Asks a node. While it is slow, the others are asked who leads, which makes them ping it. The call counts
+   * as lost once another node leads. So a leader that is only slow gets no second copy.
    */
   #askLeader(target: Target): Promise<AnswerOf<R>> {
     const sentAt = this.#calls.state.world.now();
@@ -247,7 +255,10 @@ export class LeaderCall<R extends RoutedRequest> {
     return this.#calls.ask(target, sent, timeoutMs, onSlow);
   }
 
-  /** The member nearest to the client; the first one if several are equally near. Empty if the client's location is not known. */
+  /**
+   * The member nearest to the client; the first one if several are equally near. Empty if the client's
+   * location is not known.
+   */
   #nearest(): Pick<CommandRequest, "near"> {
     const [nearest] = this.#calls.call.location === null ? [] : this.#calls.nearestFirst();
     return nearest === undefined ? {} : { near: nearest.id };
@@ -256,7 +267,10 @@ export class LeaderCall<R extends RoutedRequest> {
 
 const whoLeads = () => ({ kind: "leader" }) as const;
 
-/** Whether a request that may have happened can be sent again. The leader refuses an empty change of the members. */
+/**
+ * Whether a request that may have happened can be sent again. The leader refuses an empty change of the
+ * members.
+ */
 function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);

@@ -37,7 +37,10 @@ export interface Call {
   readonly header?: RequestHeader;
   /** The pages that it gets count here. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
-  /** How long a request for the status waits for the last nodes: see `shardStatus`. Absent: until the deadline. */
+  /**
+   * How long a request for the status waits for the last nodes: see `shardStatus`. Absent: until the
+   * deadline.
+   */
   readonly graceMs?: number;
   /** Set if its command may have happened in another shard, before a split. */
   readonly mayHaveHappened?: true;
@@ -47,16 +50,23 @@ export interface Call {
 
 export interface AskOptions {
   readonly timeoutMs: number;
-  /** Whether the node may forward the request to the leader. Otherwise it answers itself, or names the leader. */
+  /**
+   * Whether the node may forward the request to the leader. Otherwise it answers itself, or names the leader.
+   */
   readonly mayForward: boolean;
-  /** The configuration whose members the caller knows. If the node knows newer members, its reply names them. */
+  /**
+   * The configuration whose members the caller knows. If the node knows newer members, its reply names them.
+   */
   readonly knownIndex: Index;
   readonly slow?: SlowCall | undefined;
   /** See `CallLimits`. */
   readonly endsWithRequest?: boolean | undefined;
 }
 
-/** The nodes of all shards, for the router. `isolate.ts` has the real ones. Every method throws `TransportError`. */
+/**
+ * The nodes of all shards, for the router. `isolate.ts` has the real ones. Every method throws
+ * `TransportError`.
+ */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
   /** The node's status. Null: it belongs to no shard. */
@@ -67,7 +77,9 @@ export interface Nodes {
   start(address: NodeAddress): Promise<boolean>;
   /** Stores `update`, and returns the bootstrap record. Null: there is none. */
   bootstrapRecord(address: NodeAddress, update: BootstrapRecord | null): Promise<BootstrapRecord | null>;
-  /** Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it. */
+  /**
+   * Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it.
+   */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
   /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */
   abort(address: NodeAddress, erase: boolean): Promise<void>;

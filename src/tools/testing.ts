@@ -21,13 +21,16 @@ export interface StartOptions {
    */
   readonly config?: string;
   /**
-   * The file of your own Worker, with its routes and handlers. It gets Timberline's bindings and `vars`, which may then have any names.
+   * The file of your own Worker, with its routes and handlers. It gets Timberline's bindings and `vars`,
+   * which may then have any names.
    * @default a Worker with only the API
    */
   readonly worker?: string;
   /** Where that Worker mounts the API, such as `/log`. `url` ends with it. @default "/" */
   readonly path?: string;
-  /** How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3 */
+  /**
+   * How many nodes the cluster has. One node starts fastest, but then no other node can take over. @default 3
+   */
   readonly nodes?: 1 | 3 | 5;
   /** The bearer token that requests need. It allows everything. @default none; with `config` a random one */
   readonly token?: string;
@@ -51,8 +54,8 @@ export interface LocalTimberline extends AsyncDisposable {
    */
   env<Bindings = Record<string, unknown>>(): Promise<Bindings>;
   /**
-   * Crashes a node, or the leader: it loses its memory, and its requests are cut off. It starts again by itself. Resolves
-   * with the node's number.
+   * Crashes a node, or the leader: it loses its memory, and its requests are cut off. It starts again by
+   * itself. Resolves with the node's number.
    */
   crash(node?: number): Promise<number>;
   /** Makes a node the leader; by default any other than the current leader. Resolves with the new leader. */
@@ -65,8 +68,8 @@ export interface LocalTimberline extends AsyncDisposable {
 const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: "50" };
 
 /**
- * Starts a cluster for tests, and resolves once it serves. It needs `wrangler` (or `miniflare`) in the project, and Node
- * 22.13 or newer. Throws if it can't start.
+ * Starts a cluster for tests, and resolves once it serves. It needs `wrangler` (or `miniflare`) in the
+ * project, and Node 22.13 or newer. Throws if it can't start.
  *
  * @example
  * ```ts

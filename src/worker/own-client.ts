@@ -11,8 +11,8 @@ import { api } from "./isolate-api.ts";
 const clientApp = createApp(api);
 
 /**
- * A client of the cluster that this Worker contains, for its own code: `client.log("orders").append({ json: order })`. It
- * needs no token, and may do everything.
+ * A client of the cluster that this Worker contains, for its own code:
+ * `client.log("orders").append({ json: order })`. It needs no token, and may do everything.
  */
 export const client: Timberline = new Timberline({
   url: "https://timberline",

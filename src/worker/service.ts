@@ -7,10 +7,15 @@ import type { Env } from "../protocol/platform/env.ts";
 import { client, serveOwn } from "./own-client.ts";
 import { wholeApp } from "./timberline.ts";
 
-/** Any JSON value, as far as the types of Workers RPC can carry it: neither `unknown` nor a recursive type. */
+/**
+ * Any JSON value, as far as the types of Workers RPC can carry it: neither `unknown` nor a recursive type.
+ */
 export type RemoteJson = null | boolean | number | string | object;
 
-/** `from`: where to begin; by default the earliest record. `waitMs`: how long `next` waits for records; by default 20,000. */
+/**
+ * `from`: where to begin; by default the earliest record. `waitMs`: how long `next` waits for records; by
+ * default 20,000.
+ */
 export type FollowOptions = Pick<ReadOptions, "from"> & Pick<PageOptions, "waitMs">;
 
 /**
@@ -60,8 +65,8 @@ export class FollowedLog extends RpcTarget {
   }
 
   /**
-   * The next records; none if nothing came for `waitMs`. Null: the log is closed, and all its records were returned. The wait is
-   * limited because a call goes on after its caller is gone.
+   * The next records; none if nothing came for `waitMs`. Null: the log is closed, and all its records were
+   * returned. The wait is limited because a call goes on after its caller is gone.
    */
   next(): Promise<readonly LogRecord<RemoteJson>[] | null> {
     // Two calls at once must not get the same records.

@@ -37,10 +37,10 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
-   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is unknown, and gets 401.
-   * This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and its requests do not come
-   * here. It gets the request as it came, but without cookies if a page of another origin sent it. It must
-   * not read the body. If it throws, nothing happens, and the answer is 500.
+   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is
+   * unknown, and gets 401. This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and
+   * its requests do not come here. It gets the request as it came, but without cookies if a page of another
+   * origin sent it. It must not read the body. If it throws, nothing happens, and the answer is 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
@@ -48,7 +48,8 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
 export const wholeApp = createWholeApp(api);
 
 /**
- * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker starts.
+ * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker
+ * starts.
  * @param options the settings in code; all other settings are variables
  * @throws TypeError if `basePath` is not a plain path that begins with a slash
  * @example
@@ -63,7 +64,10 @@ export function timberline<Bindings extends object = Cloudflare.Env>({
   return mounted(wholeApp, options);
 }
 
-/** The longest path that leads to the API, characters. A node stores it with each socket, where there is little room. */
+/**
+ * The longest path that leads to the API, characters. A node stores it with each socket, where there is
+ * little room.
+ */
 const PREFIX_LENGTH_MAX = 1_000;
 
 /** Makes an app a part of another app, under any path. */
@@ -89,13 +93,17 @@ export function mounted<Bindings extends object>(
   });
 }
 
-/** The pattern of the route that a request took, such as `/log/*`. The Worker may have another copy of Hono than this package. */
+/**
+ * The pattern of the route that a request took, such as `/log/*`. The Worker may have another copy of Hono
+ * than this package.
+ */
 function patternOf(c: Context): string {
   const { req } = c;
   if (c instanceof Context) return routePath(c);
   // Hono 4 has the pattern in the request.
   if (Reflect.has(req, "routePath")) return String(Reflect.get(req, "routePath"));
-  // Each copy of Hono 5 keeps the matches under a symbol of its own, which `routePath` of another copy does not know.
+  // Each copy of Hono 5 keeps the matches under a symbol of its own, which `routePath` of another copy does
+  // not know.
   const [key = ""] = Object.getOwnPropertySymbols(Object.getPrototypeOf(req));
   const matches: Result<[unknown, RouterRoute]> | undefined = Reflect.get(req, key);
   const pattern = matches?.[0][req.routeIndex]?.[0][1].path;

@@ -11,8 +11,8 @@ const LOGS = 1_000;
 const CONNECTIONS = 64;
 
 /**
- * Shows how shards divide the work. All objects share one thread here, so the rate says nothing about Cloudflare. What counts is
- * the work of the busiest object.
+ * Shows how shards divide the work. All objects share one thread here, so the rate says nothing about
+ * Cloudflare. What counts is the work of the busiest object.
  */
 export async function printShards(counts: readonly string[], seconds: number): Promise<void> {
   const rows = [];

@@ -12,7 +12,9 @@ const STREAM = "bench";
 const POLL_MS = 100;
 const PATIENCE_MS = 30_000;
 
-/** Three servers, and a stream with a copy in the files of each. They answer before a message is on the disk. */
+/**
+ * Three servers, and a stream with a copy in the files of each. They answer before a message is on the disk.
+ */
 export const nats: Contender = {
   program: { command: "nats-server", package: "nats-server" },
   start: startNats,
@@ -71,7 +73,10 @@ async function startNats(data: string): Promise<Server> {
   };
 }
 
-/** Creates the stream as soon as the servers have found each other. Returns the name of the server that leads it. */
+/**
+ * Creates the stream as soon as the servers have found each other. Returns the name of the server that leads
+ * it.
+ */
 async function createStream(servers: string[]): Promise<string> {
   const client = await connect({ servers, waitOnFirstConnect: true });
   const deadline = performance.now() + PATIENCE_MS;

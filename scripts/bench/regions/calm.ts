@@ -4,7 +4,10 @@ import { Client } from "./client.ts";
 import { clientRegions, type DistantCluster } from "./cluster.ts";
 import type { Row } from "./row.ts";
 
-/** The requests of each client in a second. The rate is fixed, so that heartbeats weigh the same with and without jitter. */
+/**
+ * The requests of each client in a second. The rate is fixed, so that heartbeats weigh the same with and
+ * without jitter.
+ */
 const RATE = 6;
 /** The longest run without jitter, s. */
 const BASELINE_S = 60;

@@ -72,8 +72,9 @@ export function withDistantCluster(
 }
 
 /**
- * The shortest path of an append or a linearizable read while the region `lost` is gone, ms: to the leader, to its nearest
- * majority, and back. Of three nodes, the leader and the follower beside the client are a majority already.
+ * The shortest path of an append or a linearizable read while the region `lost` is gone, ms: to the leader,
+ * to its nearest majority, and back. Of three nodes, the leader and the follower beside the client are a
+ * majority already.
  */
 export function shortestMs({ regions }: Setup, client: string, lost?: string): number {
   const leaderMs = roundTripMs(client, LEADER);

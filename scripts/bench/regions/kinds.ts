@@ -3,7 +3,10 @@ import { recordsPath } from "../cluster.ts";
 import { RECORD } from "../works.ts";
 import { type Client, RETRY_MS } from "./client.ts";
 
-/** A kind of request, on an empty log of its own. It returns a function that makes one request, with all its retries. */
+/**
+ * A kind of request, on an empty log of its own. It returns a function that makes one request, with all its
+ * retries.
+ */
 export type Kind = (client: Client, log: string) => () => Promise<unknown>;
 
 export const plainAppend: Kind = (client, log) => () => client.append(log);
@@ -19,7 +22,9 @@ export const basicKinds: Readonly<Record<string, Kind>> = {
   read: (client, log) => () => client.read(log),
 };
 
-/** A reader that begins together with an append. `follow` says whether one connection has brought the record. */
+/**
+ * A reader that begins together with an append. `follow` says whether one connection has brought the record.
+ */
 function newReader(follow: (client: Client, path: string) => Promise<boolean>): Kind {
   return (client, log) => {
     let next = 0;
@@ -101,7 +106,10 @@ function openReader(via: "poll" | "events" | "websocket"): Kind {
   };
 }
 
-/** The kinds whose connection is open before the fault. The package's client decides when it abandons a connection. */
+/**
+ * The kinds whose connection is open before the fault. The package's client decides when it abandons a
+ * connection.
+ */
 export const openKinds: Readonly<Record<string, Kind>> = {
   "open-poll": openReader("poll"),
   "open-events": openReader("events"),

@@ -8,7 +8,10 @@ import { type Fault, split, until } from "./faults.ts";
 import { basicKinds, type Kind, newKinds, openKinds, plainAppend } from "./kinds.ts";
 import { latencyRow, type Row } from "./row.ts";
 
-/** The pause between two requests of a probe, ms. All nodes and isolates share one thread, which must not be full. */
+/**
+ * The pause between two requests of a probe, ms. All nodes and isolates share one thread, which must not be
+ * full.
+ */
 const THINK_MS = 700;
 /** The same before the fault. It is well below the time after which a shard falls asleep. */
 const WARM_MS = 300;
@@ -29,7 +32,10 @@ export interface PauseOptions {
   readonly faultMs: number | undefined;
 }
 
-/** The kind whose appends have no pause between them, so that one is in flight at the fault, and the leader is awake. */
+/**
+ * The kind whose appends have no pause between them, so that one is in flight at the fault, and the leader is
+ * awake.
+ */
 export const STEADY = "steady-append";
 
 type Part = "requests" | "open before" | "new isolate" | "logs that stay" | "this machine";
@@ -90,7 +96,8 @@ async function prepare({ url }: DistantCluster, fault: Fault, options: PauseOpti
   const { from = fault.region, kinds: chosen } = options;
   const near = new Client(url, from, signal);
   const fresh = new Client(url, from, signal);
-  // This loads the code of all routes, and calls no node. During the fault, that work would hold up all nodes too.
+  // This loads the code of all routes, and calls no node. During the fault, that work would hold up all nodes
+  // too.
   await fresh.ask("/openapi.json");
   const probes = (part: Part, client: Client, kinds: Readonly<Record<string, Kind>>) =>
     Object.entries(kinds)

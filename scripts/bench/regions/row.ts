@@ -10,7 +10,10 @@ export interface Row {
   readonly note?: string;
 }
 
-/** A latency against its shortest path. `localMs`, the time of a local read, is this machine's part, and is taken off. */
+/**
+ * A latency against its shortest path. `localMs`, the time of a local read, is this machine's part, and is
+ * taken off.
+ */
 export function latencyRow(what: string, tookMs: number, localMs: number, limit: number): Row {
   const measured = tookMs - localMs;
   return { what, measured, limit, holds: measured <= 1.15 * limit + 15 };

@@ -4,7 +4,9 @@ interface Env {
   readonly TIMBERLINE_NODES: DurableObjectNamespace<Naive>;
 }
 
-/** An append-only log as you would write it yourself: one unreplicated object, one row for each request body. */
+/**
+ * An append-only log as you would write it yourself: one unreplicated object, one row for each request body.
+ */
 export class Naive extends DurableObject {
   readonly #sql: SqlStorage;
 

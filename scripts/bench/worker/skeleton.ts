@@ -13,8 +13,9 @@ interface Append {
 }
 
 /**
- * The least that three objects can do for an append, without Raft: each writes one row with one index, the first calls the
- * two others, and answers when its own disk and one copy are there. What came meanwhile is the next shard.
+ * The least that three objects can do for an append, without Raft: each writes one row with one index, the
+ * first calls the two others, and answers when its own disk and one copy are there. What came meanwhile is
+ * the next shard.
  */
 export class Skeleton extends DurableObject<Env> {
   readonly #sql: SqlStorage;

@@ -3,8 +3,8 @@ import { makeProgram } from "../../../src/tools/cli/program.ts";
 import { table } from "../table.ts";
 
 /**
- * Prints the options of all commands, or with the argument `commands` each command with its own. A program of its own, because
- * the command line has other types than the Worker.
+ * Prints the options of all commands, or with the argument `commands` each command with its own. A program of
+ * its own, because the command line has other types than the Worker.
  */
 
 const program = makeProgram();

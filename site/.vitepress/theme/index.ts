@@ -3,7 +3,10 @@ import type { Theme } from "vitepress";
 import theme from "vitepress/theme-without-fonts";
 import { defineAsyncComponent, defineComponent, h, onBeforeUnmount, onMounted, ref } from "vue";
 
-/** The layout `simulation` is an empty element that Preact fills. Only a page with this layout loads the script. */
+/**
+ * The layout `simulation` is an empty element that Preact fills. Only a page with this layout loads the
+ * script.
+ */
 const simulation = defineAsyncComponent(async () => {
   const { show } = await import("../../simulation/simulation.tsx");
   return defineComponent(() => {

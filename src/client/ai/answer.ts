@@ -10,11 +10,15 @@ import { toFragments } from "./fragments.ts";
 export interface AnswerOptions {
   /** An answer is deleted when nobody has read it for this long. @default "1d" */
   readonly keep?: Duration;
-  /** The pieces of this time share one append. A longer time costs less, but the text arrives in larger steps. @default 100 */
+  /**
+   * The pieces of this time share one append. A longer time costs less, but the text arrives in larger
+   * steps. @default 100
+   */
   readonly linger?: Duration;
   /**
-   * A writer that has written nothing for this long counts as dead, and its answer ends with an error. A living writer writes at
-   * least four times within this time. Keep it above 10 s, so that an answer outlasts an election in the cluster.
+   * A writer that has written nothing for this long counts as dead, and its answer ends with an error. A
+   * living writer writes at least four times within this time. Keep it above 10 s, so that an answer outlasts
+   * an election in the cluster.
    * @default "20s"
    */
   readonly silence?: Duration;
@@ -22,19 +26,24 @@ export interface AnswerOptions {
   readonly patience?: Duration;
 }
 
-/** The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK. */
+/**
+ * The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK.
+ */
 export const stopped = { type: "abort" };
 export const broken = { type: "error", errorText: "The answer broke off." };
 
-/** An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer back. */
+/**
+ * An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer
+ * back.
+ */
 const FENCING_TOKEN = "answer";
 
 /** Whether somebody else has ended or deleted the answer. */
 const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
 
 /**
- * One answer in a log of its own. Each value is a piece, or `null`: the writer's keep-alive. The log is closed when the
- * answer has ended. Anyone may close it, and that is how the writer learns of a stop.
+ * One answer in a log of its own. Each value is a piece, or `null`: the writer's keep-alive. The log is
+ * closed when the answer has ended. Anyone may close it, and that is how the writer learns of a stop.
  */
 export class AnswerLog {
   readonly log: Log;
@@ -54,7 +63,8 @@ export class AnswerLog {
   }
 
   /**
-   * Creates the log, and returns the number of its first record. That is not 0 if an earlier log with this name has expired.
+   * Creates the log, and returns the number of its first record. That is not 0 if an earlier log with this
+   * name has expired.
    * @param ttlS null: the log stays until it is deleted
    */
   async create(ttlS: number | null = this.ttlS): Promise<number> {
@@ -93,9 +103,13 @@ export class AnswerLog {
     });
   }
 
-  /** The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the answer for all. */
+  /**
+   * The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the
+   * answer for all.
+   */
   async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
-    // The condition protects a living writer from a reader that lags. After a failure, the next tick tries again.
+    // The condition protects a living writer from a reader that lags. After a failure, the next tick tries
+    // again.
     const watch = (next: number) =>
       setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
     let timer = watch(from);
@@ -127,7 +141,10 @@ interface Timing {
   readonly patienceMs: number;
 }
 
-/** Appends the pieces of an answer in batches, and keep-alives while there are no pieces. Its methods never throw. */
+/**
+ * Appends the pieces of an answer in batches, and keep-alives while there are no pieces. Its methods never
+ * throw.
+ */
 export class Writer {
   readonly #answer: AnswerLog;
   readonly #lost = new AbortController();
@@ -178,7 +195,10 @@ export class Writer {
     return this.#ending;
   }
 
-  /** Stores all pieces, and ends the answer with an error. The viewers don't get the reason, which may contain secrets. */
+  /**
+   * Stores all pieces, and ends the answer with an error. The viewers don't get the reason, which may contain
+   * secrets.
+   */
   fail(reason: unknown): void {
     this.#ending ??= this.#finish({ reason });
   }
@@ -219,7 +239,10 @@ export class Writer {
   }
 }
 
-/** Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds after a retry. */
+/**
+ * Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds
+ * after a retry.
+ */
 export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
   try {
     await log.append(record, { expectedSeq: seq });

@@ -7,7 +7,8 @@ import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
   /**
-   * Keeps the program running until an answer is written, also after its request has ended. In Next.js it is `after`.
+   * Keeps the program running until an answer is written, also after its request has ended. In Next.js it is
+   * `after`.
    * @default none, which is right for a server that keeps running
    */
   readonly waitUntil?: (work: Promise<void>) => void;
@@ -17,20 +18,24 @@ export interface AnswersOptions extends AnswerOptions {
 export type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
 
 /**
- * Asks a model, and gives the pieces of its answer: any JSON values but `null`, of any size. Pass the signal on to the
- * model. It is aborted when the answer is stopped or has failed.
+ * Asks a model, and gives the pieces of its answer: any JSON values but `null`, of any size. Pass the signal
+ * on to the model. It is aborted when the answer is stopped or has failed.
  */
 export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
 
-/** How long pieces are still taken after a stop, ms. The AI SDK calls `onEnd` only when its stream is read to the end. */
+/**
+ * How long pieces are still taken after a stop, ms. The AI SDK calls `onEnd` only when its stream is read to
+ * the end.
+ */
 const DRAIN_MS = 1_000;
 
 /**
- * The answers of chats, for a server without the AI SDK; with it, use `chatRoute`. A chat has one running answer at most, and any
- * server can show or stop it.
+ * The answers of chats, for a server without the AI SDK; with it, use `chatRoute`. A chat has one running
+ * answer at most, and any server can show or stop it.
  *
- * `chat` is a log's name of at most 222 characters. Whoever gets a response sees that chat, so put the user into it. The client's
- * token needs the actions `read`, `append` and `admin`. If the cluster fails, the methods throw the client's errors.
+ * `chat` is a log's name of at most 222 characters. Whoever gets a response sees that chat, so put the user
+ * into it. The client's token needs the actions `read`, `append` and `admin`. If the cluster fails, the
+ * methods throw the client's errors.
  * @example
  * const answers = new Answers(client);
  * export const GET = (request: Request) => answers.resume(`chats/${userOf(request)}/1`, request);
@@ -45,8 +50,8 @@ export class Answers {
   }
 
   /**
-   * Begins the chat's next answer, and responds with its events. The answer goes on if the viewer leaves. While another answer of
-   * the chat runs, the response is 409, and `ask` is not called.
+   * Begins the chat's next answer, and responds with its events. The answer goes on if the viewer leaves.
+   * While another answer of the chat runs, the response is 409, and `ask` is not called.
    * @example
    * await answers.start("chats/ann/1", (abortSignal) => askModel(question, abortSignal));
    */
@@ -70,9 +75,9 @@ export class Answers {
   }
 
   /**
-   * Responds with the events of the chat's running answer from its beginning, or with 204 if there is none. With `?answer=newest`,
-   * an answer that has ended counts too. A request with the id of an event, in `Last-Event-ID` or `?answer=`, gets the rest of
-   * that event's answer.
+   * Responds with the events of the chat's running answer from its beginning, or with 204 if there is none.
+   * With `?answer=newest`, an answer that has ended counts too. A request with the id of an event, in
+   * `Last-Event-ID` or `?answer=`, gets the rest of that event's answer.
    * @example await answers.resume("chats/ann/1", request);
    */
   resume(chat: string, request: Request): Promise<Response> {
@@ -80,8 +85,8 @@ export class Answers {
   }
 
   /**
-   * Stops the answer that the request names as it does for `resume`, by default the newest one. Its viewers get the piece
-   * `{ type: "abort" }`. The response is 204, also if the answer has ended before.
+   * Stops the answer that the request names as it does for `resume`, by default the newest one. Its viewers
+   * get the piece `{ type: "abort" }`. The response is 204, also if the answer has ended before.
    * @example await answers.stop("chats/ann/1", request);
    */
   stop(chat: string, request: Request): Promise<Response> {
@@ -116,7 +121,10 @@ export class Answers {
     return record === undefined ? null : { id: String(record.json), next: record.seq + 1 };
   }
 
-  /** The log with the ids of a chat's answers. Its name never ends with an id, so no chat can reach the logs of another chat. */
+  /**
+   * The log with the ids of a chat's answers. Its name never ends with an id, so no chat can reach the logs
+   * of another chat.
+   */
   #list(chat: string): Log {
     return this.#client.log(`${chat}/answers`);
   }

@@ -12,7 +12,10 @@ import { merged, type Submission } from "./submission.ts";
 
 /** How a chat's answers are written and read. */
 export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
-  /** The function of this name from the package `ai`. So the server builds a message with the same code as your pages. */
+  /**
+   * The function of this name from the package `ai`. So the server builds a message with the same code as
+   * your pages.
+   */
   readonly readUIMessageStream: (options: never) => AsyncIterable<ChatMessage>;
 }
 
@@ -22,12 +25,16 @@ type Ask = (turn: {
   abortSignal: AbortSignal;
 }) => Pieces | Promise<Pieces>;
 
-/** Without this chunk, a page with `sendAutomaticallyWhen` would go on with an answer that was stopped after a tool. */
+/**
+ * Without this chunk, a page with `sendAutomaticallyWhen` would go on with an answer that was stopped after a
+ * tool.
+ */
 const interrupted = { type: "finish", finishReason: "interrupted" };
 
 /**
- * One chat, whose owner has been checked. Nothing is saved when an answer ends: the newest message is always built from the
- * answer's log, and the next turn moves it into the history. So the chat has what its viewers saw, also after a stop or a crash.
+ * One chat, whose owner has been checked. Nothing is saved when an answer ends: the newest message is always
+ * built from the answer's log, and the next turn moves it into the history. So the chat has what its viewers
+ * saw, also after a stop or a crash.
  */
 export class Chat {
   readonly #client: Timberline;
@@ -88,7 +95,8 @@ export class Chat {
     if (last === null) return resumed(answer, position);
     // An answer would be out of place in a page that lacks its question.
     if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
-    // The answer may have ended while the page was loading. A needless replay would run the page's tools again.
+    // The answer may have ended while the page was loading. A needless replay would run the page's tools
+    // again.
     const hasAll =
       (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
     return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });

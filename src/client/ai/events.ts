@@ -1,13 +1,17 @@
 /**
- * What the server and `resumableTransport` agree on. An answer travels as server-sent events in the format of the AI SDK. The id
- * of each event is a position: `ANSWER:SEQ`, the answer's id and the number of its next record.
+ * What the server and `resumableTransport` agree on. An answer travels as server-sent events in the format of
+ * the AI SDK. The id of each event is a position: `ANSWER:SEQ`, the answer's id and the number of its next
+ * record.
  */
 import type { ChatMessage } from "./messages.ts";
 
 /** The header of a response that has the position where its events begin. */
 export const ANSWER_HEADER = "Timberline-Answer";
 
-/** The parameter of a URL that asks for a position, or for `newest`: the chat's newest answer, even if it has ended. */
+/**
+ * The parameter of a URL that asks for a position, or for `newest`: the chat's newest answer, even if it has
+ * ended.
+ */
 export const POSITION_PARAMETER = "answer";
 
 /** The parameter of a URL that makes a request one about the chat's messages, and not about an answer. */
@@ -31,7 +35,10 @@ export function versionOf(message: ChatMessage | undefined): string {
 /** The line that follows an answer's last piece. A stream that ends without it was cut off. */
 export const LAST_LINE = "data: [DONE]";
 
-/** The bytes of a generator's texts. It starts only when somebody reads, and gets a signal that is aborted when the reader leaves. */
+/**
+ * The bytes of a generator's texts. It starts only when somebody reads, and gets a signal that is aborted
+ * when the reader leaves.
+ */
 export function bodyOf(
   begin: (signal: AbortSignal) => AsyncGenerator<string, void, undefined>,
 ): ReadableStream {

@@ -1,6 +1,6 @@
 /**
- * Stores any JSON value in a log. A record takes only 1 MiB, well-formed Unicode and 128 levels. So any other value is stored as
- * its JSON text, in fragments with a header such as `fragment: 2/3`.
+ * Stores any JSON value in a log. A record takes only 1 MiB, well-formed Unicode and 128 levels. So any other
+ * value is stored as its JSON text, in fragments with a header such as `fragment: 2/3`.
  */
 import type { LogRecord, RecordInput } from "../codec.ts";
 
@@ -9,7 +9,10 @@ const FRAGMENT_LENGTH = 300_000;
 /** A value has no more levels than opening brackets. */
 const BRACKETS_MAX = 100;
 
-/** The records for one value. Append them with nothing between them. Throws a `TypeError` if the value is not JSON. */
+/**
+ * The records for one value. Append them with nothing between them. Throws a `TypeError` if the value is not
+ * JSON.
+ */
 export function toFragments(value: unknown): RecordInput[] {
   const text = JSON.stringify(value);
   // `JSON.stringify` escapes a surrogate only if it is alone.
@@ -24,7 +27,10 @@ export function toFragments(value: unknown): RecordInput[] {
   }));
 }
 
-/** The values in these records, each with the number of its last record. A value whose writer was interrupted is left out. */
+/**
+ * The values in these records, each with the number of its last record. A value whose writer was interrupted
+ * is left out.
+ */
 export async function* valuesIn(
   records: AsyncIterable<LogRecord>,
 ): AsyncGenerator<Pick<LogRecord, "seq" | "json">, void, undefined> {

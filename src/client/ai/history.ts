@@ -8,11 +8,15 @@ import type { ChatMessage } from "./messages.ts";
 interface Turn {
   /** The id of its answer. */
   readonly answer: string;
-  /** Where the model's pieces begin in the answer's log. The records before that replay the message so far. */
+  /**
+   * Where the model's pieces begin in the answer's log. The records before that replay the message so far.
+   */
   readonly from: number;
   /** The answer before it, which a slow viewer may still read. */
   readonly previous: string | undefined;
-  /** Whether the page that asked had all messages. If not, it still lacks some when it has seen this answer. */
+  /**
+   * Whether the page that asked had all messages. If not, it still lacks some when it has seen this answer.
+   */
   readonly isCurrent: boolean;
 }
 
@@ -84,7 +88,10 @@ async function tailAfter(log: Log, history: ChatHistory): Promise<number | null>
   return tail;
 }
 
-/** Deletes the log. The last entry makes a turn fail that has read the old messages, and would store them again. */
+/**
+ * Deletes the log. The last entry makes a turn fail that has read the old messages, and would store them
+ * again.
+ */
 export async function deleteHistory(log: Log): Promise<void> {
   await log.describe();
   await log.append({ json: { keep: 0, add: [], turn: null } satisfies Entry });

@@ -1,5 +1,6 @@
 /**
- * The entry point of `timberline/ai`: answers of models that survive a reload. It imports none of the libraries that it serves.
+ * The entry point of `timberline/ai`: answers of models that survive a reload. It imports none of the
+ * libraries that it serves.
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";

@@ -24,8 +24,9 @@ const isTool = (part: Fields): part is ToolPart =>
   part.type === "dynamic-tool" || part.type.startsWith("tool-");
 
 /**
- * Adds what only a page knows to a stored message: the outputs of its tools, and its responses to approvals. Nothing else is
- * taken from the page, so it can't change the input of a call that it approves. Returns `stored` itself if nothing is new.
+ * Adds what only a page knows to a stored message: the outputs of its tools, and its responses to approvals.
+ * Nothing else is taken from the page, so it can't change the input of a call that it approves. Returns
+ * `stored` itself if nothing is new.
  */
 export function withToolResults(stored: ChatMessage, sent: ChatMessage | undefined): ChatMessage {
   const sentTools = sent?.parts.filter(isTool) ?? [];
@@ -57,7 +58,10 @@ function withOutput(part: ToolPart, { state, output, errorText, preliminary }: T
 export const isApprovedCall = (part: Fields): boolean =>
   isTool(part) && part.state === "approval-responded" && part.approval?.approved === true;
 
-/** Leaves out the tool calls that will never get a result, for example after a stop. A model refuses a prompt with such a call. */
+/**
+ * Leaves out the tool calls that will never get a result, for example after a stop. A model refuses a prompt
+ * with such a call.
+ */
 export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[] {
   return messages.map((message) => {
     const goesOn = message === messages.at(-1);
@@ -70,7 +74,9 @@ export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[
   });
 }
 
-/** The chunks that build a message from nothing. A page that resumes takes the stream for the whole message. */
+/**
+ * The chunks that build a message from nothing. A page that resumes takes the stream for the whole message.
+ */
 export function chunksOf({ id, metadata, parts }: ChatMessage): Fields[] {
   return [{ type: "start", messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)];
 }
@@ -88,7 +94,10 @@ function chunksOfPart(part: Fields, index: number): Fields[] {
   ];
 }
 
-/** At `tool-input-available` a page runs its tool. So a call that has its result gets its input in another way. */
+/**
+ * At `tool-input-available` a page runs its tool. So a call that has its result gets its input in another
+ * way.
+ */
 function chunksOfTool(part: ToolPart): Fields[] {
   const { type, state, toolCallId, input, rawInput, providerExecuted, title, toolMetadata } = part;
   const dynamic = type === "dynamic-tool";
@@ -128,7 +137,10 @@ function chunksOfApproval({ toolCallId, approval }: ToolPart): Fields[] {
   ];
 }
 
-/** Adds a chunk to a list, and joins the deltas of one part. The SDK copies the whole message for each chunk that it reads. */
+/**
+ * Adds a chunk to a list, and joins the deltas of one part. The SDK copies the whole message for each chunk
+ * that it reads.
+ */
 export function mergeChunk(chunks: Fields[], chunk: Fields): void {
   const last = chunks.at(-1);
   const [key, field] = chunk.type === "tool-input-delta" ? ["toolCallId", "inputTextDelta"] : ["id", "delta"];

@@ -21,7 +21,10 @@ const noSuchEvent = (): BadRequestError => new BadRequestError(400, "This is not
 export const uncached = { "Cache-Control": "no-store" };
 export const noContent = (): Response => new Response(null, { status: 204, headers: uncached });
 
-/** Turns refusals into responses. A chat's name often comes from a browser, so a name that is not valid is the request's fault. */
+/**
+ * Turns refusals into responses. A chat's name often comes from a browser, so a name that is not valid is the
+ * request's fault.
+ */
 export function refusing(respond: () => Promise<Response>): Promise<Response> {
   return respond().catch((error: unknown) => {
     if (error instanceof BadRequestError) return new Response(error.message, { status: error.status });

@@ -12,7 +12,10 @@ export interface StoreOptions extends AnswerOptions {
 /** Asks a model. The signal is aborted when the stream is stopped or has failed. */
 export type StreamSource = (signal: AbortSignal) => ReadableStream<string> | Promise<ReadableStream<string>>;
 
-/** The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and `source` and `stop`. */
+/**
+ * The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and
+ * `source` and `stop`.
+ */
 export interface ResumableStreamStore {
   readonly publisher: {
     connect(): Promise<void>;
@@ -27,17 +30,21 @@ export interface ResumableStreamStore {
     unsubscribe(channel: string): Promise<void>;
   };
   /**
-   * Makes the function that the package calls for a new stream. Always use it: the package does not handle a stream that fails.
-   * Node would end with an unhandled rejection, and the viewers would not be told.
+   * Makes the function that the package calls for a new stream. Always use it: the package does not handle a
+   * stream that fails. Node would end with an unhandled rejection, and the viewers would not be told.
    * @example await context.resumableStream(id, store.source(id, (signal) => ask(signal)));
    */
   source(streamId: string, ask: StreamSource): () => ReadableStream<string>;
-  /** Ends a stream for all its viewers, from any server. It does nothing if the stream has ended, or does not exist. */
+  /**
+   * Ends a stream for all its viewers, from any server. It does nothing if the stream has ended, or does not
+   * exist.
+   */
   stop(streamId: string): Promise<void>;
 }
 
 /**
- * Makes a store for the package `resumable-stream`. The client's token needs the actions `read`, `append` and `admin`.
+ * Makes a store for the package `resumable-stream`. The client's token needs the actions `read`, `append` and
+ * `admin`.
  * @example const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
  */
 export function resumableStreamStore(client: Timberline, options: StoreOptions = {}): ResumableStreamStore {
@@ -55,9 +62,9 @@ const DONE_VALUE = "DONE";
 const DONE_MESSAGE = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\n";
 
 /**
- * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost appends for each
- * viewer, and lose the stream with the writer. So this store acts as the writer's only viewer, and writes one log. It answers the
- * real viewers from that log.
+ * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost
+ * appends for each viewer, and lose the stream with the writer. So this store acts as the writer's only
+ * viewer, and writes one log. It answers the real viewers from that log.
  */
 class Store {
   readonly #client: Timberline;
@@ -202,7 +209,10 @@ async function show(answer: AnswerLog, { send, left }: Viewer, skip: number): Pr
   send(DONE_MESSAGE);
 }
 
-/** The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say why the stream ends. */
+/**
+ * The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say
+ * why the stream ends.
+ */
 function lastEvents(last: string, piece: unknown): string[] {
   return last.startsWith('data: {"type":') && last.endsWith("\n\n")
     ? [`data: ${JSON.stringify(piece)}\n\n`]

@@ -67,9 +67,10 @@ const stale = (): BadRequestError =>
   new BadRequestError(409, "This chat has changed in another tab. Load the page again.");
 
 /**
- * The messages that the model answers. They end with a question, or with the assistant's message that goes on after a tool.
- * Unchanged messages keep their identity.
- * @param isCurrent whether the page has seen all stored messages. Only then has it left out messages on purpose, for an edit
+ * The messages that the model answers. They end with a question, or with the assistant's message that goes on
+ * after a tool. Unchanged messages keep their identity.
+ * @param isCurrent whether the page has seen all stored messages. Only then has it left out messages on
+ *   purpose, for an edit
  */
 export function merged(
   stored: readonly ChatMessage[],
@@ -97,7 +98,8 @@ export function merged(
   }
   // Each tab that shows a tool's call posts a result. Only the first one goes on.
   if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
-  // An approval is stored when the turn that runs its call begins. A stop or a crash may have lost only the output.
+  // An approval is stored when the turn that runs its call begins. A stop or a crash may have lost only the
+  // output.
   if (all[index]?.parts.some((part, i) => part === own.parts[i] && isApprovedCall(part)))
     throw new BadRequestError(409, "The approved tool may have run already. Send a new message to go on.");
   return all;

@@ -21,12 +21,15 @@ export interface ResumableOptions {
   /** The address of a `chatRoute`, with the `id` of one chat. */
   readonly api: string;
   /**
-   * The messages that the page begins with, as the route gave them. With them the route can tell whether an answer has ended while
-   * the page was loading, and whether the page is out of date.
+   * The messages that the page begins with, as the route gave them. With them the route can tell whether an
+   * answer has ended while the page was loading, and whether the page is out of date.
    * @default only a running answer is shown
    */
   readonly messages?: readonly ChatMessage[];
-  /** As for the transport's class. A function is also called for each stop and each new connection. @default none */
+  /**
+   * As for the transport's class. A function is also called for each stop and each new connection. @default
+   * none
+   */
   readonly headers?: MaybeLater<HeaderValues> | (() => MaybeLater<HeaderValues>);
   /** As for the transport's class: whether requests carry cookies. @default "same-origin" */
   readonly credentials?: MaybeLater<Credentials> | (() => MaybeLater<Credentials>);
@@ -35,11 +38,12 @@ export interface ResumableOptions {
 }
 
 /**
- * Makes a transport for one chat, from the AI SDK's `DefaultChatTransport` or assistant-ui's `AssistantChatTransport`. After a
- * lost connection it goes on with the next piece.
+ * Makes a transport for one chat, from the AI SDK's `DefaultChatTransport` or assistant-ui's
+ * `AssistantChatTransport`. After a lost connection it goes on with the next piece.
  *
- * Its method `stop` ends the answer for all viewers, and throws if the server can't be reached. The `stop` of `useChat` can't do
- * that, because it is also called when a component is removed. Its method `clear` deletes the chat on the server, and throws too.
+ * Its method `stop` ends the answer for all viewers, and throws if the server can't be reached. The `stop` of
+ * `useChat` can't do that, because it is also called when a component is removed. Its method `clear` deletes
+ * the chat on the server, and throws too.
  * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
  */
 export function resumableTransport<Class extends new (options: never) => object>(
@@ -54,7 +58,8 @@ export function resumableTransport<Class extends new (options: never) => object>
     prepareSendMessagesRequest: prepare && withShownIds(prepare),
     fetch: (url: string, init: RequestInit) => viewer.fetch(url, init),
     prepareReconnectToStreamRequest: () => ({ api }),
-    // assistant-ui resumes only if this storage has an id. It always has one, because only the server knows what is running.
+    // assistant-ui resumes only if this storage has an id. It always has one, because only the server knows
+    // what is running.
     resumable: { resumeApi: api, storage: { getStreamId: () => api, setStreamId() {}, clear() {} } },
   };
   return Object.assign(new Transport(all as never) as InstanceType<Class>, {
@@ -76,7 +81,10 @@ function withShownIds(prepare: Prepare): Prepare {
 
 /** A connection without bytes for this long is lost, ms. The server passes on the writer's keep-alives. */
 const STALL_MS = 60_000;
-/** A viewer gives up after this many connections in a row without a new event. That takes about a minute if they fail at once. */
+/**
+ * A viewer gives up after this many connections in a row without a new event. That takes about a minute if
+ * they fail at once.
+ */
 const ATTEMPTS_MAX = 30;
 
 /** An answer that a page shows. */
@@ -137,7 +145,10 @@ class Viewer {
     return this.#send(withQuery(withQuery(url, this.#loaded), position), init);
   }
 
-  /** Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even if it has ended. */
+  /**
+   * Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even
+   * if it has ended.
+   */
   async #resume(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     if (shown?.isComplete === true) return this.#send(url, init);
@@ -172,7 +183,10 @@ class Viewer {
     }
   }
 
-  /** Sends a request about a shown answer, with the login of the first request, if there was one. A token in it may need to be renewed. */
+  /**
+   * Sends a request about a shown answer, with the login of the first request, if there was one. A token in
+   * it may need to be renewed.
+   */
   async #sendAgain(shown: Shown | null, init: RequestInit, query = positionQuery(shown)): Promise<Response> {
     const { headers: given, credentials: mode } = this.#options;
     const credentials = await (typeof mode === "function" ? mode() : mode);
@@ -183,7 +197,10 @@ class Viewer {
     return this.#send(url, { ...(credentials && { credentials }), ...shown?.request, headers, ...init });
   }
 
-  /** The caller's signal ends a request only after the headers have come, because a stop needs the answer's id from them. */
+  /**
+   * The caller's signal ends a request only after the headers have come, because a stop needs the answer's id
+   * from them.
+   */
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();

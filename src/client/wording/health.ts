@@ -46,8 +46,8 @@ const oneOfShards = (id: string): ShardWording => ({ noun: "shard", flag: ` --sh
 type Diagnose = (shard: ShardSummary, subject: ShardWording) => Health | null;
 
 /**
- * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last minute had, if that is
- * known. They count for the shard whose nodes the status shows.
+ * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last
+ * minute had, if that is known. They count for the shard whose nodes the status shows.
  */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
   const { accountLimit, shard: shown = "0" } = status;
@@ -89,7 +89,10 @@ export function shardsIn(status: ClusterStatus): readonly ShardSummary[] {
   return status.shards ?? [only];
 }
 
-/** The worst trouble in any shard; null: there is none. If the cluster has several shards, the text names those with trouble. */
+/**
+ * The worst trouble in any shard; null: there is none. If the cluster has several shards, the text names
+ * those with trouble.
+ */
 export function worstIn(status: ClusterStatus, diagnose: Diagnose): Health | null {
   // With a placeholder for the id, shards with the same trouble get the same text.
   const subject = status.shard === undefined ? onlyShard : oneOfShards("ID");
@@ -162,7 +165,10 @@ export function lacksMajority(status: ClusterStatus): boolean {
   );
 }
 
-/** How many more of these voters may fail, after `added` new voters have joined. Voters that don't answer have failed already. */
+/**
+ * How many more of these voters may fail, after `added` new voters have joined. Voters that don't answer have
+ * failed already.
+ */
 export function toleranceText(voters: readonly ClusterMember[], added = 0): string {
   const silent = voters.filter((member) => !isUp(member));
   const spare = Math.max(0, Math.floor((voters.length + added - 1) / 2) - silent.length);

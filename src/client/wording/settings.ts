@@ -62,7 +62,8 @@ export interface TokenClaims {
 }
 
 /**
- * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if the token is genuine.
+ * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if
+ * the token is genuine.
  */
 export function signedPermissions(token: string): TokenClaims | null {
   const { exp, actions, prefix, limits } = claimsOf(token);

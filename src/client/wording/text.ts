@@ -63,8 +63,8 @@ export const formatList = (what: string, names: readonly string[]): string =>
 export const nodeName = ({ id, region }: { id: number; region: string }): string => `${id} (${region})`;
 
 /**
- * Makes a text that others wrote, such as a name, safe to show. A terminal obeys control characters, and some characters
- * reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.
+ * Makes a text that others wrote, such as a name, safe to show. A terminal obeys control characters, and some
+ * characters reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.
  */
 export function visible(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
@@ -76,8 +76,8 @@ export function visibleLines(text: string): string {
 }
 
 /**
- * The visible form of a control character. JSON stays valid: it never has the first 32 characters unescaped, and all others
- * become `\uXXXX`.
+ * The visible form of a control character. JSON stays valid: it never has the first 32 characters unescaped,
+ * and all others become `\uXXXX`.
  */
 function symbolOf(character: string): string {
   const code = character.charCodeAt(0);

@@ -83,7 +83,8 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   }
   const [cluster] = shards.keys();
   if (cluster === undefined) throw new BackupError("truncated", "It is empty.");
-  // A name's newest incarnation in a shard may belong to another shard. Then its older incarnations are over too.
+  // A name's newest incarnation in a shard may belong to another shard. Then its older incarnations are over
+  // too.
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
@@ -112,8 +113,9 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
 }
 
 /**
- * The name for a log whose own name goes to a log of another shard, which a salvage can cause. Such a log must be restored too,
- * even if it is deleted: forks may read its records. A long name is truncated, to make room for the ending.
+ * The name for a log whose own name goes to a log of another shard, which a salvage can cause. Such a log
+ * must be restored too, even if it is deleted: forks may read its records. A long name is truncated, to make
+ * room for the ending.
  */
 const secondNameOf = ({ name, shard, id }: FoundLog): string =>
   `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${shardIdOf(shard)}-${id}`;
@@ -121,8 +123,8 @@ const secondNameOf = ({ name, shard, id }: FoundLog): string =>
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
 
 /**
- * The newest incarnation of each name. The sections of a backup are read at different times, so the first sections may have rows of earlier
- * incarnations.
+ * The newest incarnation of each name. The sections of a backup are read at different times, so the first
+ * sections may have rows of earlier incarnations.
  */
 function newestOf(incarnations: Iterable<Incarnation>, shards: Shards): Map<string, Incarnation> {
   const newest = new Map<string, Incarnation>();
@@ -143,7 +145,9 @@ class Incarnation {
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
-  /** Where the records end at the restore point. Null: the incarnation has no rows before the restore point. */
+  /**
+   * Where the records end at the restore point. Null: the incarnation has no rows before the restore point.
+   */
   #end: number | null = null;
   /** Where the first row after the restore point begins. */
   #next = Number.POSITIVE_INFINITY;
@@ -159,8 +163,9 @@ class Incarnation {
   }
 
   /**
-   * Compares two incarnations of a name. They are in different shards only if a salvage lacks a shard's last entries. Then the
-   * deletion of one says nothing about the other, and requests find the one in the name's own shard, even if it is older.
+   * Compares two incarnations of a name. They are in different shards only if a salvage lacks a shard's last
+   * entries. Then the deletion of one says nothing about the other, and requests find the one in the name's
+   * own shard, even if it is older.
    */
   replaces(other: Incarnation | undefined, shards: Shards): boolean {
     if (other === undefined) return true;
@@ -177,8 +182,9 @@ class Incarnation {
   }
 
   /**
-   * Whether the incarnation belongs to its shard at the shard's end. After a split, both shards have the states of the other half's logs,
-   * and delete them. The first shard has the limits of tenants, and the other shards have only copies.
+   * Whether the incarnation belongs to its shard at the shard's end. After a split, both shards have the
+   * states of the other half's logs, and delete them. The first shard has the limits of tenants, and the
+   * other shards have only copies.
    */
   countsIn(end: End | undefined): boolean {
     const [name, state] = [this.name, this.#state];
@@ -217,7 +223,8 @@ class Incarnation {
   /** Returns where the records of an entry end. */
   #extend(entry: LogEntry, late: boolean): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
-    // The rows before the restore point may be gone. Then the start of a late row shows where the log ended at the restore point.
+    // The rows before the restore point may be gone. Then the start of a late row shows where the log ended
+    // at the restore point.
     if (late) this.#next = Math.min(this.#next, entry.start);
     else this.#end = Math.max(this.#end ?? 0, end);
     if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
@@ -288,7 +295,10 @@ export interface RestoreSource extends RecordRange {
   readonly isInherited: boolean;
 }
 
-/** What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the records. */
+/**
+ * What is restored, and from where. The key of `sources` is the `logKey` of the incarnation that has the
+ * records.
+ */
 export interface Selection {
   readonly extent: Extent;
   readonly targets: readonly RestoreTarget[];
@@ -317,7 +327,9 @@ export function allLogs({ logs }: Contents): Selection {
   };
 }
 
-/** Selects one log under another name. A fork gets copies of its source's records. Null: there is no such log. */
+/**
+ * Selects one log under another name. A fork gets copies of its source's records. Null: there is no such log.
+ */
 export function oneLog({ logs }: Contents, from: string, name: string): Selection | null {
   const log = logs.find((found) => found.name === from && !found.deleted);
   if (log === undefined) return null;

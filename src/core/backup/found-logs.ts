@@ -30,7 +30,9 @@ export interface FoundLog {
   readonly archived: readonly RecordRange[];
   /** The backup has all its records from here to its tail. */
   readonly denseFrom: number;
-  /** Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them. */
+  /**
+   * Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them.
+   */
   readonly hasGap?: true;
 }
 
@@ -47,8 +49,9 @@ export interface RecordRange {
 }
 
 /**
- * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing segment leaves a gap, and a log
- * can't have one in its middle. The newest records stay, so that sequence numbers, producers and readers go on.
+ * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing segment
+ * leaves a gap, and a log can't have one in its middle. The newest records stay, so that sequence numbers,
+ * producers and readers go on.
  */
 export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {
   const byShard = Map.groupBy(logs, ({ shard }) => shard);

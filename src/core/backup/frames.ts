@@ -2,8 +2,9 @@ import { viewOf } from "../log/bytes.ts";
 import { crc32c } from "../raft/crc32c.ts";
 
 /**
- * What is wrong with a backup. `truncated`: the end is missing. `damaged`: something differs from what was written. `foreign`: it
- * is not a backup. `newer`: a later version wrote it. `other`: it continues another backup.
+ * What is wrong with a backup. `truncated`: the end is missing. `damaged`: something differs from what was
+ * written. `foreign`: it is not a backup. `newer`: a later version wrote it. `other`: it continues another
+ * backup.
  */
 type Fault = "truncated" | "damaged" | "foreign" | "newer" | "other";
 
@@ -21,7 +22,10 @@ export class BackupError extends Error {
 /** The payload's length and a checksum, 4 bytes each, big-endian. */
 const HEAD_BYTES = 8;
 
-/** The largest payload, bytes. No section is this large. The limit keeps a reader from waiting if a length is damaged. */
+/**
+ * The largest payload, bytes. No section is this large. The limit keeps a reader from waiting if a length is
+ * damaged.
+ */
 const PAYLOAD_BYTES_MAX = 8 * 1_048_576;
 
 /** CRC-32C over the length and the payload. */

@@ -31,10 +31,11 @@ export interface BackupReplayOptions {
 }
 
 /**
- * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in order, and a fork
- * begins once its source has the shared records. Archived records can come after newer ones. So a row that comes too early is
- * left out, and the backup is read again. Snapshots need a pass of their own, after the records. Logs are finished only at the end,
- * because finishing a source may remove records that its forks need.
+ * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in
+ * order, and a fork begins once its source has the shared records. Archived records can come after newer
+ * ones. So a row that comes too early is left out, and the backup is read again. Snapshots need a pass of
+ * their own, after the records. Logs are finished only at the end, because finishing a source may remove
+ * records that its forks need.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Section>,
@@ -92,11 +93,13 @@ class Replay {
     const { timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
-    // At the time of the backup, the nodes had forgotten the producer of such an old batch. The producer may have begun again.
+    // At the time of the backup, the nodes had forgotten the producer of such an old batch. The producer may
+    // have begun again.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
-    // A batch without records matters only for its producer. The archive may have the same batch with its records.
+    // A batch without records matters only for its producer. The archive may have the same batch with its
+    // records.
     if (end <= this.#tailOf(target) || (records.length === 0 && (producer === null || inArchive))) return;
     if (!this.#mayReach(target, start)) {
       this.leftOut.set(target, toSeq(Math.min(start, this.leftOut.get(target) ?? start)));
@@ -122,7 +125,10 @@ class Replay {
     return this.#tails.get(target) ?? target.state.start;
   }
 
-  /** Whether all records of a log before `to` have come. Then its next records can follow, or a fork can begin. */
+  /**
+   * Whether all records of a log before `to` have come. Then its next records can follow, or a fork can
+   * begin.
+   */
   #mayReach(target: RestoreTarget, to: Seq): boolean {
     const { state } = target;
     const tail = this.#tailOf(target);
@@ -170,7 +176,10 @@ class Replay {
     });
   }
 
-  /** Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than the fork. */
+  /**
+   * Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than
+   * the fork.
+   */
   *#begin(target: RestoreTarget, firstAt: number): Generator<RestoreCommand> {
     if (this.#tails.has(target)) return;
     const { start, beyond, contentType, fork, archive } = target.state;

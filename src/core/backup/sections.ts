@@ -21,10 +21,11 @@ const BACKUP_VERSION = 1;
 const MAGIC = "timberline-backup";
 
 /**
- * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the order of their
- * slots. A shard begins with a head. Its rows follow in order, with archived rows between them. Its end has its point in time and its
- * range of slots. Only logs in that range count: a split leaves rows of the other half in both shards. Each section is one frame.
- * Indexes, and so the ids of logs, count in each shard alone.
+ * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the
+ * order of their slots. A shard begins with a head. Its rows follow in order, with archived rows between
+ * them. Its end has its point in time and its range of slots. Only logs in that range count: a split leaves
+ * rows of the other half in both shards. Each section is one frame. Indexes, and so the ids of logs, count in
+ * each shard alone.
  */
 export type Section = Head | Rows | Archived | Loss | End;
 
@@ -33,15 +34,18 @@ export interface Head {
   /** The name of the shard. The first shard has the name of its cluster. */
   readonly shard: string;
   /**
-   * When the shard was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a salvage, or the shard
-   * was too full to store this time.
+   * When the shard was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a
+   * salvage, or the shard was too full to store this time.
    */
   readonly since: number;
   /** Set in a salvage. */
   readonly salvagedFrom?: SalvagedFrom;
 }
 
-/** Who gave the rows of a salvaged shard: its members under a leader, no node at all, or one node whose log ended in `lastTerm`. */
+/**
+ * Who gave the rows of a salvaged shard: its members under a leader, no node at all, or one node whose log
+ * ended in `lastTerm`.
+ */
 export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
 
 const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
@@ -70,9 +74,9 @@ interface Archived {
 const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-node"] as const;
 
 /**
- * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is known.
- * `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new shard that begins at the slot `at`.
- * `silent-node`: the node with the number `at`.
+ * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is
+ * known. `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new shard
+ * that begins at the slot `at`. `silent-node`: the node with the number `at`.
  */
 export interface Loss {
   readonly kind: "loss";
@@ -81,7 +85,10 @@ export interface Loss {
   readonly log: string | null;
 }
 
-/** The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, ms since the epoch. */
+/**
+ * The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, ms since the
+ * epoch.
+ */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
@@ -140,7 +147,10 @@ export class BackupPosition {
     return this.upTo ?? this.#earlierShard?.end.index ?? toIndex(0);
   }
 
-  /** The present shard in the earlier backup. A shard that has split off since is not there, and begins with its first row. */
+  /**
+   * The present shard in the earlier backup. A shard that has split off since is not there, and begins with
+   * its first row.
+   */
   get #earlierShard(): WholeShard | undefined {
     return this.#earlier?.find(({ end }) => end.slots.from === this.slot);
   }
@@ -184,7 +194,10 @@ export class BackupPosition {
   }
 }
 
-/** The sections of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the first fault. */
+/**
+ * The sections of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the
+ * first fault.
+ */
 export async function* sectionsOf(
   chunks: AsyncIterable<Uint8Array>,
   position = new BackupPosition(),

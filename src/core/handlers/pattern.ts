@@ -1,6 +1,7 @@
 /**
- * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more, and any other segment
- * matches itself. After a mismatch only the last `**` takes one more segment, so no pattern takes long.
+ * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more,
+ * and any other segment matches itself. After a mismatch only the last `**` takes one more segment, so no
+ * pattern takes long.
  */
 export function matchesGlob(pattern: string, path: string): boolean {
   const wanted = pattern.split("/");

@@ -15,8 +15,9 @@ import {
 } from "./view.ts";
 
 /**
- * The batches of a log's next segment: the oldest `segmentBytes`, or a little less, once the archive rule lets all of them move.
- * `byDefault` applies if the log has no rule of its own. Null: not enough batches can move. The newest batch never moves.
+ * The batches of a log's next segment: the oldest `segmentBytes`, or a little less, once the archive rule
+ * lets all of them move. `byDefault` applies if the log has no rule of its own. Null: not enough batches can
+ * move. The newest batch never moves.
  */
 export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentBytes: number): Span | null {
   const { incarnation, tail, view, now } = subject;
@@ -38,8 +39,8 @@ export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentByt
 }
 
 /**
- * Where a log's next segment begins: at the first batch that is in no segment and can still be read, also through forks. Never
- * goes back.
+ * Where a log's next segment begins: at the first batch that is in no segment and can still be read, also
+ * through forks. Never goes back.
  */
 function nextToArchive({ id, state }: Incarnation, view: LogView): number {
   const first = Math.max(state.archived, firstNeeded(id, view));
@@ -47,8 +48,8 @@ function nextToArchive({ id, state }: Incarnation, view: LogView): number {
 }
 
 /**
- * The entry that makes a segment a part of its log. Null: the log is over, or the segment does not continue the log's other
- * segments. Then the segment must not be used. `view` has all entries of the leader.
+ * The entry that makes a segment a part of its log. Null: the log is over, or the segment does not continue
+ * the log's other segments. Then the segment must not be used. `view` has all entries of the leader.
  */
 export function archival(log: LogId, segment: Segment, view: LogView, now: number): ArchiveEntry | null {
   const incarnation = presentIncarnation(log, view);
@@ -63,15 +64,17 @@ export function archival(log: LogId, segment: Segment, view: LogView, now: numbe
 }
 
 /**
- * Whether no committed entry needs an object of the archive, and none ever will. `view` is as of a committed entry. The
- * answer stays true whatever is committed later, so even a deposed leader may remove such an object:
+ * Whether no committed entry needs an object of the archive, and none ever will. `view` is as of a committed
+ * entry. The answer stays true whatever is committed later, so even a deposed leader may remove such an
+ * object:
  * - A record that no reader can ask for will never be asked for again.
- * - An object's name has the term of its segment's entry. No entry of an older term can commit after the entry at `index`.
+ * - An object's name has the term of its segment's entry. No entry of an older term can commit after the
+ *   entry at `index`.
  * - No new segment begins before `nextToArchive`, which never goes back.
  *
- * An object of a newer term is left alone: its entry may still come. All shards of a cluster share their archive, so an
- * object outside of the shard's `slots` is left alone too. A shard that splits off after `index` has only newer terms. For
- * `known`, see `firstNeeded`.
+ * An object of a newer term is left alone: its entry may still come. All shards of a cluster share their
+ * archive, so an object outside of the shard's `slots` is left alone too. A shard that splits off after
+ * `index` has only newer terms. For `known`, see `firstNeeded`.
  */
 export function isObsolete(
   name: string,
@@ -100,15 +103,17 @@ const DIGITS = 16;
 
 const padded = (value: number): string => String(value).padStart(DIGITS, "0");
 
-/** The prefix of the names of a slot's segments. Names sort by slot, so a range of slots is a range of names. */
+/**
+ * The prefix of the names of a slot's segments. Names sort by slot, so a range of slots is a range of names.
+ */
 export const folderOfSlot = (slot: number): string => `${slot.toString(16).padStart(4, "0")}/`;
 
 /** The prefix of the names of a log's segments. */
 export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
 
 /**
- * The name of a segment's object. It changes with the records, the term and the contents. So two leaders never write the same
- * object, and only the object whose entry is committed counts.
+ * The name of a segment's object. It changes with the records, the term and the contents. So two leaders
+ * never write the same object, and only the object whose entry is committed counts.
  */
 export function nameOf(log: LogId, { slot, term, from, until, blocks }: Segment): string {
   const numbers = new Float64Array(blocks.flatMap(({ length, checksum }) => [length, checksum]));

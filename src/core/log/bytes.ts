@@ -16,8 +16,9 @@ const PADDING = 0x3d;
 const samples: object[] = [];
 
 /**
- * Keeps an object of a class whose methods run for each record. If a full garbage collection finds no object of a class, V8
- * forgets their shape, and drops all code that it has optimized for it. Large batches cause such a collection several times a second.
+ * Keeps an object of a class whose methods run for each record. If a full garbage collection finds no object
+ * of a class, V8 forgets their shape, and drops all code that it has optimized for it. Large batches cause
+ * such a collection several times a second.
  */
 export function keepShape(sample: object): void {
   samples.push(sample);
@@ -27,7 +28,10 @@ export function keepShape(sample: object): void {
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
   #length = 0;
-  /** The array from which a part was copied last, with views on it and on the buffer. Most parts come from the same array. */
+  /**
+   * The array from which a part was copied last, with views on it and on the buffer. Most parts come from the
+   * same array.
+   */
   #copying: { readonly source: Uint8Array; readonly from: DataView; readonly to: DataView } | null = null;
 
   /** `expected`: about how many bytes there will be. */
@@ -72,7 +76,10 @@ export class ByteWriter {
     this.bytes(utf8.encode(text));
   }
 
-  /** Writes bytes in base64 (RFC 4648 §4). A string, built character by character, would take 30 times the memory. */
+  /**
+   * Writes bytes in base64 (RFC 4648 §4). A string, built character by character, would take 30 times the
+   * memory.
+   */
   base64(source: Uint8Array): void {
     const rest = source.length % 3;
     let at = this.#take(Math.ceil(source.length / 3) * 4);

@@ -44,7 +44,9 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
 }
 
-/** Creates a log and stores its first batch, in one entry. For when an append may do that, see `autoCreates`. */
+/**
+ * Creates a log and stores its first batch, in one entry. For when an append may do that, see `autoCreates`.
+ */
 export function decideFirstAppend(command: AppendCommand, now: number, scope: Scope): Decision {
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
@@ -67,7 +69,9 @@ export function decideFirstAppend(command: AppendCommand, now: number, scope: Sc
   );
 }
 
-/** The first of the append's conditions that does not hold. `command` may be several appends: see `coalesce`. */
+/**
+ * The first of the append's conditions that does not hold. `command` may be several appends: see `coalesce`.
+ */
 function unmetCondition(
   command: AppendCommand,
   { incarnation: { state }, tail: { seq: tail } }: Subject,
@@ -129,8 +133,9 @@ function appended(
 /**
  * The outcome of a producer's batch that is already in the log, or out of order. Null: it is the next batch.
  *
- * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap in a closed
- * log is refused as closed, because the missing batches can't come any more (Durable Streams §5.2.1).
+ * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap
+ * in a closed log is refused as closed, because the missing batches can't come any more (Durable Streams
+ * §5.2.1).
  */
 function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const { view } = subject;
@@ -150,12 +155,16 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const { earliest, closed } = state;
   if (batch !== null && !isForgotten(batch, subject))
     return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };
-  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were trimmed or archived.
+  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were
+  // trimmed or archived.
   const tail = view.tail(id).seq;
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
-/** A producer's last batch that is not forgotten. A producer that has begun again has it after a forgotten one with a higher tuple. */
+/**
+ * A producer's last batch that is not forgotten. A producer that has begun again has it after a forgotten one
+ * with a higher tuple.
+ */
 function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
   const { incarnation, view } = subject;
   let last = view.lastBatch(incarnation.id, id);
@@ -164,9 +173,10 @@ function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | nu
 }
 
 /**
- * Whether a producer's next batch may be a late attempt from before the log forgot that producer. If the producer has begun again at 0
- * in the same epoch, such an attempt fits the new numbers. It would be stored twice, and the new batch with its number would be
- * lost. So the log must have known the producer when the request began.
+ * Whether a producer's next batch may be a late attempt from before the log forgot that producer. If the
+ * producer has begun again at 0 in the same epoch, such an attempt fits the new numbers. It would be stored
+ * twice, and the new batch with its number would be lost. So the log must have known the producer when the
+ * request began.
  */
 export function predatesProducer(
   command: AppendCommand | CloseCommand,
@@ -186,13 +196,18 @@ export function predatesProducer(
   return known === null;
 }
 
-/** Whether a deleted log of this name had records, or the log is old enough to have forgotten a trimmed batch. */
+/**
+ * Whether a deleted log of this name had records, or the log is old enough to have forgotten a trimmed batch.
+ */
 function mayHaveForgotten({ incarnation, now }: Subject): boolean {
   const { beyond, start, earliest, createdAt } = incarnation.state;
   return beyond > 0 || (earliest > start && createdAt < now - PRODUCER_MEMORY_MS);
 }
 
-/** Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at another time, or never. */
+/**
+ * Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at
+ * another time, or never.
+ */
 const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
   start + count <= subject.incarnation.state.earliest &&
   timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
@@ -212,8 +227,8 @@ export function decideTrim({ before }: TrimCommand, subject: Subject): Decision 
 }
 
 /**
- * Whether the row of a forgotten producer is left. Only a trim removes it, so a trim of no records is written too. Otherwise a tenant
- * whose quota is full of such rows could never append again.
+ * Whether the row of a forgotten producer is left. Only a trim removes it, so a trim of no records is written
+ * too. Otherwise a tenant whose quota is full of such rows could never append again.
  */
 export function keepsForgotten(subject: Subject): boolean {
   const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.incarnation.id) : null;
@@ -239,7 +254,10 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
 
 const retry = (subject: Subject): Decision => answer({ ...altered(subject, {}), duplicate: true });
 
-/** A writer that takes over needs the position at which its token took effect, so each attempt gets the answer of the first. */
+/**
+ * A writer that takes over needs the position at which its token took effect, so each attempt gets the answer
+ * of the first.
+ */
 export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
   const { fencingToken, fencedAt, earliest, closed } = subject.incarnation.state;
   if (expected !== undefined && expected !== fencingToken)
@@ -269,12 +287,17 @@ function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Alt
 /** The most bytes of a coalesced append. It stays small, because a reader gets whole batches. */
 const COALESCED_BYTES_MAX = 65_536;
 
-/** The options that keep an append from being coalesced with others. They include every new option, unless it is excluded here. */
+/**
+ * The options that keep an append from being coalesced with others. They include every new option, unless it
+ * is excluded here.
+ */
 const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
   (key) => key !== "contentType",
 );
 
-/** Whether an append can share an entry with others: it has no producer and no condition but its media type. */
+/**
+ * Whether an append can share an entry with others: it has no producer and no condition but its media type.
+ */
 export const canCoalesce = (command: AppendCommand): boolean =>
   conditions.every((key) => command[key] === plainAppend[key]);
 
@@ -286,7 +309,10 @@ interface OfAppend {
 /** Appends that share an entry, in their order. */
 type Group<T extends OfAppend> = readonly [T, ...T[]];
 
-/** Group commit: divides appends that can be coalesced into groups, each of which fits into one entry. Within a log they keep their order. */
+/**
+ * Group commit: divides appends that can be coalesced into groups, each of which fits into one entry. Within
+ * a log they keep their order.
+ */
 export function groupsOf<T extends OfAppend>(appends: readonly T[]): readonly Group<T>[] {
   const groups: [T, ...T[]][] = [];
   const newest = new Map<string, { readonly group: T[]; count: number; bytes: number }>();

@@ -49,8 +49,8 @@ export function metadataChange(subject: Subject, key: string, value: Uint8Array 
 }
 
 /**
- * Decides on a snapshot. It only moves forward, so a late or repeated command changes nothing. The records after a new snapshot
- * must still be there, or no reader could go on from it.
+ * Decides on a snapshot. It only moves forward, so a late or repeated command changes nothing. The records
+ * after a new snapshot must still be there, or no reader could go on from it.
  */
 export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject): Decision {
   const { before } = command;
@@ -68,7 +68,10 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   return propose(entry, () => ({ kind: "snapshot", before, stored: true }));
 }
 
-/** When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command must not undo that. */
+/**
+ * When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command
+ * must not undo that.
+ */
 export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
   return view.metadata(id, APP_SNAPSHOT_KEY) === null ? view.metadataChangedAt(id, APP_SNAPSHOT_KEY) : 0;
 }
@@ -90,8 +93,9 @@ export function decideConsumer(command: ConsumerCommand, subject: Subject): Deci
 }
 
 /**
- * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: the command does no harm if
- * it is late, because it names a version, or releases a lease, or comes from the holder and does not move the position back.
+ * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: the
+ * command does no harm if it is late, because it names a version, or releases a lease, or comes from the
+ * holder and does not move the position back.
  */
 export function consumerChangedAt(
   { consumer: name, expectedVersion, holder, position, leaseMs }: ConsumerCommand,
@@ -101,7 +105,8 @@ export function consumerChangedAt(
 ): number {
   const key = consumerKey(name);
   const metadata = view.metadata(id, key);
-  // An expected version does not help here: a deleted consumer has version 0, like a consumer that never existed.
+  // An expected version does not help here: a deleted consumer has version 0, like a consumer that never
+  // existed.
   if (metadata === null) return view.metadataChangedAt(id, key);
   const isRelease = position === null && leaseMs === 0;
   if (expectedVersion !== null || isRelease) return 0;
@@ -123,8 +128,8 @@ function consumerRefusal(
   const lease = leaseAt(consumer, now);
   const version = consumer?.version ?? 0;
   if (lease !== null && lease.holder !== holder) return { reason: "lease-held", lease };
-  // After a lease has ended, another client may have taken it and moved the position. So a holder can move the position only
-  // while its lease is in force, or if it takes the lease again.
+  // After a lease has ended, another client may have taken it and moved the position. So a holder can move
+  // the position only while its lease is in force, or if it takes the lease again.
   const movesUnder = holder !== null && position !== null && (leaseMs ?? 0) === 0;
   if (lease === null && movesUnder) return { reason: "lease-held", lease };
   if (expectedVersion !== null && expectedVersion !== version) return { reason: "version-mismatch", version };

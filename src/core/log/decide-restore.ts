@@ -50,7 +50,8 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
   const tail = view.tail(incarnation.id);
   if (step.kind === "begin" || !isIncomplete(incarnation))
     return progress(tail.seq, !isIncomplete(incarnation));
-  // The entries get the times of the records, not the current time. So later records can keep their own times.
+  // The entries get the times of the records, not the current time. So later records can keep their own
+  // times.
   const subject = { incarnation, tail, view, now: tail.timestamp };
   switch (step.kind) {
     case "batch":

@@ -48,11 +48,13 @@ import {
 import { endOfName, type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /**
- * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall clock, ms since the
- * epoch. `beganAt` is the latest time at which the client's request can have begun, on the same clock.
+ * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall
+ * clock, ms since the epoch. `beganAt` is the latest time at which the client's request can have begun, on
+ * the same clock.
  *
- * A late command changes nothing if something newer has happened since it began. Its client may have sent it again and had
- * the answer long ago, and others may have changed the log since. The log may even be deleted, and its name in use again.
+ * A late command changes nothing if something newer has happened since it began. Its client may have sent it
+ * again and had the answer long ago, and others may have changed the log since. The log may even be deleted,
+ * and its name in use again.
  */
 export function decide(
   command: Command,
@@ -72,13 +74,18 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
   return { kind: "answer", outcome: decision.outcome(toIndex(0), 0), unwritten: decision.entry };
 }
 
-/** Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is now. */
+/**
+ * Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is
+ * now.
+ */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
-  // It is never too late to delete an expired log. The steps of a restore name the incarnation that they are for.
+  // It is never too late to delete an expired log. The steps of a restore name the incarnation that they are
+  // for.
   if (beganAt >= now || command.kind === "renew") return false;
   const incarnation = view.incarnation(command.name);
   if (incarnation === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
-  // First appends race each other. The name had no earlier incarnation, so the losers were meant for this one too.
+  // First appends race each other. The name had no earlier incarnation, so the losers were meant for this one
+  // too.
   if (incarnation.state.isAutoCreated && mayAutoCreate(command)) return false;
   // The clock of an earlier leader may have been ahead.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
@@ -175,8 +182,8 @@ function decideCreate(
   if (tooLarge !== null) return refuse(tooLarge);
   const beyond = endOfName(newest, view);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, scope });
-  // A new incarnation continues where the old ones ended, so that an old position never means a new record. Its timestamps do not
-  // depend on the old incarnations: an earlier clock may have been wrong.
+  // A new incarnation continues where the old ones ended, so that an old position never means a new record.
+  // Its timestamps do not depend on the old incarnations: an earlier clock may have been wrong.
   return begin(command, {
     ...plainState(beyond, now),
     ...command.settings,
@@ -200,8 +207,8 @@ function decideExisting(
   if (command.existing === "match")
     return isAsAsked(command, state) ? answer(there) : refuse({ reason: "log-exists" });
   const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
-  // Settings that change nothing are written too, unless a write is newer than their request. Otherwise an older request that
-  // still hangs could make the log public, or trim it.
+  // Settings that change nothing are written too, unless a write is newer than their request. Otherwise an
+  // older request that still hangs could make the log public, or trim it.
   const isAsItIs = command.sets.every((name) => isSame(command.settings[name], state[name]));
   if (isAsItIs && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
   const entry = alteration({ incarnation, tail, view, now }, change);
@@ -258,7 +265,8 @@ function decideFork(
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
-  // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this leader's clock.
+  // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this
+  // leader's clock.
   const expired = expiredOf(view.incarnation(command.name), view);
   const created = { ...plainState(at, now), ...expired, createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });

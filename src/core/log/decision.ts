@@ -15,15 +15,18 @@ import {
 import type { Incarnation, LogView, Tail } from "./view.ts";
 
 /**
- * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only once all of them are
- * committed in the leader's term. An answer writes nothing.
+ * The leader's decision on a command. It is based on the entries so far, and the caller learns of it only
+ * once all of them are committed in the leader's term. An answer writes nothing.
  */
 export type Decision =
   | Proposal
   /** `unwritten` is the entry that a dry run would have proposed. */
   | { readonly kind: "answer"; readonly outcome: Outcome; readonly unwritten?: LogEntry };
 
-/** An entry to replicate. `outcome` is called as soon as the entry has its index. Its result is held back until the commit. */
+/**
+ * An entry to replicate. `outcome` is called as soon as the entry has its index. Its result is held back
+ * until the commit.
+ */
 export interface Proposal {
   readonly kind: "propose";
   readonly entry: LogEntry;
@@ -89,7 +92,8 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
 /** The change of the state if the records before `before` are trimmed. */
 export function trimmed({ incarnation: { id, state }, view }: Subject, before: number): Partial<LogState> {
   let whole = view.batchAt(id, before - 1);
-  // One step back may not be enough: a batch of a segment can still have its row, and the batches before it none.
+  // One step back may not be enough: a batch of a segment can still have its row, and the batches before it
+  // none.
   while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }

@@ -82,7 +82,10 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
   }
 }
 
-/** Whether the data of a Raft entry sets metadata. The tag follows the length of the packed list and the format, one byte each. */
+/**
+ * Whether the data of a Raft entry sets metadata. The tag follows the length of the packed list and the
+ * format, one byte each.
+ */
 export const isMetadata = (data: Uint8Array): boolean => data[2] === tags.metadata;
 
 /** Decodes what `encodeLogEntry` gave. Records are a view on `data`. Throws `CodecError`. */

@@ -12,7 +12,8 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
 };
 
 /**
- * The oldest format that can hold an entry. The shard must allow that format. A new field needs a new format too, if an
- * older version must not ignore it. That holds for a setting too: an older version keeps it, but does not enforce it.
+ * The oldest format that can hold an entry. The shard must allow that format. A new field needs a new format
+ * too, if an older version must not ignore it. That holds for a setting too: an older version keeps it, but
+ * does not enforce it.
  */
 export const formatOf = (entry: LogEntry): number => formats[entry.kind];

@@ -14,8 +14,8 @@ export const APP_SNAPSHOT_BYTES_MAX = RECORD_BYTES_MAX;
 export const HEADERS_MAX = 64;
 
 /**
- * Bytes of one encoded entry. The platform's limit for a row is 2 MB, and it is not enforced locally. A batch at its
- * limits, with its framing, stays below this.
+ * Bytes of one encoded entry. The platform's limit for a row is 2 MB, and it is not enforced locally. A batch
+ * at its limits, with its framing, stays below this.
  */
 export const ENTRY_BYTES_MAX = 1_900_000;
 
@@ -46,15 +46,18 @@ export const WRITER_SEQ_LENGTH_MAX = 255;
 /** Steps of one request that restores logs. */
 export const RESTORE_STEPS_MAX = 500;
 
-/** The last position at which a restored log may begin or end. It leaves room for all records that can ever follow. */
+/**
+ * The last position at which a restored log may begin or end. It leaves room for all records that can ever
+ * follow.
+ */
 export const RESTORED_SEQ_MAX = 2 ** 52;
 
 /** The longest lease, ms. Its holder can extend it. */
 export const LEASE_MS_MAX = 86_400_000;
 
 /**
- * A retry of a producer's last batch is recognized for at least this long after the append, ms, even if its records are trimmed.
- * While the log has the records, a retry is always recognized.
+ * A retry of a producer's last batch is recognized for at least this long after the append, ms, even if its
+ * records are trimmed. While the log has the records, a retry is always recognized.
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
@@ -64,7 +67,10 @@ export const BACKUPS_LOG = "_backups";
 /** The log whose metadata entries are the limits of tenants. */
 export const TENANTS_LOG = "_tenants";
 
-/** The log whose metadata entries are aliases. An alias says that a name belongs to another shard (decision 24). */
+/**
+ * The log whose metadata entries are aliases. An alias says that a name belongs to another shard (decision
+ * 24).
+ */
 export const ALIASES_LOG = "_aliases";
 
 /** The log whose metadata entries are the steps of a shard's splits (decision 25). */

@@ -11,9 +11,9 @@ type StoredConsumer = Omit<ConsumerOffset, "version">;
 const CLOCK_TOLERANCE = 1.1;
 
 /**
- * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, the leader that gave the
- * lease had a clock that was ahead. Such a lease counts as over. So no wrong clock can make a lease last much longer than was
- * asked for.
+ * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, the
+ * leader that gave the lease had a clock that was ahead. Such a lease counts as over. So no wrong clock can
+ * make a lease last much longer than was asked for.
  */
 export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
   now < until && until - now <= ms * CLOCK_TOLERANCE;
@@ -81,17 +81,26 @@ export interface Quota extends TenantLimits {
 /** What the logs with one prefix hold. */
 export interface Usage {
   readonly logs: number;
-  /** The records that can still be read, also through forks, the snapshots, and what `ITEM_BYTES` and `producerBytes` count. */
+  /**
+   * The records that can still be read, also through forks, the snapshots, and what `ITEM_BYTES` and
+   * `producerBytes` count.
+   */
   readonly bytes: number;
 }
 
 /** The bytes that each log, alias and consumer counts as. A deleted one keeps a row, and so still counts. */
 export const ITEM_BYTES = 1_024;
 
-/** The bytes that a producer counts as once its last batch has lost its records. That row has the id in its data, a column and an index. */
+/**
+ * The bytes that a producer counts as once its last batch has lost its records. That row has the id in its
+ * data, a column and an index.
+ */
 export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
-/** The bytes that an entry adds to a log's metadata. Only a snapshot counts with its size, so only it can add less than 0. */
+/**
+ * The bytes that an entry adds to a log's metadata. Only a snapshot counts with its size, so only it can add
+ * less than 0.
+ */
 export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogView): number {
   if (value === null) return 0;
   const old = view.metadata(log, key);
@@ -107,13 +116,18 @@ const limitsCodec = tuple<TenantLimits>({
   logs: bound,
 });
 
-/** Limits as the value of a metadata entry. Its key in `TENANTS_LOG` is the prefix that the limits apply to. */
+/**
+ * Limits as the value of a metadata entry. Its key in `TENANTS_LOG` is the prefix that the limits apply to.
+ */
 export const encodeLimits = (limits: TenantLimits): Uint8Array => pack(limitsCodec.write(limits));
 
 /** Decodes what `encodeLimits` gave. Throws `CodecError`. */
 export const decodeLimits = (value: Uint8Array): TenantLimits => limitsCodec.read(unpack(value));
 
-/** The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of `acme/`. */
+/**
+ * The stored quotas that apply to a tenant, the widest first: `acme/alice/` is also within the quota of
+ * `acme/`.
+ */
 export function storedQuotas(tenant: string, view: LogView): readonly Quota[] {
   const incarnation = tenant === "" ? null : view.incarnation(TENANTS_LOG);
   if (incarnation === null) return [];

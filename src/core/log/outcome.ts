@@ -11,7 +11,10 @@ export type Outcome =
   | { readonly kind: "consumer"; readonly consumer: ConsumerOffset | null }
   /** `version` is the version to expect in the next write; 0 if there is no value any more. */
   | { readonly kind: "metadata-set"; readonly version: number }
-  /** `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was there. */
+  /**
+   * `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was
+   * there.
+   */
   | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
   /** `tail` is the position of the log's next record. `whole`: nothing is missing any more. */
   | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }
@@ -80,7 +83,10 @@ export interface Altered {
   readonly kind: "altered";
   readonly tail: Seq;
   readonly state: LogState;
-  /** A producer's retry of the batch that had closed the log, or a fence whose token was set already: see `FencedAt`. */
+  /**
+   * A producer's retry of the batch that had closed the log, or a fence whose token was set already: see
+   * `FencedAt`.
+   */
   readonly duplicate: boolean;
 }
 

@@ -7,7 +7,10 @@ import { type Seq, toSeq } from "./types.ts";
 const encoder = new Encoder();
 const decoder = new Decoder();
 
-/** Encodes the format and `fields` as MessagePack, in a buffer of its own. A reader refuses a format that it does not know. */
+/**
+ * Encodes the format and `fields` as MessagePack, in a buffer of its own. A reader refuses a format that it
+ * does not know.
+ */
 export function pack(fields: readonly unknown[], format = FIRST_FORMAT): Uint8Array {
   return encoder.encode([format, ...fields]);
 }
@@ -36,7 +39,9 @@ function decode(bytes: Uint8Array): unknown {
   }
 }
 
-/** A safe integer, 0 or more. This and the conversions below throw `CodecError` for a field of another type. */
+/**
+ * A safe integer, 0 or more. This and the conversions below throw `CodecError` for a field of another type.
+ */
 export function toNatural(field: unknown): number {
   if (typeof field === "number" && Number.isSafeInteger(field) && field >= 0) return field;
   throw new CodecError("a natural number is missing");
@@ -75,19 +80,26 @@ export interface Codec<T, Written = unknown> {
 /** The form of a field. A value that is written as it is needs only its conversion, such as `toText`. */
 type Form<T> = Codec<T> | ((field: unknown) => T);
 
-/** The form of each field of an object. The order of the fields is their order in the bytes: add only at the end. */
+/**
+ * The form of each field of an object. The order of the fields is their order in the bytes: add only at the
+ * end.
+ */
 export type Layout<T> = { readonly [K in keyof T]-?: Form<T[K]> };
 
 const codecOf = <T>(form: Form<T>): Codec<T> =>
   typeof form === "function" ? { write: (value) => value, read: form } : form;
 
-/** The codec of an object that is written as the list of its fields. A reader ignores further fields at the end. */
+/**
+ * The codec of an object that is written as the list of its fields. A reader ignores further fields at the
+ * end.
+ */
 export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
   const fields = (Object.keys(layout) as (keyof T)[]).map((name) => ({
     name,
     ...codecOf<T[keyof T]>(layout[name]),
   }));
-  // V8 turns an object into a slow dictionary if many fields are added by computed names. A copy has all fields at once.
+  // V8 turns an object into a slow dictionary if many fields are added by computed names. A copy has all
+  // fields at once.
   const blank = Object.fromEntries(fields.map(({ name }) => [name, null])) as T;
   return {
     write: (value) => fields.map(({ name, write }) => write(value[name])),

@@ -76,8 +76,8 @@ const HEAD_BYTES = 6;
 const FRAMING_BYTES = 7;
 
 /**
- * Writes a batch as it is replicated and stored: byte for byte what `pack` gives for `[format, value, name, value, …]` of
- * each record, in a fraction of the time.
+ * Writes a batch as it is replicated and stored: byte for byte what `pack` gives for
+ * `[format, value, name, value, …]` of each record, in a fraction of the time.
  */
 export class BatchWriter {
   readonly #out: ByteWriter;
@@ -116,7 +116,10 @@ export class BatchWriter {
     this.#out.bytes(batch.rest());
   }
 
-  /** The number of records comes first but is known last. So the head is written last, directly before the records. */
+  /**
+   * The number of records comes first but is known last. So the head is written last, directly before the
+   * records.
+   */
   finish(): Batch {
     const head = headOf(this.#count);
     const start = HEAD_BYTES - head.length;
@@ -154,8 +157,8 @@ const textDecoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 const none: RecordHeaders = [];
 
 /**
- * Steps through the records of a batch that `BatchWriter` wrote, without making an object for each. All fields but `bytes`
- * and its `view` describe the current record. Throws `CodecError`.
+ * Steps through the records of a batch that `BatchWriter` wrote, without making an object for each. All
+ * fields but `bytes` and its `view` describe the current record. Throws `CodecError`.
  */
 export class BatchReader {
   readonly bytes: Uint8Array;
@@ -235,8 +238,8 @@ export class BatchReader {
   }
 
   /**
-   * Reads the length after a tag. The length takes one byte after the tag `first`, two after `first + 1`, and four after
-   * `first + 2`.
+   * Reads the length after a tag. The length takes one byte after the tag `first`, two after `first + 1`, and
+   * four after `first + 2`.
    */
   #sized(tag: number, first: number): number {
     switch (tag - first) {

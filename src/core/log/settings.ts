@@ -13,7 +13,10 @@ export interface Settings {
   readonly ttlS: number | null;
   /** When the log is deleted, ms since the epoch; null: never. */
   readonly expiresAt: number | null;
-  /** The media type of all records, in lower case; null: any. A log of `application/json` accepts only JSON values. */
+  /**
+   * The media type of all records, in lower case; null: any. A log of `application/json` accepts only JSON
+   * values.
+   */
   readonly contentType: string | null;
 }
 
@@ -27,7 +30,9 @@ export interface Retention {
   readonly records: number | null;
 }
 
-/** Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies. */
+/**
+ * Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies.
+ */
 export interface ArchiveRule {
   /** The newest records stay, up to this number of stored bytes. */
   readonly afterBytes: number | null;
@@ -50,7 +55,10 @@ export interface Setting<Value = unknown> {
   readonly row: readonly [label: string, afterValue?: string];
 }
 
-/** Storage, backups, forks and all interfaces follow this table. A key is stored as it is, and the HTTP API has it in snake case. */
+/**
+ * Storage, backups, forks and all interfaces follow this table. A key is stored as it is, and the HTTP API
+ * has it in snake case.
+ */
 export const settingsTable: { readonly [Key in keyof Settings]: Setting<Settings[Key]> } = {
   retention: {
     type: "retention",
@@ -103,7 +111,10 @@ export const settingsTable: { readonly [Key in keyof Settings]: Setting<Settings
 export const settingKeys = Object.keys(settingsTable) as readonly (keyof Settings)[];
 export const fixedKeys = settingKeys.filter((key) => !settingsTable[key].isChangeable);
 
-/** An object with a member for each setting, unless `memberOf` gives undefined. The caller vouches for its type. */
+/**
+ * An object with a member for each setting, unless `memberOf` gives undefined. The caller vouches for its
+ * type.
+ */
 export function mapSettings<T = Settings>(memberOf: (setting: Setting, key: keyof Settings) => unknown): T {
   const members = settingKeys.map((key) => [key, memberOf(settingsTable[key], key)]);
   return Object.fromEntries(members.filter(([, member]) => member !== undefined));

@@ -5,12 +5,15 @@ import { pack, toNatural, unpack } from "./packed.ts";
 import type { MetadataCommand } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
-/** The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots (decision 23). */
+/**
+ * The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots
+ * (decision 23).
+ */
 export const SLOTS = 0x1_0000;
 
 /**
- * The slot of a name, from 0. Only the part before the first `~` counts. Slots are stored, so this function must never
- * change.
+ * The slot of a name, from 0. Only the part before the first `~` counts. Slots are stored, so this function
+ * must never change.
  */
 export function slotOf(name: string): number {
   const [stem = ""] = name.split("~", 1);
@@ -18,22 +21,25 @@ export function slotOf(name: string): number {
 }
 
 /**
- * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose records it reads. System
- * logs have slot 0, which never moves.
+ * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose
+ * records it reads. System logs have slot 0, which never moves.
  */
 export const slotOfLog = ({ name, state }: Pick<Incarnation, "name" | "state">): number =>
   state.fork?.slot ?? state.slot ?? (systemLogs.includes(name) ? 0 : slotOf(name));
 
 /**
- * The last step of MurmurHash3, for the upper 16 bits. A CRC alone is linear: names that differ in one digit could all land
- * in the same half of the slots.
+ * The last step of MurmurHash3, for the upper 16 bits. A CRC alone is linear: names that differ in one digit
+ * could all land in the same half of the slots.
  */
 function mixed(crc: number): number {
   const half = Math.imul(crc ^ (crc >>> 16), 0x85eb_ca6b);
   return Math.imul(half ^ (half >>> 13), 0xc2b2_ae35);
 }
 
-/** How many shards a cluster can begin with. Each shard with a lost member stays awake and is billed, so the number is small. */
+/**
+ * How many shards a cluster can begin with. Each shard with a lost member stays awake and is billed, so the
+ * number is small.
+ */
 export const shardCounts = [1, 2, 4, 8, 16] as const;
 
 /** The most shards of a cluster. */
@@ -55,7 +61,10 @@ export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <
 /** The split point of these slots. */
 export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
 
-/** Whether both halves would be large enough for a cluster of at most `shards` shards. So no shard needs to count the others. */
+/**
+ * Whether both halves would be large enough for a cluster of at most `shards` shards. So no shard needs to
+ * count the others.
+ */
 export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
   until - from >= (1.5 * SLOTS) / shards;
 
@@ -74,19 +83,28 @@ export interface Scope {
 /** The scope of every command in a cluster with one shard. */
 export const everywhere: Scope = { slots: allSlots };
 
-/** What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another shard. */
+/**
+ * What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another
+ * shard.
+ */
 export function slotToStore(name: string, { slots, slot }: Scope): Pick<Incarnation["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
-/** The id of the shard that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000 gives `8`. */
+/**
+ * The id of the shard that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000
+ * gives `8`.
+ */
 export const shardIdAt = (slot: number): string =>
   slot
     .toString(16)
     .padStart(4, "0")
     .replace(/(?<=.)0+$/, "");
 
-/** The name of a shard, which also names its objects. The first shard has the name of its cluster, the others `main~8` and so on. */
+/**
+ * The name of a shard, which also names its objects. The first shard has the name of its cluster, the others
+ * `main~8` and so on.
+ */
 export const shardNameAt = (cluster: string, slot: number): string =>
   slot === 0 ? cluster : `${cluster}~${shardIdAt(slot)}`;
 
@@ -99,7 +117,10 @@ export const shardIdOf = (shard: string): string => shard.split("~")[1] ?? "0";
 /** The first slot of the shard with this name. */
 export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(shard).padEnd(4, "0"), 16);
 
-/** The slots of a node's shard, unless splits have divided them. The shards of a bootstrap have equal shares (decision 24). */
+/**
+ * The slots of a node's shard, unless splits have divided them. The shards of a bootstrap have equal shares
+ * (decision 24).
+ */
 export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "shards">): Slots {
   const [from, share] = [firstSlotOf(shard), SLOTS / shards];
   return { from, until: from - (from % share) + share };
@@ -110,7 +131,10 @@ export function aliasCommand(name: string, slot: number): MetadataCommand {
   return { kind: "metadata", name: ALIASES_LOG, key: name, value: pack([slot]), expectedVersion: null };
 }
 
-/** The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws `CodecError`. */
+/**
+ * The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws
+ * `CodecError`.
+ */
 export function aliasOf(name: string, view: LogView): number | null {
   const aliases = view.incarnation(ALIASES_LOG);
   const alias = aliases && view.metadata(aliases.id, name);
@@ -118,8 +142,9 @@ export function aliasOf(name: string, view: LogView): number | null {
 }
 
 /**
- * The slot at which to look for a name, if another shard has it; else null. `newest` is the name's newest incarnation in this shard. After
- * a split it may belong to the other half, which then knows where the name has gone since.
+ * The slot at which to look for a name, if another shard has it; else null. `newest` is the name's newest
+ * incarnation in this shard. After a split it may belong to the other half, which then knows where the name
+ * has gone since.
  */
 export function movedTo(
   name: string,

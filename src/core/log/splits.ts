@@ -4,13 +4,16 @@ import { pack, toList, toNatural, toText, unpack } from "./packed.ts";
 import type { MetadataEntry } from "./view.ts";
 
 /**
- * The steps of a split (decision 25). Each is a metadata entry of its own in `SHARDS_LOG`, so its version is the index of the step.
+ * The steps of a split (decision 25). Each is a metadata entry of its own in `SHARDS_LOG`, so its version is
+ * the index of the step.
  *
  * - `planned`: the nodes of the new shard copy the old shard's rows.
  * - `split`: from this entry on, the slots belong to the new shard.
  * - `released`: the new shard needs no more rows of the old one.
- * - `cleared`: this shard has deleted the logs of the other one. Each of the two shards writes this step for itself.
- * - `cancelled`: in place of `split`. The old shard keeps the slots, and the new shard's name is not used again.
+ * - `cleared`: this shard has deleted the logs of the other one. Each of the two shards writes this step for
+ *   itself.
+ * - `cancelled`: in place of `split`. The old shard keeps the slots, and the new shard's name is not used
+ *   again.
  */
 export type SplitStep = "planned" | "split" | "released" | "cleared" | "cancelled";
 
@@ -24,7 +27,9 @@ export interface SplitPoint {
 
 /** A split, as far as a node's log has its steps, committed or not. */
 export interface Split extends SplitPoint {
-  /** The old shard's voters at the time of the plan. Node 1 of the new shard copies the first one, and so on. */
+  /**
+   * The old shard's voters at the time of the plan. Node 1 of the new shard copies the first one, and so on.
+   */
   readonly voters: readonly NodeId[];
   /** The first leader of the new shard. Null before the step `split`. */
   readonly leader: NodeId | null;
@@ -37,7 +42,10 @@ export interface Split extends SplitPoint {
 /** The index of a step that has not happened. It compares as later than any entry. */
 export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 
-/** The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other metadata entry has such a key. */
+/**
+ * The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other metadata entry has such
+ * a key.
+ */
 export const STEP_PREFIX = "g#";
 
 /** The key of a step's metadata entry. */
@@ -50,7 +58,10 @@ export const encodePlan = ({ regions, voters }: Pick<Split, "regions" | "voters"
 /** The value of a later step. Only `split` names a leader. */
 export const encodeStep = (leader?: NodeId): Uint8Array => pack(leader === undefined ? [] : [leader]);
 
-/** The splits that the metadata entries of `SHARDS_LOG` describe, in the order of their plans. Throws `CodecError`. */
+/**
+ * The splits that the metadata entries of `SHARDS_LOG` describe, in the order of their plans. Throws
+ * `CodecError`.
+ */
 export function splitsIn(entries: readonly MetadataEntry[]): readonly Split[] {
   const splits = new Map<number, Split>();
   for (const { key, value, version, timestamp } of entries.toSorted((a, b) => a.version - b.version)) {
@@ -72,7 +83,10 @@ function planOf(at: number, [regions, voters]: readonly unknown[]): Split {
   return { ...plan, leader: null, steps, timestamp: 0 };
 }
 
-/** Whether the data of an entry is a step. Only metadata entries are decoded, because every written entry is checked. */
+/**
+ * Whether the data of an entry is a step. Only metadata entries are decoded, because every written entry is
+ * checked.
+ */
 export function isStep(data: Uint8Array): boolean {
   const entry = isMetadata(data) ? decodeLogEntry(data) : null;
   return entry?.kind === "metadata" && entry.key.startsWith(STEP_PREFIX);

@@ -30,7 +30,10 @@ const forkCodec = tuple<Fork>({
 /** The fields that few states have. They follow the settings, and are stored only if they are needed. */
 type RareField = "slot" | "fencedAt" | "isAutoCreated" | "expired";
 
-/** Most logs never change their state, and three timestamps would almost double its size. Null: all three are `createdAt`. */
+/**
+ * Most logs never change their state, and three timestamps would almost double its size. Null: all three are
+ * `createdAt`.
+ */
 type StoredState = Omit<LogState, keyof Settings | RareField | "changedAt"> & {
   changedAt: ChangeTimes | null;
 };
@@ -61,8 +64,8 @@ const expiredCodec = tuple<Expired>({
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
- * The settings of a state that differ from their defaults. Every unknown key counts as a setting, so that an older version passes
- * on what a newer one has set.
+ * The settings of a state that differ from their defaults. Every unknown key counts as a setting, so that an
+ * older version passes on what a newer one has set.
  */
 export function settingsOf({
   slot,

@@ -31,8 +31,8 @@ export function plainState(start: Seq, createdAt: number): LogState {
 }
 
 /**
- * Renewing a log after a read needs a write. So a read renews it only after this share of its time to live has passed.
- * `isExpired` adds the same share, so that a log never ends too early.
+ * Renewing a log after a read needs a write. So a read renews it only after this share of its time to live
+ * has passed. `isExpired` adds the same share, so that a log never ends too early.
  */
 const RENEWAL_SHARE = 0.1;
 
@@ -100,8 +100,8 @@ export function mayAutoCreate(command: Command): boolean {
 }
 
 /**
- * Whether a command is an append that creates its log. A deleted or expired log stays so: its producers are forgotten, and a client's
- * retry is a new request, so nothing could tell that retry from a first attempt.
+ * Whether a command is an append that creates its log. A deleted or expired log stays so: its producers are
+ * forgotten, and a client's retry is a new request, so nothing could tell that retry from a first attempt.
  */
 export const autoCreates = (command: Command, view: LogView): boolean =>
   mayAutoCreate(command) && view.incarnation(command.name) === null;

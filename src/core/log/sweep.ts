@@ -17,14 +17,20 @@ export function sweep(subject: Subject): LogEntry | null {
 /** How long a log must be quiet before a sweep trims it only for its forgotten producers, ms. */
 const QUIET_MS = 3_600_000;
 
-/** See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log ends if it is not used. */
+/**
+ * See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log
+ * ends if it is not used.
+ */
 function trimOfProducers(subject: Subject): LogEntry | null {
   const { earliest, ttlS } = subject.incarnation.state;
   const isDue = ttlS === null && subject.now - subject.tail.timestamp > QUIET_MS;
   return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 
-/** The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if enough is left. */
+/**
+ * The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if
+ * enough is left.
+ */
 function firstRetained(subject: Subject): Seq {
   const { incarnation, tail, now } = subject;
   const { ageMs, bytes, records } = incarnation.state.retention;
@@ -36,8 +42,8 @@ function firstRetained(subject: Subject): Seq {
 }
 
 /**
- * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed together with its
- * own first batch.
+ * The first record of the first batch for which `isBefore` is false. A fork's inherited records are trimmed
+ * together with its own first batch.
  */
 function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchPosition) => boolean): Seq {
   const { start, earliest } = incarnation.state;
@@ -57,8 +63,9 @@ export interface Span {
 }
 
 /**
- * The span's first record in a batch for which `isBefore` is false, or the span's end. If `isBefore` is false for a batch, it
- * must be false for all later ones. A binary search: it looks at about log2(until - from) batches.
+ * The span's first record in a batch for which `isBefore` is false, or the span's end. If `isBefore` is false
+ * for a batch, it must be false for all later ones. A binary search: it looks at about log2(until - from)
+ * batches.
  */
 export function seek(
   { log, from, until }: Span,

@@ -19,9 +19,15 @@ export interface ProducerTuple {
   readonly seq: number;
 }
 
-/** The state of an incarnation of a log, without its records. An entry that changes the state contains the whole state. */
+/**
+ * The state of an incarnation of a log, without its records. An entry that changes the state contains the
+ * whole state.
+ */
 export interface LogState extends Settings {
-  /** The first sequence number of this incarnation. For a fork: the number of the first record that it does not inherit. */
+  /**
+   * The first sequence number of this incarnation. For a fork: the number of the first record that it does
+   * not inherit.
+   */
   readonly start: Seq;
   /** No earlier incarnation of the name had a record at or beyond this number. */
   readonly beyond: Seq;
@@ -72,7 +78,10 @@ export interface FencedAt {
   readonly closed: boolean;
 }
 
-/** When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the leader at that time. */
+/**
+ * When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the
+ * leader at that time.
+ */
 export interface ChangeTimes {
   /** When this incarnation of the log began or ended. */
   readonly incarnation: number;
@@ -94,11 +103,14 @@ export interface Restored {
 export interface Fork {
   readonly source: LogId;
   readonly sourceName: string;
-  /** As in the request: `anchor` is a record of the source, and the fork branches off `subOffset` beyond it. */
+  /**
+   * As in the request: `anchor` is a record of the source, and the fork branches off `subOffset` beyond it.
+   */
   readonly anchor: Seq;
   readonly subOffset: number;
   /**
-   * The fork's ancestors, from the oldest to its direct source. Each holds the records from the previous ancestor's `until` on.
+   * The fork's ancestors, from the oldest to its direct source. Each holds the records from the previous
+   * ancestor's `until` on.
    */
   readonly lineage: readonly Ancestor[];
   /** The slot of the oldest ancestor, so that a log and all its forks stay together. */
@@ -134,8 +146,8 @@ export interface CreateCommand {
   readonly batch: Batch | null;
   readonly fork: ForkRequest | null;
   /**
-   * What happens if the log exists already. `keep`: nothing. `set`: it gets the settings that `sets` names. `match`: the
-   * command is refused unless the log has the requested settings.
+   * What happens if the log exists already. `keep`: nothing. `set`: it gets the settings that `sets` names.
+   * `match`: the command is refused unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
   readonly sets: readonly (keyof Settings)[];
@@ -164,10 +176,12 @@ export interface Batch {
  * Adds a batch to a log. A new option goes here, and then into these places:
  *
  * 1. its default in `plainAppend` (`state.ts`), and its rule in `decide-append.ts`;
- * 2. HTTP in `worker/api/logs/append.ts`, and sessions in `protocol/sessions/input.ts` and `node/sessions/appends.ts`;
+ * 2. HTTP in `worker/api/logs/append.ts`, and sessions in `protocol/sessions/input.ts` and
+ *    `node/sessions/appends.ts`;
  * 3. the client in `client/appending.ts`, and the command line in `tools/cli/commands/append.ts`;
- * 4. if they need it: the producer (`client/backlog.ts`), the dashboard (`dashboard/logs/append-form.tsx`) and Durable Streams
- *    (`worker/streams/append-to-stream.ts`). The service binding takes the client's options by itself;
+ * 4. if they need it: the producer (`client/backlog.ts`), the dashboard (`dashboard/logs/append-form.tsx`)
+ *    and Durable Streams (`worker/streams/append-to-stream.ts`). The service binding takes the client's
+ *    options by itself;
  * 5. a row in `docs/reference/interfaces.md`. `npm run reference` writes the rest of the docs.
  */
 export interface AppendCommand extends Batch {
@@ -185,11 +199,14 @@ export interface AppendCommand extends Batch {
   /** Close the log with this batch. */
   readonly closes: boolean;
   /**
-   * Create the log if its name was never used, unless the append expects earlier records. `typed`: the log gets `contentType`.
-   * Sessions must not set this (see `askedFor`).
+   * Create the log if its name was never used, unless the append expects earlier records. `typed`: the log
+   * gets `contentType`. Sessions must not set this (see `askedFor`).
    */
   readonly creates?: "typed" | "untyped";
-  /** A session has sent this batch right behind its producer's batch 0, so the two are of one numbering. No client can set it. */
+  /**
+   * A session has sent this batch right behind its producer's batch 0, so the two are of one numbering. No
+   * client can set it.
+   */
   readonly followsFirstBatch?: true;
 }
 
@@ -254,7 +271,10 @@ export interface MetadataCommand {
   readonly expectedVersion: number | null;
 }
 
-/** An application's snapshot of a log: the state that the records before `before` result in. It is not a snapshot of Raft. */
+/**
+ * An application's snapshot of a log: the state that the records before `before` result in. It is not a
+ * snapshot of Raft.
+ */
 export interface AppSnapshot {
   readonly before: Seq;
   /** The state, as a batch of one record. */
@@ -268,8 +288,8 @@ export interface AppSnapshotCommand extends AppSnapshot {
 }
 
 /**
- * A step of restoring a log. The records keep their positions, times and producers. Until the last step, only restore commands
- * can change the log, but it can be deleted. A step that was done already changes nothing.
+ * A step of restoring a log. The records keep their positions, times and producers. Until the last step, only
+ * restore commands can change the log, but it can be deleted. A step that was done already changes nothing.
  */
 export interface RestoreCommand {
   readonly kind: "restore";
@@ -298,7 +318,10 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly archive?: ArchiveRule | undefined;
 }
 
-/** Appends a batch. If its records were trimmed, `records` is empty, and only the producer's position is known. */
+/**
+ * Appends a batch. If its records were trimmed, `records` is empty, and only the producer's position is
+ * known.
+ */
 export interface BatchStep extends StoredBatch {
   readonly kind: "batch";
   readonly producer: ProducerTuple | null;
@@ -351,11 +374,16 @@ export interface FinishStep {
   readonly timestamp: number;
   /** The batch without records that closed the log; null if none did. */
   readonly producer: ProducerTuple | null;
-  /** The log was deleted. Only its name and its end are left, so that the next incarnation continues at that end. */
+  /**
+   * The log was deleted. Only its name and its end are left, so that the next incarnation continues at that
+   * end.
+   */
   readonly deleted: boolean;
 }
 
-/** The part of the state that is set last, because it could refuse or trim the records of the earlier steps. */
+/**
+ * The part of the state that is set last, because it could refuse or trim the records of the earlier steps.
+ */
 type FinalState = Partial<Settings> &
   Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq" | "expired">;
 
@@ -371,7 +399,9 @@ interface EntryBase {
   readonly bytes: number;
 }
 
-/** Begins an incarnation, whose id is this entry's Raft index. `start` continues where the previous one ended. */
+/**
+ * Begins an incarnation, whose id is this entry's Raft index. `start` continues where the previous one ended.
+ */
 export interface CreateEntry extends EntryBase {
   readonly kind: "create";
   readonly name: string;

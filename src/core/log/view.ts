@@ -12,14 +12,20 @@ export interface Incarnation {
   readonly index: Index;
 }
 
-/** The end of a log: its next sequence number, the bytes of all batches that it ever had, and its last timestamp. */
+/**
+ * The end of a log: its next sequence number, the bytes of all batches that it ever had, and its last
+ * timestamp.
+ */
 export interface Tail {
   readonly seq: Seq;
   readonly bytes: number;
   readonly timestamp: number;
 }
 
-/** A batch that a producer has appended. If it has no records, it is the producer's command that closed the log. */
+/**
+ * A batch that a producer has appended. If it has no records, it is the producer's command that closed the
+ * log.
+ */
 export interface ProducerBatch {
   readonly index: Index;
   readonly term: Term;
@@ -39,7 +45,10 @@ export interface BatchPosition {
   readonly bytes: number;
 }
 
-/** One key of a log's metadata, with its value: a consumer, for example. A `SetMetadataEntry` in the Raft log changes it. */
+/**
+ * One key of a log's metadata, with its value: a consumer, for example. A `SetMetadataEntry` in the Raft log
+ * changes it.
+ */
 export interface MetadataEntry {
   readonly key: string;
   readonly value: Uint8Array;
@@ -60,15 +69,24 @@ export interface LogView {
   tail(log: LogId): Tail;
   /** The batch of this incarnation that holds a record; null if there is none. */
   batchAt(log: LogId, seq: number): BatchPosition | null;
-  /** At most `limit` segments of this incarnation, in order. They begin with the first segment that ends after record `from`. */
+  /**
+   * At most `limit` segments of this incarnation, in order. They begin with the first segment that ends after
+   * record `from`.
+   */
   segments(log: LogId, from: number, limit: number): readonly Segment[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
   /** Any batch of a producer with a timestamp of at most `time`, among the entries after `after`. */
   batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null;
-  /** The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers again. */
+  /**
+   * The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers
+   * again.
+   */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
-  /** The oldest batch of an incarnation that has a row, if that row is kept only for its producer. Nodes can differ in this. */
+  /**
+   * The oldest batch of an incarnation that has a row, if that row is kept only for its producer. Nodes can
+   * differ in this.
+   */
   oldestTombstone(log: LogId): ProducerBatch | null;
   metadata(log: LogId, key: string): MetadataEntry | null;
   /** When a metadata entry was last set or removed, ms since the epoch; 0: never. */
@@ -95,8 +113,9 @@ export const firstReadable = ({ earliest, restored }: LogState): Seq =>
   toSeq(Math.max(earliest, restored?.denseFrom ?? 0));
 
 /**
- * The first record that can still be read from this log, also through forks. Infinite if none can. `known` caches the
- * results for one view. Share it between calls: otherwise the same forks are examined again for each source in a chain.
+ * The first record that can still be read from this log, also through forks. Infinite if none can. `known`
+ * caches the results for one view. Share it between calls: otherwise the same forks are examined again for
+ * each source in a chain.
  */
 export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
   const first = known.get(log) ?? findNeeded(log, view, known);
@@ -117,8 +136,8 @@ function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): numbe
 }
 
 /**
- * The logs that hold the records before `at`, for a fork of `source` that begins there. It lists all ancestors, even if they
- * hold no such records, so that its length is the depth of the fork.
+ * The logs that hold the records before `at`, for a fork of `source` that begins there. It lists all
+ * ancestors, even if they hold no such records, so that its length is the depth of the fork.
  */
 export function lineageOf({ id, state }: Incarnation, at: Seq): readonly Ancestor[] {
   const inherited = state.fork?.lineage ?? [];

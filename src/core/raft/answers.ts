@@ -42,7 +42,9 @@ export function onInstallSnapshotResponse(
   advance(state, leader, now);
 }
 
-/** A peer that is receiving a snapshot gets entries again once it holds the log up to the snapshot's index. */
+/**
+ * A peer that is receiving a snapshot gets entries again once it holds the log up to the snapshot's index.
+ */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
   invariant(matchIndex <= state.lastIndex, `node ${peer} holds more than its leader`);
   if (progress.mode !== "snapshot" || matchIndex >= state.snapshot.index) acceptedUpTo(progress, matchIndex);
@@ -53,7 +55,8 @@ function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: I
 export function onRejected(state: State, leader: Leader, message: AppendEntriesRejected, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // The peer rejects a message that announces a commit if it arrives before the entries. So that commit must be sent again.
+  // The peer rejects a message that announces a commit if it arrives before the entries. So that commit must
+  // be sent again.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
     toldOfSnapshot(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
@@ -76,7 +79,10 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   if (next < progress.nextIndex) probeFrom(progress, next, false);
 }
 
-/** The peer takes no part any more. Its entries in flight count as lost, so the shard stays awake until the peer is replaced. */
+/**
+ * The peer takes no part any more. Its entries in flight count as lost, so the shard stays awake until the
+ * peer is replaced.
+ */
 export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
   const progress = leader.peers.get(from);
   if (progress === undefined) return;
@@ -92,7 +98,9 @@ export function onUnreachable(progress: Progress): void {
   else probeFrom(progress, next, true);
 }
 
-/** Notes an answer. Even a rejection shows that the peer still follows. Null: the peer was removed meanwhile. */
+/**
+ * Notes an answer. Even a rejection shows that the peer still follows. Null: the peer was removed meanwhile.
+ */
 function acknowledge(leader: Leader, from: NodeId, round: number, now: number): Progress | null {
   const progress = leader.peers.get(from);
   if (progress === undefined) return null;
@@ -116,7 +124,10 @@ function advance(state: State, leader: Leader, now: number): void {
   advanceMembership(state, leader, now);
 }
 
-/** Commits what a majority holds durably. Only entries of the leader's own term are committed this way (paper §5.4.2). */
+/**
+ * Commits what a majority holds durably. Only entries of the leader's own term are committed this way (paper
+ * §5.4.2).
+ */
 function advanceCommit(state: State, leader: Leader): void {
   const held = reachedByMajority(
     state.configuration,

@@ -2,15 +2,18 @@ import { FIRST_FORMAT, NEWEST_FORMAT } from "./format.ts";
 import { type Fault, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /**
- * The members of a shard, as an entry of the log. It is in force on a node as soon as it is in that node's log,
- * committed or not (paper §6). No node is in a list twice.
+ * The members of a shard, as an entry of the log. It is in force on a node as soon as it is in that node's
+ * log, committed or not (paper §6). No node is in a list twice.
  */
 export interface Configuration {
   /** The nodes that elect and commit. In a joint configuration: the new voters. */
   readonly voters: readonly NodeId[];
   /** The old voters of a joint configuration: a majority of them is needed too. Otherwise empty. */
   readonly outgoing: readonly NodeId[];
-  /** Nodes that receive the log but do not count. They become voters together, once all have caught up (thesis §4.2.1). */
+  /**
+   * Nodes that receive the log but do not count. They become voters together, once all have caught up (thesis
+   * §4.2.1).
+   */
   readonly learners: readonly NodeId[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly NodeId[];
@@ -18,7 +21,10 @@ export interface Configuration {
   readonly regions: Readonly<Record<NodeId, string>>;
   /** Greater than the number of any past or present member: numbers are never reused. */
   readonly nextId: NodeId;
-  /** The newest format that later entries may have. When the leader raised it, all members understood the new format. */
+  /**
+   * The newest format that later entries may have. When the leader raised it, all members understood the new
+   * format.
+   */
   readonly format: number;
   /** The last replacement that a leader has begun by itself, for operators. Consensus does not use it. */
   readonly replacement?: Replacement;
@@ -70,7 +76,10 @@ export const isMember = (configuration: Configuration, id: NodeId): boolean =>
 export const isVoter = ({ voters, outgoing }: Configuration, id: NodeId): boolean =>
   voters.includes(id) || outgoing.includes(id);
 
-/** A `learner` receives the log and does not count yet. An `outgoing` voter counts until the change is complete. */
+/**
+ * A `learner` receives the log and does not count yet. An `outgoing` voter counts until the change is
+ * complete.
+ */
 export type Suffrage = "voter" | "learner" | "outgoing";
 
 export function suffrageOf({ voters, outgoing }: Configuration, id: NodeId): Suffrage {
@@ -80,7 +89,10 @@ export function suffrageOf({ voters, outgoing }: Configuration, id: NodeId): Suf
 
 export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0;
 
-/** Throws if the log may have entries that this version can't read. Then the node must not touch them or take part. */
+/**
+ * Throws if the log may have entries that this version can't read. Then the node must not touch them or take
+ * part.
+ */
 export function assertReadable({ format }: Configuration): void {
   if (format <= NEWEST_FORMAT) return;
   throw new Error(
@@ -150,14 +162,14 @@ export function bootstrapIdentity(shard: string, id: NodeId, regions: readonly s
 }
 
 /**
- * The steps of a node's bootstrap: a `prepared` node knows its identity and is silent, a `started` node takes part. A node
- * is prepared only once, so that it can't vote twice in a term after it lost its storage.
+ * The steps of a node's bootstrap: a `prepared` node knows its identity and is silent, a `started` node takes
+ * part. A node is prepared only once, so that it can't vote twice in a term after it lost its storage.
  */
 export type Phase = "prepared" | "started";
 
 /**
- * Whether two identities name the same node. A node that joins later may be prepared again with a newer configuration, and is
- * still the same node.
+ * Whether two identities name the same node. A node that joins later may be prepared again with a newer
+ * configuration, and is still the same node.
  */
 export function isSameIdentity(a: Identity, b: Identity): boolean {
   const key = ({ shard, shards = 1, id, region, regions, configuration, origin }: Identity): string =>

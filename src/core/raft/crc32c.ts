@@ -1,9 +1,10 @@
 import table from "crc-32/crc32c.js";
 
 /**
- * Folding shortens long data and keeps its CRC. CRC-32C's polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1, also
- * if x stands for a shift by a whole word. So the CRC stays the same if a word is replaced by zero, and is added (by XOR) to the
- * words at these distances after it. In the end only the last 209 words are left. The idea is from S. Russell, "Chorba", 2024.
+ * Folding shortens long data and keeps its CRC. CRC-32C's polynomial divides x^209 + x^144 + x^54 + x^39 +
+ * x^14 + 1, also if x stands for a shift by a whole word. So the CRC stays the same if a word is replaced by
+ * zero, and is added (by XOR) to the words at these distances after it. In the end only the last 209 words
+ * are left. The idea is from S. Russell, "Chorba", 2024.
  */
 const distances = [65, 155, 170, 195, 209] as const;
 const REACH = 209;
@@ -20,7 +21,9 @@ const words = new BigInt64Array(REACH + STEP_WORDS);
 const next = new Uint8Array(words.buffer, REACH * WORD_BYTES);
 const first = new DataView(words.buffer, REACH * WORD_BYTES);
 
-/** CRC-32C (RFC 3720 appendix B.4), without a sign. `before` is the CRC of the bytes that come before these. */
+/**
+ * CRC-32C (RFC 3720 appendix B.4), without a sign. `before` is the CRC of the bytes that come before these.
+ */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   if (bytes.length < FOLDED_BYTES_MIN) return table.buf(bytes, before) >>> 0;
   const end = (Math.floor(bytes.length / WORD_BYTES) - REACH) * WORD_BYTES;
@@ -39,8 +42,8 @@ export function crc32c(bytes: Uint8Array, before = 0): number {
 }
 
 /**
- * Folds the next `count` words, and moves the last ones to the front. The distances are written out, and nothing is tested: then
- * V8 uses plain 64-bit integers. All positions are inside the buffer.
+ * Folds the next `count` words, and moves the last ones to the front. The distances are written out, and
+ * nothing is tested: then V8 uses plain 64-bit integers. All positions are inside the buffer.
  */
 function fold(w: BigInt64Array, count: number): void {
   for (let at = REACH; at < REACH + count; at += 1) {

@@ -17,8 +17,8 @@ import type { VoteRefusal } from "./trace.ts";
 import type { Index, NodeId, Term } from "./types.ts";
 
 /**
- * Starts an election with a pre-vote: would a majority vote for this node? No node enters the new term yet, so a node that
- * was cut off does not depose the leader when it returns (thesis §9.6).
+ * Starts an election with a pre-vote: would a majority vote for this node? No node enters the new term yet,
+ * so a node that was cut off does not depose the leader when it returns (thesis §9.6).
  */
 export function campaign(state: State, now: number, why: "election-timeout" | "leader-suspected"): void {
   resetElectionDeadline(state, now);
@@ -31,7 +31,9 @@ export function campaign(state: State, now: number, why: "election-timeout" | "l
   if (electionResult(state.configuration, votes) === "won") becomeCandidate(state, now, "pre-votes-won");
 }
 
-/** The leader hands over to this node. No pre-vote, because all nodes still hear the leader (thesis §3.10). */
+/**
+ * The leader hands over to this node. No pre-vote, because all nodes still hear the leader (thesis §3.10).
+ */
 export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: number): void {
   const isTimely = lastIndex === state.lastIndex;
   if (isTimely && state.role.name === "follower" && canLead(state))
@@ -39,8 +41,8 @@ export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: numbe
 }
 
 /**
- * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message, because it may be
- * completing its own removal.
+ * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message,
+ * because it may be completing its own removal.
  */
 export function onRemoved(state: State, now: number): void {
   if (state.role.name === "leader" && state.sleepState === null) return;
@@ -51,9 +53,10 @@ export function onRemoved(state: State, now: number): void {
 }
 
 /**
- * Whether this node may campaign. Learners may not, nor may nodes that know of their removal. While its removal is not
- * committed, a node may be the only one with the newest entries: it may lead, but does not count itself (thesis §4.2.2). A
- * node with half of a snapshot may not campaign: it lacks committed entries, maybe even the newest configuration.
+ * Whether this node may campaign. Learners may not, nor may nodes that know of their removal. While its
+ * removal is not committed, a node may be the only one with the newest entries: it may lead, but does not
+ * count itself (thesis §4.2.2). A node with half of a snapshot may not campaign: it lacks committed entries,
+ * maybe even the newest configuration.
  */
 export function canLead(state: State): boolean {
   const { configuration, configurationIndex, commitIndex, id } = state;
@@ -62,7 +65,10 @@ export function canLead(state: State): boolean {
   return configurationIndex > commitIndex && isVoter(configurationBefore(state), id);
 }
 
-/** Starts the real election (paper §5.2). The candidate's own vote counts when it is durable: see `onOwnVoteDurable`. */
+/**
+ * Starts the real election (paper §5.2). The candidate's own vote counts when it is durable: see
+ * `onOwnVoteDurable`.
+ */
 function becomeCandidate(state: State, now: number, why: "pre-votes-won" | "leadership-handed-over"): void {
   enterTerm(state, state.currentTerm + 1, state.id, "candidacy");
   resetElectionDeadline(state, now);
@@ -132,9 +138,9 @@ export function traceVote(
 }
 
 /**
- * Answers a request of the current term. A learner votes too. A candidate asks only the voters of its own configuration, so a
- * learner that is asked is a voter in that configuration, and may not know it yet. Without the learner's vote, a quorum of the
- * newest configuration might be unable to elect a leader.
+ * Answers a request of the current term. A learner votes too. A candidate asks only the voters of its own
+ * configuration, so a learner that is asked is a voter in that configuration, and may not know it yet.
+ * Without the learner's vote, a quorum of the newest configuration might be unable to elect a leader.
  */
 export function onRequestVote(state: State, message: RequestVote, now: number): void {
   const refusedFor = voteRefusal(state, message);

@@ -5,8 +5,9 @@ import type { Leader, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
- * Lets a follower count the leader's copy of the log, at least up to `index` (decision 32). Of three voters, these two are a
- * majority. So the follower can commit one round trip before the leader could tell it to. Null: the leader must commit.
+ * Lets a follower count the leader's copy of the log, at least up to `index` (decision 32). Of three voters,
+ * these two are a majority. So the follower can commit one round trip before the leader could tell it to.
+ * Null: the leader must commit.
  */
 export function delegateCommit(state: State, leader: Leader, to: NodeId, index: Index): LeaderDurable | null {
   const { id: from, currentTerm: term } = state;
@@ -36,12 +37,13 @@ export function onLeaderDurable(state: State, { index }: LeaderDurable): void {
 }
 
 /**
- * What a follower may commit once its log is durable up to `position`. If that log ends with an entry of the current term, it is a
- * prefix of the leader's log (paper §5.3), and nothing truncates it in this term.
+ * What a follower may commit once its log is durable up to `position`. If that log ends with an entry of the
+ * current term, it is a prefix of the leader's log (paper §5.3), and nothing truncates it in this term.
  */
 export function committableAt(state: State, position: WritePosition): Index {
   if (position.lastTerm !== state.currentTerm) return state.commitIndex;
-  // A change of the members has begun since the leader vouched. Each commit needs a quorum of the configuration in force.
+  // A change of the members has begun since the leader vouched. Each commit needs a quorum of the
+  // configuration in force.
   if (state.configurationIndex > state.leaderDurableIndex) return state.commitIndex;
   return toIndex(Math.max(state.commitIndex, Math.min(state.leaderDurableIndex, position.lastIndex)));
 }

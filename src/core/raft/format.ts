@@ -1,12 +1,14 @@
 /**
- * The format of entries. An older version can't read an entry of a newer format, or would lose a part of that entry. So the
- * format is raised only when an entry needs it, and only after all members have said that they understand it. Until then a
- * release can be rolled back (decision 17).
+ * The format of entries. An older version can't read an entry of a newer format, or would lose a part of that
+ * entry. So the format is raised only when an entry needs it, and only after all members have said that they
+ * understand it. Until then a release can be rolled back (decision 17).
  *
- * - The leader raises the format with a configuration: `raiseFormat` in `membership.ts`. Until then, it refuses the entry.
- * - An older node stops at such a configuration, and does not start with one: `assertReadable` in `configuration.ts`.
- * - An older node also refuses a newer entry (`unpack` in `core/log/packed.ts`), and a newer schema (`migrate` in
- *   `node/storage/schema.ts`).
+ * - The leader raises the format with a configuration: `raiseFormat` in `membership.ts`. Until then, it
+ *   refuses the entry.
+ * - An older node stops at such a configuration, and does not start with one: `assertReadable` in
+ *   `configuration.ts`.
+ * - An older node also refuses a newer entry (`unpack` in `core/log/packed.ts`), and a newer schema
+ *   (`migrate` in `node/storage/schema.ts`).
  */
 
 /** The format that every version understands, and that a shard begins with. */

@@ -46,9 +46,9 @@ export function appendProposal(state: State, leader: Leader, data: Uint8Array): 
 }
 
 /**
- * A leader that restarts while asleep resumes its term. Its sleep state shows that all present nodes held the whole log, and that the
- * leader has sent nothing new since then. Old acknowledgements may still be in flight, so its read rounds continue from the
- * sleep state.
+ * A leader that restarts while asleep resumes its term. Its sleep state shows that all present nodes held the
+ * whole log, and that the leader has sent nothing new since then. Old acknowledgements may still be in
+ * flight, so its read rounds continue from the sleep state.
  */
 export function resumeLeader(state: State, { index, round, absent }: SleepState, now: number): void {
   const progress = (id: NodeId): Progress =>

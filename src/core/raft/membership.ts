@@ -25,7 +25,10 @@ export interface ConfigurationChange {
 
 /** Why a change is refused. Nothing happened. */
 export type ChangeRefusal =
-  /** The leader has committed no entry of its own term yet, or has just woken and waits for its peers. Try again soon. */
+  /**
+   * The leader has committed no entry of its own term yet, or has just woken and waits for its peers. Try
+   * again soon.
+   */
   | "not-ready"
   /** Another change is in progress. To cancel it, remove its learners while they still catch up. */
   | "change-in-progress"
@@ -63,8 +66,9 @@ export function nextConfiguration(
 }
 
 /**
- * The voter that a leader may replace now; null if there is none. Only a voter that says `Faulty` is replaced, never a silent one:
- * an unreachable region comes back. No other change may be in flight, and the other voters that answer must be a majority.
+ * The voter that a leader may replace now; null if there is none. Only a voter that says `Faulty` is
+ * replaced, never a silent one: an unreachable region comes back. No other change may be in flight, and the
+ * other voters that answer must be a majority.
  */
 export function dueReplacement(state: State, now: number): Pick<Replacement, "member" | "fault"> | null {
   const { role, configuration, configurationIndex, commitIndex, sleepState, options } = state;
@@ -81,8 +85,8 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
 }
 
 /**
- * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts if it still has
- * time to answer.
+ * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts
+ * if it still has time to answer.
  */
 function isAlive(
   { options }: State,
@@ -156,9 +160,9 @@ export function appendConfiguration(
 }
 
 /**
- * Allows entries of a newer format, permanently. Such entries follow the new configuration, so a node that has one of them has
- * the configuration too. False: not all members have told this leader that they understand the format, or a change is in
- * progress.
+ * Allows entries of a newer format, permanently. Such entries follow the new configuration, so a node that
+ * has one of them has the configuration too. False: not all members have told this leader that they
+ * understand the format, or a change is in progress.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
   const { configuration, configurationIndex, commitIndex } = state;
@@ -169,8 +173,9 @@ export function raiseFormat(state: State, { peers }: Leader, format: number): bo
 }
 
 /**
- * A learner has caught up when one round took at most an election timeout. In a round it receives the entries that came in
- * during the round before (thesis §4.2.1). Such a learner delays no commit when it becomes a voter.
+ * A learner has caught up when one round took at most an election timeout. In a round it receives the entries
+ * that came in during the round before (thesis §4.2.1). Such a learner delays no commit when it becomes a
+ * voter.
  */
 export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: number): void {
   const catchUp = leader.catchUps.get(learner);
@@ -181,7 +186,10 @@ export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: 
   catchUp.roundBeganAt = now;
 }
 
-/** Takes the next step of a change that is in progress: from learners to a joint configuration, and then to the new one. */
+/**
+ * Takes the next step of a change that is in progress: from learners to a joint configuration, and then to
+ * the new one.
+ */
 export function advanceMembership(state: State, leader: Leader, now: number): void {
   const { configuration, configurationIndex, commitIndex } = state;
   if (commitIndex < leader.termStart || configurationIndex > commitIndex) return;
@@ -209,8 +217,8 @@ function promote(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * Runs once the configuration is committed. Nodes that are not in it receive nothing more, and a leader that is not in it steps
- * down. A voter that has not heard of its removal is told when it asks for votes.
+ * Runs once the configuration is committed. Nodes that are not in it receive nothing more, and a leader that
+ * is not in it steps down. A voter that has not heard of its removal is told when it asks for votes.
  */
 function dismiss(state: State, leader: Leader, now: number): void {
   const { configuration, id } = state;
@@ -220,7 +228,10 @@ function dismiss(state: State, leader: Leader, now: number): void {
   becomeFollower(state, state.currentTerm, null, now, "removed");
 }
 
-/** A leader that leaves names a successor, so that its followers need not wait for an election timeout (thesis §4.2.2). */
+/**
+ * A leader that leaves names a successor, so that its followers need not wait for an election timeout (thesis
+ * §4.2.2).
+ */
 function nameSuccessor(state: State, leader: Leader): void {
   const { configuration, lastIndex, id: from, currentTerm: term, effects } = state;
   const to = configuration.voters.find((voter) => leader.peers.get(voter)?.matchIndex === lastIndex);

@@ -17,19 +17,25 @@ export type Message =
   | InstallSnapshotResponse;
 
 /**
- * The part that all messages share. Messages are one-way: an answer is a message of its own, so loss, duplicates and
- * reordering are ordinary. docs/development/raft.md has a table of them.
+ * The part that all messages share. Messages are one-way: an answer is a message of its own, so loss,
+ * duplicates and reordering are ordinary. docs/development/raft.md has a table of them.
  */
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The sender's current term. In a PreVote, and in an answer that grants it: the term that the candidate would campaign in. */
+  /**
+   * The sender's current term. In a PreVote, and in an answer that grants it: the term that the candidate
+   * would campaign in.
+   */
   readonly term: Term;
 }
 
 /** The part that all requests share. */
 interface Question extends Envelope {
-  /** The index of the sender's configuration. If the receiver does not know the sender, its own configuration may be older. */
+  /**
+   * The index of the sender's configuration. If the receiver does not know the sender, its own configuration
+   * may be older.
+   */
   readonly configurationIndex: Index;
 }
 
@@ -69,7 +75,10 @@ export interface AppendEntries extends Question {
   readonly commitIndex: Index;
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
-  /** The shard falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may sleep. */
+  /**
+   * The shard falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may
+   * sleep.
+   */
   readonly sleep: boolean;
 }
 
@@ -101,8 +110,8 @@ export interface AppendEntriesRejected extends Envelope {
 }
 
 /**
- * A chunk of the sender's snapshot (paper figure 13, but cut by rows): the rows that are left between two committed
- * indexes.
+ * A chunk of the sender's snapshot (paper figure 13, but cut by rows): the rows that are left between two
+ * committed indexes.
  */
 export interface InstallSnapshot extends Question {
   readonly type: "InstallSnapshot";
@@ -128,8 +137,8 @@ export interface InstallSnapshotResponse extends Envelope {
 }
 
 /**
- * From a leader to a follower with which it is a majority: the follower may count the leader's copy (decision 32). It travels with
- * the answer to a forwarded request.
+ * From a leader to a follower with which it is a majority: the follower may count the leader's copy (decision
+ * 32). It travels with the answer to a forwarded request.
  */
 export interface LeaderDurable extends Envelope {
   readonly type: "LeaderDurable";
@@ -140,21 +149,23 @@ export interface LeaderDurable extends Envelope {
 /** From a leader to its successor: campaign now (thesis §3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: "TimeoutNow";
-  /** Where both logs ended when this was sent. If the successor's log has grown since, it ignores the message. */
+  /**
+   * Where both logs ended when this was sent. If the successor's log has grown since, it ignores the message.
+   */
   readonly lastIndex: Index;
 }
 
 /**
- * Tells a node to stop, because the sender knows that the node's removal is committed. A removal is final: numbers are never
- * reused. The `term` is 0, because a removed node must not learn a term.
+ * Tells a node to stop, because the sender knows that the node's removal is committed. A removal is final:
+ * numbers are never reused. The `term` is 0, because a removed node must not learn a term.
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
 }
 
 /**
- * The answer to a leader from a member that takes no part any more, and must be replaced. It acknowledges nothing. The `term` is that
- * of the leader's request, because the sender's own is lost or can't be trusted.
+ * The answer to a leader from a member that takes no part any more, and must be replaced. It acknowledges
+ * nothing. The `term` is that of the leader's request, because the sender's own is lost or can't be trusted.
  */
 export interface Faulty extends Envelope {
   readonly type: "Faulty";

@@ -7,22 +7,29 @@ import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
  *
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
  * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
- * - `snapshot`: the peer lacks compacted entries. Chunks are sent without waiting for answers, from its commit index on.
+ * - `snapshot`: the peer lacks compacted entries. Chunks are sent without waiting for answers, from its
+ *   commit index on.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
   /** The peer durably holds the leader's log up to here. */
   matchIndex: Index;
   /**
-   * The next entry to send, above `matchIndex`. But a snapshot begins again at the peer's commit index, which after a
-   * restart may be lower than what the peer holds.
+   * The next entry to send, above `matchIndex`. But a snapshot begins again at the peer's commit index, which
+   * after a restart may be lower than what the peer holds.
    */
   nextIndex: Index;
-  /** In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: chunks wait until the peer answers. */
+  /**
+   * In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: chunks wait until the peer
+   * answers.
+   */
   paused: boolean;
   /** The last index of each unanswered message. Only snapshot chunks and AppendEntries with entries count. */
   inflight: Index[];
-  /** In `snapshot`: the peer's last known commit index. `toldAt`: when it last grew, or when sending began again, ms. */
+  /**
+   * In `snapshot`: the peer's last known commit index. `toldAt`: when it last grew, or when sending began
+   * again, ms.
+   */
   told: Index;
   toldAt: number;
   /** In `snapshot`: the commit index at which the last resending of chunks began. Null: none were resent. */
@@ -33,8 +40,8 @@ export interface Progress {
   sentRound: number;
   ackedRound: number;
   /**
-   * How far the last message lets the peer commit: never beyond the entries that the message covers. After a rejection: the
-   * peer's own commit index.
+   * How far the last message lets the peer commit: never beyond the entries that the message covers. After a
+   * rejection: the peer's own commit index.
    */
   sentCommit: Index;
   /** The latest round to which the peer answered that it is asleep. */
@@ -45,13 +52,18 @@ export interface Progress {
   storageBytes: number;
   /** The newest format of entries that the peer understands; `FIRST_FORMAT` until it has answered. */
   format: number;
-  /** When the peer last answered, or when the leader began to wait for it (at its election, or on waking), ms. */
+  /**
+   * When the peer last answered, or when the leader began to wait for it (at its election, or on waking), ms.
+   */
   ackedAt: number;
   /** When the peer really last answered, ms. Minus infinity: not since the leader began or restarted. */
   answeredAt: number;
   /** When any message last arrived from the peer, even a request for votes, ms. */
   heardAt: number;
-  /** Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read waiting. */
+  /**
+   * Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read
+   * waiting.
+   */
   isSilent: boolean;
   /** The shard sleeps without the peer: it was not heard for several election timeouts. */
   isAbsent: boolean;
@@ -59,7 +71,9 @@ export interface Progress {
   fault: Fault | null;
 }
 
-/** A peer that a new leader knows nothing about. The leader assumes that their logs are the same (paper §5.3). */
+/**
+ * A peer that a new leader knows nothing about. The leader assumes that their logs are the same (paper §5.3).
+ */
 export function createProgress(nextIndex: Index, now: number): Progress {
   return {
     mode: "probe",
@@ -107,8 +121,8 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 }
 
 /**
- * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a snapshot: the peer commits
- * each chunk as it installs it, and rejects heartbeats.
+ * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a
+ * snapshot: the peer commits each chunk as it installs it, and rejects heartbeats.
  */
 export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
   return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);
@@ -140,15 +154,18 @@ type Voters = Pick<Configuration, "voters" | "outgoing">;
 
 const majority = (voters: readonly NodeId[]): number => Math.floor(voters.length / 2) + 1;
 
-/** The largest value that a majority of the voters has reached. A joint configuration needs a majority of each half. */
+/**
+ * The largest value that a majority of the voters has reached. A joint configuration needs a majority of each
+ * half.
+ */
 export function reachedByMajority({ voters, outgoing }: Voters, reached: (id: NodeId) => number): number {
   const byNew = reachedBy(voters, reached);
   return outgoing.length === 0 ? byNew : Math.min(byNew, reachedBy(outgoing, reached));
 }
 
 /**
- * The largest value that a read quorum has reached. A read quorum (3 of 3, 3 of 4, 4 of 5) shares two voters with every
- * majority, so one wrong answer does no harm. A single voter is its own read quorum.
+ * The largest value that a read quorum has reached. A read quorum (3 of 3, 3 of 4, 4 of 5) shares two voters
+ * with every majority, so one wrong answer does no harm. A single voter is its own read quorum.
  */
 export function reachedByReadQuorum({ voters, outgoing }: Voters, reached: (id: NodeId) => number): number {
   const byHalf = (half: readonly NodeId[]): number =>

@@ -21,13 +21,15 @@ import { compact } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
-/** The index and term of a new entry. The entry is committed only if this index is committed with this term. */
+/**
+ * The index and term of a new entry. The entry is committed only if this index is committed with this term.
+ */
 type Proposed = Pick<Entry, "index" | "term">;
 
 /**
- * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a pure state
- * machine. Messages, proposals and the time go in. After each input the host must call `ready`, which returns all effects,
- * and write its `persist`. Times are in ms, on any clock that never goes back.
+ * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a
+ * pure state machine. Messages, proposals and the time go in. After each input the host must call `ready`,
+ * which returns all effects, and write its `persist`. Times are in ms, on any clock that never goes back.
  */
 export class Raft {
   readonly #state: State;
@@ -58,8 +60,8 @@ export class Raft {
   }
 
   /**
-   * Notes that the leader is needed, and wakes this node if it is asleep. Call it before `propose`, `read`, `transfer` and
-   * `changeMembers`, and before such a request is forwarded to another node.
+   * Notes that the leader is needed, and wakes this node if it is asleep. Call it before `propose`, `read`,
+   * `transfer` and `changeMembers`, and before such a request is forwarded to another node.
    */
   wake(now: number): void {
     const state = this.#state;
@@ -67,7 +69,10 @@ export class Raft {
     else if (state.role.name === "leader") keepAwake(state, state.role, now);
   }
 
-  /** The leader appends `data` to its log. The entry may never be committed. After a refusal, nothing has happened. */
+  /**
+   * The leader appends `data` to its log. The entry may never be committed. After a refusal, nothing has
+   * happened.
+   */
   propose(data: Uint8Array, format = FIRST_FORMAT): Proposed | NotTaken {
     const state = this.#state;
     this.#expectTaken();
@@ -88,9 +93,9 @@ export class Raft {
   }
 
   /**
-   * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns its context, which is unique
-   * within the term. `ready` hands the read out when it is confirmed, unless this node stops leading first. `asker` is the peer
-   * that forwarded the read. `mayWrite`: see `writeForReads`.
+   * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns its
+   * context, which is unique within the term. `ready` hands the read out when it is confirmed, unless this
+   * node stops leading first. `asker` is the peer that forwarded the read. `mayWrite`: see `writeForReads`.
    */
   read(atLeast: Index, asker: Asker | null = null, mayWrite = false): number | "not-leader" {
     const state = this.#state;
@@ -100,7 +105,10 @@ export class Raft {
       : "not-leader";
   }
 
-  /** A leader appends a no-op if that confirms a read sooner, and the read may write. Call it before `replicate`. */
+  /**
+   * A leader appends a no-op if that confirms a read sooner, and the read may write. Call it before
+   * `replicate`.
+   */
   writeForReads(): void {
     const { role } = this.#state;
     if (role.name === "leader" && readsWantEntry(this.#state, role)) this.appendNoop();
@@ -113,8 +121,9 @@ export class Raft {
   }
 
   /**
-   * Begins to hand leadership to a peer, which campaigns once it holds the whole log. During the transfer, which lasts at most
-   * an election timeout, proposals are refused as `not-leader`. The status shows the result.
+   * Begins to hand leadership to a peer, which campaigns once it holds the whole log. During the transfer,
+   * which lasts at most an election timeout, proposals are refused as `not-leader`. The status shows the
+   * result.
    */
   transfer(to: NodeId, now: number): "begun" | "not-leader" | "no-such-peer" {
     const state = this.#state;
@@ -127,9 +136,9 @@ export class Raft {
   }
 
   /**
-   * Begins a change of the members. It continues by itself, also under later leaders. Added nodes are learners first. Then a
-   * joint configuration brings the whole change into force. Last, the joint configuration is replaced by the new one
-   * (paper §6, thesis §4.3).
+   * Begins a change of the members. It continues by itself, also under later leaders. Added nodes are
+   * learners first. Then a joint configuration brings the whole change into force. Last, the joint
+   * configuration is replaced by the new one (paper §6, thesis §4.3).
    */
   changeMembers(change: ConfigurationChange, now: number): Proposed | "not-leader" | ChangeRefusal {
     const state = this.#state;
@@ -141,15 +150,19 @@ export class Raft {
     return { index: appendConfiguration(state, state.role, next, now), term: state.currentTerm };
   }
 
-  /** Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes absent peers. */
+  /**
+   * Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes
+   * absent peers.
+   */
   tick(now: number): void {
     this.#expectTaken();
     doWhatIsDue(this.#state, now);
   }
 
   /**
-   * A `tick` that a request causes. It is needed because the platform may fire an alarm a minute late. It starts an election or
-   * ends a transfer. A leader does not step down here: its peers may be silent only because it has sent no heartbeat.
+   * A `tick` that a request causes. It is needed because the platform may fire an alarm a minute late. It
+   * starts an election or ends a transfer. A leader does not step down here: its peers may be silent only
+   * because it has sent no heartbeat.
    */
   tickForRequest(now: number): void {
     const { role } = this.#state;
@@ -165,7 +178,9 @@ export class Raft {
     campaign(this.#state, now, "leader-suspected");
   }
 
-  /** A pre-candidate leaves the election to another one. This has the effect of lost answers to its pre-vote. */
+  /**
+   * A pre-candidate leaves the election to another one. This has the effect of lost answers to its pre-vote.
+   */
   withdraw(now: number): void {
     const { role, currentTerm } = this.#state;
     if (role.name === "pre-candidate") becomeFollower(this.#state, currentTerm, null, now, "withdrawn");
@@ -184,8 +199,8 @@ export class Raft {
   }
 
   /**
-   * Whether the entry at `index` has this term. The log must reach `index`. Null: a snapshot has left the entry out. A
-   * leader need not read its own entries, because it never rewrites them.
+   * Whether the entry at `index` has this term. The log must reach `index`. Null: a snapshot has left the
+   * entry out. A leader need not read its own entries, because it never rewrites them.
    */
   isOfTerm(index: Index, term: Term): boolean | null {
     const state = this.#state;
@@ -202,7 +217,8 @@ export class Raft {
   }
 
   /**
-   * Sets whether readers wait here for commits. This node's answers tell the leader, which then announces each commit at once.
+   * Sets whether readers wait here for commits. This node's answers tell the leader, which then announces
+   * each commit at once.
    */
   expectCommits(hasReaders: boolean): void {
     this.#state.hasReaders = hasReaders;
@@ -223,8 +239,8 @@ export class Raft {
   }
 
   /**
-   * A leader sends what its peers lack. Call it at the end of each cycle. `isHostDone`: the host has nothing left to do, so
-   * the shard may fall asleep.
+   * A leader sends what its peers lack. Call it at the end of each cycle. `isHostDone`: the host has nothing
+   * left to do, so the shard may fall asleep.
    */
   replicate(now: number, isHostDone = true): void {
     this.#expectTaken();
@@ -245,8 +261,8 @@ export class Raft {
   }
 
   /**
-   * Everything that was written when `position` was taken is durable. A position of an older term is ignored: its entries may have
-   * been rewritten since.
+   * Everything that was written when `position` was taken is durable. A position of an older term is ignored:
+   * its entries may have been rewritten since.
    */
   durable(position: WritePosition, now: number): void {
     const state = this.#state;

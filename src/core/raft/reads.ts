@@ -5,8 +5,9 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
 export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
 
 /**
- * Begins a read that covers the index `atLeast` and all committed entries, and returns its context. If `asker` is in this term,
- * its request counts as its answer to the next round: when the read began, it had voted for no later leader.
+ * Begins a read that covers the index `atLeast` and all committed entries, and returns its context. If
+ * `asker` is in this term, its request counts as its answer to the next round: when the read began, it had
+ * voted for no later leader.
  */
 export function beginRead(
   state: State,
@@ -57,7 +58,8 @@ export function settleReads(state: State, leader: Leader): void {
   const isSettled = (read: PendingRead): boolean => isConfirmed(read) && read.index <= state.commitIndex;
   for (const { context, index, follower } of reads.waiting.filter(isSettled)) {
     state.effects.reads.push({ context, index });
-    // The reader waits until its follower learns of the commit. There may be no further round that tells the follower.
+    // The reader waits until its follower learns of the commit. There may be no further round that tells the
+    // follower.
     const progress = follower === null ? undefined : leader.peers.get(follower);
     if (progress !== undefined) progress.hasReaders = true;
   }
@@ -65,9 +67,9 @@ export function settleReads(state: State, leader: Leader): void {
 }
 
 /**
- * Whether the waiting reads need a new entry, because a majority answers and a read quorum does not. Call it after `settleReads`.
- * Once a majority has answered, the slower peers have half of `heartbeatMs` to answer. After that, reads do not wait for them
- * until they answer again.
+ * Whether the waiting reads need a new entry, because a majority answers and a read quorum does not. Call it
+ * after `settleReads`. Once a majority has answered, the slower peers have half of `heartbeatMs` to answer.
+ * After that, reads do not wait for them until they answer again.
  */
 export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader, now: number): boolean {
   const [oldest] = reads.waiting;
@@ -83,8 +85,9 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
 }
 
 /**
- * Whether a read wants a new entry at once (decision 32). Its commit needs only the nearest majority, and a read quorum is larger
- * than that from three voters on. At most one such entry is in flight: the reads that come meanwhile share the next one.
+ * Whether a read wants a new entry at once (decision 32). Its commit needs only the nearest majority, and a
+ * read quorum is larger than that from three voters on. At most one such entry is in flight: the reads that
+ * come meanwhile share the next one.
  */
 export function readsWantEntry(state: State, leader: Leader): boolean {
   if (state.commitIndex < state.lastIndex || state.configuration.voters.length < 3) return false;

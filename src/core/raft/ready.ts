@@ -16,7 +16,9 @@ export interface Persist {
 export const voidsSleepState = ({ sleep, append }: Persist): boolean =>
   sleep === "awake" && append.length > 0;
 
-/** New snapshot metadata. If a chunk came in and the log was shorter, the log now ends at the snapshot index. */
+/**
+ * New snapshot metadata. If a chunk came in and the log was shorter, the log now ends at the snapshot index.
+ */
 export interface SnapshotWrite {
   readonly metadata: SnapshotMetadata;
   /** The chunk's entries between the end of the log and the snapshot index. Their indexes may have gaps. */
@@ -30,17 +32,17 @@ export interface ConfirmedRead {
 }
 
 /**
- * Whether the messages of a leader may leave before this write is durable. They may if the write only adds entries, because the
- * leader counts its own copy only once it is durable (thesis §10.2.1). A vote, a term and the end of a sleep are promises, and
- * must be durable first.
+ * Whether the messages of a leader may leave before this write is durable. They may if the write only adds
+ * entries, because the leader counts its own copy only once it is durable (thesis §10.2.1). A vote, a term
+ * and the end of a sleep are promises, and must be durable first.
  */
 export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
   return hardState === null && sleep === null && truncateFrom === null && snapshot === null;
 }
 
 /**
- * All effects of the last input. `persist` is written first. `afterPersist` may leave the node only once that write,
- * and every earlier one, is durable; for a leader's messages see `mayTrail`.
+ * All effects of the last input. `persist` is written first. `afterPersist` may leave the node only once that
+ * write, and every earlier one, is durable; for a leader's messages see `mayTrail`.
  */
 export interface Ready {
   readonly persist: Persist | null;
@@ -50,7 +52,10 @@ export interface Ready {
   };
 }
 
-/** How far a node had written when it asked for a sync. The host passes it to `Raft.durable` when the sync is done. */
+/**
+ * How far a node had written when it asked for a sync. The host passes it to `Raft.durable` when the sync is
+ * done.
+ */
 export interface WritePosition {
   readonly term: Term;
   readonly lastIndex: Index;

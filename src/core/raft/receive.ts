@@ -38,8 +38,8 @@ import { type Entry, type Index, invariant, toIndex } from "./types.ts";
 type OfTerm = Exclude<Message, Removed>;
 
 /**
- * Handles a message that passed `isHeard` and `soundnessOf`. The node first enters the message's term if that is newer. A
- * message of an older term is refused.
+ * Handles a message that passed `isHeard` and `soundnessOf`. The node first enters the message's term if that
+ * is newer. A message of an older term is refused.
  */
 export function receive(state: State, message: Message, now: number): void {
   if (message.type === "Removed") {
@@ -65,7 +65,9 @@ function meetNewerTerm(state: State, message: OfTerm, now: number): boolean {
   return true;
 }
 
-/** A request of an older term changes nothing, and its sender learns the newer term. Old answers are dropped. */
+/**
+ * A request of an older term changes nothing, and its sender learns the newer term. Old answers are dropped.
+ */
 function answerStale(state: State, message: OfTerm): void {
   const { id: from, currentTerm: term, effects } = state;
   const to = message.from;
@@ -75,7 +77,8 @@ function answerStale(state: State, message: OfTerm): void {
   } else if (message.type === "RequestVote") {
     effects.messages.push({ type: "RequestVoteResponse", from, to, term, granted: false });
   } else if (message.type === "AppendEntries" || message.type === "InstallSnapshot") {
-    // The request's round and index are not echoed: they belong to the older term, and its sender may lead this term by now.
+    // The request's round and index are not echoed: they belong to the older term, and its sender may lead
+    // this term by now.
     const none = {
       round: 0,
       prevIndex: toIndex(0),
@@ -132,7 +135,10 @@ function dispatch(state: State, message: OfTerm, now: number): void {
   }
 }
 
-/** Only the leader of the current term sends entries and snapshot chunks. So the leader was heard, whatever the message contains. */
+/**
+ * Only the leader of the current term sends entries and snapshot chunks. So the leader was heard, whatever
+ * the message contains.
+ */
 function followSender(state: State, { from }: Message, now: number): void {
   invariant(state.role.name !== "leader", `two leaders in term ${state.currentTerm}`);
   becomeFollower(state, state.currentTerm, from, now, "leader-heard");
@@ -141,9 +147,9 @@ function followSender(state: State, { from }: Message, now: number): void {
 }
 
 /**
- * A node hears only members, and nodes that show a newer configuration than its own: they may have become members
- * since. A removed node is not heard, so it does not depose the leader. A leader that removes itself is
- * heard until it steps down, although it is not in its own configuration.
+ * A node hears only members, and nodes that show a newer configuration than its own: they may have become
+ * members since. A removed node is not heard, so it does not depose the leader. A leader that removes itself
+ * is heard until it steps down, although it is not in its own configuration.
  */
 export function isHeard(state: State, message: Message): boolean {
   const { configuration, configurationIndex, base, role } = state;
@@ -155,7 +161,8 @@ export function isHeard(state: State, message: Message): boolean {
   const { configurationIndex: index } = message;
   const committed = committedConfiguration(state);
   const isUnknown = message.from >= committed.nextId;
-  // A removed sender may have an uncommitted configuration with any index, but its number is never used again.
+  // A removed sender may have an uncommitted configuration with any index, but its number is never used
+  // again.
   const isRemoved = !isUnknown && !isMember(committed, message.from);
   if (isRemoved && !isLeaders) return false;
   // The sender may have been added by a change that replaces this node's uncommitted one.
@@ -169,8 +176,8 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
 }
 
 /**
- * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks for votes, or acts
- * as the leader of an older term. Nothing else changes here.
+ * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks
+ * for votes, or acts as the leader of an older term. Nothing else changes here.
  */
 export function dismissNonMember(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;

@@ -10,8 +10,8 @@ import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 const ENTRIES_MAX = 1_024;
 
 /**
- * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If any heartbeat is
- * due, all peers get one. A sleeping leader sends nothing.
+ * Releases the reads that are confirmed by now. Then sends each peer what it lacks, within `inflightMax`. If
+ * any heartbeat is due, all peers get one. A sleeping leader sends nothing.
  */
 export function replicate(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   settleReads(state, leader);
@@ -37,7 +37,10 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
 
-/** A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep state stays true. */
+/**
+ * A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep state
+ * stays true.
+ */
 export function probeAbsent(state: State, leader: Leader, now: number): void {
   for (const [peer, progress] of leader.peers) {
     if (!progress.isAbsent) continue;
@@ -47,8 +50,9 @@ export function probeAbsent(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * The entries of the next message. A peer gets one message at a time, however much it lacks, because each call must arrive
- * in time. A probe carries entries only once, and only entries of the leader's own term, because then the logs probably match.
+ * The entries of the next message. A peer gets one message at a time, however much it lacks, because each
+ * call must arrive in time. A probe carries entries only once, and only entries of the leader's own term,
+ * because then the logs probably match.
  */
 function entriesFor(state: State, leader: Leader, progress: Progress): readonly Entry[] {
   const { mode, paused, nextIndex, inflight } = progress;
@@ -58,7 +62,10 @@ function entriesFor(state: State, leader: Leader, progress: Progress): readonly 
   return (mode === "probe" ? isHopeful : hasRoom) ? nextEntries(state, progress) : [];
 }
 
-/** Compacted entries can't be sent. A probe at the snapshot's end finds out whether the peer needs the snapshot. */
+/**
+ * Compacted entries can't be sent. A probe at the snapshot's end finds out whether the peer needs the
+ * snapshot.
+ */
 function stayBehindSnapshot({ snapshot }: State, progress: Progress): void {
   const { mode, paused, nextIndex } = progress;
   if (mode === "snapshot" || nextIndex > snapshot.index) return;
@@ -124,7 +131,10 @@ export function endLateTransfer(leader: Leader, now: number): void {
   if (leader.transfer !== null && now >= leader.transfer.deadline) leader.transfer = null;
 }
 
-/** Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the message was lost. */
+/**
+ * Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the
+ * message was lost.
+ */
 function tellTarget(state: State, leader: Leader, heartbeatDue: boolean): void {
   const { transfer } = leader;
   if (transfer === null || (transfer.isTold && !heartbeatDue)) return;

@@ -6,8 +6,8 @@ import { type Leader, resetElectionDeadline, type State } from "./state.ts";
 import { invariant, type NodeId, type SleepState, toIndex } from "./types.ts";
 
 /**
- * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no leader asks for votes
- * every one or two timeouts.
+ * A peer is absent after this many election timeouts without a message. A peer that is awake and hears no
+ * leader asks for votes every one or two timeouts.
  */
 const ABSENT_AFTER_TIMEOUTS = 5;
 
@@ -18,10 +18,10 @@ const presentPeers = ({ peers }: Leader): readonly Progress[] =>
   Array.from(peers.values()).filter(({ isAbsent }) => !isAbsent);
 
 /**
- * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the followers to sleep.
- * Once all present followers have answered that they are asleep, the leader falls asleep too. This takes a round of its own,
- * so that earlier answers don't count. The round begins only if `isHostDone`: the node is not archiving,
- * compacting or running handlers.
+ * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the
+ * followers to sleep. Once all present followers have answered that they are asleep, the leader falls asleep
+ * too. This takes a round of its own, so that earlier answers don't count. The round begins only if
+ * `isHostDone`: the node is not archiving, compacting or running handlers.
  */
 export function advanceSleep(state: State, leader: Leader, now: number, isHostDone: boolean): void {
   if (!maySleep(state, leader, now) || (leader.sleepRound === null && !isHostDone)) {
@@ -51,15 +51,16 @@ function isSettled({ lastIndex, commitIndex, configuration }: State, leader: Lea
 }
 
 /**
- * Staying awake for `sleepAfterMs` (1 s by default) costs as much as falling asleep and waking. So a busy leader waits that
- * long for more work. A leader that is not busy does not wait.
+ * Staying awake for `sleepAfterMs` (1 s by default) costs as much as falling asleep and waking. So a busy
+ * leader waits that long for more work. A leader that is not busy does not wait.
  */
 const staysAwakeUntil = ({ options }: State, { workedAt, isBusy }: Leader): number =>
   isBusy ? workedAt + options.sleepAfterMs : workedAt;
 
 /**
- * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is in progress. A busy leader
- * first waits `sleepAfterMs` for more work. A peer that does not answer keeps the shard awake, until it counts as absent.
+ * Whether the shard may sleep: all entries are committed, all present peers have them, and nothing is in
+ * progress. A busy leader first waits `sleepAfterMs` for more work. A peer that does not answer keeps the
+ * shard awake, until it counts as absent.
  */
 export function maySleep(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
@@ -68,9 +69,9 @@ export function maySleep(state: State, leader: Leader, now: number): boolean {
 }
 
 /**
- * Marks a peer as absent if it was not heard for a long time, but only while a majority answers. True if it marked any: then the
- * leader must append an entry. The absent peers lack that entry when they come back. So sleeping nodes, which hear no
- * leader, still refuse to vote for them.
+ * Marks a peer as absent if it was not heard for a long time, but only while a majority answers. True if it
+ * marked any: then the leader must append an entry. The absent peers lack that entry when they come back. So
+ * sleeping nodes, which hear no leader, still refuse to vote for them.
  */
 export function markAbsent(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
@@ -87,7 +88,10 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
   return true;
 }
 
-/** A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until it has caught up. */
+/**
+ * A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until it has
+ * caught up.
+ */
 export function markPresent(state: State, leader: Leader, peer: NodeId, now: number): void {
   const progress = leader.peers.get(peer);
   if (progress === undefined) return;
@@ -99,15 +103,17 @@ export function markPresent(state: State, leader: Leader, peer: NodeId, now: num
 }
 
 /**
- * When a sleeping leader next probes its absent peers. Null: none is absent. Probes are needed because a peer that was cut off
- * while asleep does not know that it missed anything, and never asks.
+ * When a sleeping leader next probes its absent peers. Null: none is absent. Probes are needed because a peer
+ * that was cut off while asleep does not know that it missed anything, and never asks.
  */
 export function probesAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
   return absent === undefined ? null : absent.sentAt + PROBE_EVERY_TIMEOUTS * options.electionTimeoutMs;
 }
 
-/** When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never. */
+/**
+ * When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never.
+ */
 export function sleepsAt(state: State, leader: Leader): number | null {
   return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? staysAwakeUntil(state, leader) : null;
 }
@@ -119,7 +125,10 @@ export function keepAwake({ options }: State, leader: Leader, now: number): void
   cancelSleep(leader);
 }
 
-/** Ends the round of falling asleep. Heartbeats are due at once, and wake the followers that are asleep already. */
+/**
+ * Ends the round of falling asleep. Heartbeats are due at once, and wake the followers that are asleep
+ * already.
+ */
 function cancelSleep(leader: Leader): void {
   if (leader.sleepRound === null) return;
   leader.sleepRound = null;
@@ -136,7 +145,10 @@ export function fallAsleep(state: State, sleep: SleepState): void {
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
 
-/** A node that restarts goes on sleeping if its sleep state has the current term and the log's last index. Any other is stale. */
+/**
+ * A node that restarts goes on sleeping if its sleep state has the current term and the log's last index. Any
+ * other is stale.
+ */
 export function resumeAsleep(state: State, sleep: SleepState, now: number): void {
   if (sleep.term !== state.currentTerm || sleep.index !== state.lastIndex) return;
   state.sleepState = sleep;
@@ -146,8 +158,8 @@ export function resumeAsleep(state: State, sleep: SleepState, now: number): void
 }
 
 /**
- * Wakes this node. A leader heard no peer while it slept, so it restarts the time limits of all present peers. A follower
- * restarts its election timer.
+ * Wakes this node. A leader heard no peer while it slept, so it restarts the time limits of all present
+ * peers. A follower restarts its election timer.
  */
 export function wake(state: State, now: number): void {
   if (state.sleepState === null) return;
@@ -166,8 +178,8 @@ export function wake(state: State, now: number): void {
 }
 
 /**
- * Whether a message shows that another node is awake, so that this node must wake too. Late messages and answers don't show
- * that.
+ * Whether a message shows that another node is awake, so that this node must wake too. Late messages and
+ * answers don't show that.
  */
 export function disturbs(sleep: SleepState, message: Message): boolean {
   // A node that gives its pre-vote for a later term has not entered that term.

@@ -27,10 +27,10 @@ export function pauseSnapshot(progress: Progress): void {
 }
 
 /**
- * The peer reports its commit index, `told`. `isGap`: it refused a chunk because an earlier one is missing. The peer reports
- * the gap for every later chunk, but the chunks are sent again only once: otherwise they would multiply. Chunks also
- * count as lost after `patienceMs` without progress. If `told` is lower than before, the peer has restarted or the answer is
- * late. Waiting for `patienceMs` shows which is true.
+ * The peer reports its commit index, `told`. `isGap`: it refused a chunk because an earlier one is missing.
+ * The peer reports the gap for every later chunk, but the chunks are sent again only once: otherwise they
+ * would multiply. Chunks also count as lost after `patienceMs` without progress. If `told` is lower than
+ * before, the peer has restarted or the answer is late. Waiting for `patienceMs` shows which is true.
  */
 export function toldOfSnapshot(
   progress: Progress,
@@ -54,8 +54,8 @@ export function toldOfSnapshot(
 }
 
 /**
- * Sends the next chunk, if `inflightMax` allows. A chunk is made of the current rows, and ends at its last row. If no rows
- * are left, an empty chunk covers the rest of the snapshot.
+ * Sends the next chunk, if `inflightMax` allows. A chunk is made of the current rows, and ends at its last
+ * row. If no rows are left, an empty chunk covers the rest of the snapshot.
  */
 export function sendChunk(state: State, to: NodeId, progress: Progress, countMax: number): void {
   const { snapshot, options, log, effects } = state;
@@ -63,7 +63,8 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
-  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was obsolete at a later snapshot index.
+  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was obsolete at a
+  // later snapshot index.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const chunk = {
     type: "InstallSnapshot",
@@ -83,8 +84,8 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
 }
 
 /**
- * Handles a chunk from the leader of the current term (paper §7). It is installed only if it continues this node's
- * committed entries. The leader has the same committed entries, so they need not be compared.
+ * Handles a chunk from the leader of the current term (paper §7). It is installed only if it continues this
+ * node's committed entries. The leader has the same committed entries, so they need not be compared.
  */
 export function onInstallSnapshot(state: State, message: InstallSnapshot): void {
   const { prevIndex, lastIndex } = message;
@@ -101,8 +102,8 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
 }
 
 /**
- * The whole chunk is committed. A log that has the chunk's last entry has the earlier entries too, and stays as it is. Any
- * other log is replaced from the commit index on, in one write.
+ * The whole chunk is committed. A log that has the chunk's last entry has the earlier entries too, and stays
+ * as it is. Any other log is replaced from the commit index on, in one write.
  */
 function install(state: State, message: InstallSnapshot): void {
   const { lastIndex: index, lastTerm: term, entries } = message;

@@ -48,7 +48,10 @@ export interface State {
   electionDeadline: number;
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
   isRemoved: boolean;
-  /** Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes absent peers. */
+  /**
+   * Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes
+   * absent peers.
+   */
   sleepState: SleepState | null;
   /** Readers wait here for commits. Set by the host. */
   hasReaders: boolean;
@@ -81,13 +84,15 @@ export type Role =
 export interface Leader {
   readonly name: "leader";
   /**
-   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are committed by counting
-   * their copies (paper §5.4.2).
+   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are
+   * committed by counting their copies (paper §5.4.2).
    */
   readonly termStart: Index;
   /** The leader's own log is durable up to this index. */
   durableIndex: Index;
-  /** A follower may have committed up to this index without the leader's knowledge. So reads must cover it. */
+  /**
+   * A follower may have committed up to this index without the leader's knowledge. So reads must cover it.
+   */
   delegatedIndex: Index;
   /** All other members. A leaving member stays until its removal is committed. */
   readonly peers: Map<NodeId, Progress>;
@@ -114,7 +119,9 @@ export interface CatchUp {
   isDone: boolean;
 }
 
-/** A leader is handing over (thesis §3.10). It takes no proposals meanwhile, so that the target can catch up. */
+/**
+ * A leader is handing over (thesis §3.10). It takes no proposals meanwhile, so that the target can catch up.
+ */
 export interface Transfer {
   readonly to: NodeId;
   /** When the leader aborts the transfer and continues to lead, ms. */
@@ -124,15 +131,16 @@ export interface Transfer {
 }
 
 /**
- * Linearizable reads without writes (ReadIndex, thesis §6.4). A read is confirmed once a read quorum has answered an
- * AppendEntries sent after the read came in, and the leader has committed an entry of its own term.
+ * Linearizable reads without writes (ReadIndex, thesis §6.4). A read is confirmed once a read quorum has
+ * answered an AppendEntries sent after the read came in, and the leader has committed an entry of its own
+ * term.
  *
- * The thesis needs only a majority. But on this platform one answer may come from an old instance of a node, whose new instance
- * has voted in a later term (decision 21). An old instance can't write. So a read is also confirmed by the commit of an entry
- * that was appended after the read began.
+ * The thesis needs only a majority. But on this platform one answer may come from an old instance of a node,
+ * whose new instance has voted in a later term (decision 21). An old instance can't write. So a read is also
+ * confirmed by the commit of an entry that was appended after the read began.
  *
- * A round is one such AppendEntries to each peer. While a round is in progress, new reads wait for the next one and share it. So
- * there is one round at a time, however many reads there are.
+ * A round is one such AppendEntries to each peer. While a round is in progress, new reads wait for the next
+ * one and share it. So there is one round at a time, however many reads there are.
  */
 export interface PendingReads {
   /** The latest round that was sent. Never reused within a term, even if the leader restarts and resumes. */
@@ -172,7 +180,8 @@ export interface IndexedConfiguration {
 }
 
 /**
- * The term of an entry of the log, 0 at index 0. Null if there is no such entry, or if `index` is below the snapshot's index.
+ * The term of an entry of the log, 0 at index 0. Null if there is no such entry, or if `index` is below the
+ * snapshot's index.
  */
 export function termAt(state: State, index: Index): Term | null {
   if (index === state.lastIndex) return state.lastTerm;
@@ -181,8 +190,8 @@ export function termAt(state: State, index: Index): Term | null {
 }
 
 /**
- * The last index up to `from` whose term is at most `term`. It is never below the snapshot's index, because compacted entries
- * can't be searched. Terms never decrease along a log, so this is a binary search.
+ * The last index up to `from` whose term is at most `term`. It is never below the snapshot's index, because
+ * compacted entries can't be searched. Terms never decrease along a log, so this is a binary search.
  */
 export function lastIndexWithTermAtMost(state: State, from: Index, term: Term): Index {
   let low: number = state.snapshot.index;
@@ -210,16 +219,16 @@ export function configurationBefore(state: State): Configuration {
 }
 
 /**
- * The newest configuration that is certainly committed. A leader appends a configuration only after the previous one is
- * committed.
+ * The newest configuration that is certainly committed. A leader appends a configuration only after the
+ * previous one is committed.
  */
 export function committedConfiguration(state: State): Configuration {
   return state.configurationIndex <= state.commitIndex ? state.configuration : configurationBefore(state);
 }
 
 /**
- * The lowest index that the configuration in force, or any that replaces it, can have. The index of an uncommitted one proves nothing:
- * another leader may have committed several newer ones at lower indexes.
+ * The lowest index that the configuration in force, or any that replaces it, can have. The index of an
+ * uncommitted one proves nothing: another leader may have committed several newer ones at lower indexes.
  */
 export function lowestConfigurationIndex(state: State): Index {
   const { configurationIndex, commitIndex, base } = state;

@@ -32,7 +32,9 @@ export interface Entry {
   readonly checksum: number;
 }
 
-/** State that a node must never forget (paper figure 2, "persistent state"). Its fields are written together. */
+/**
+ * State that a node must never forget (paper figure 2, "persistent state"). Its fields are written together.
+ */
 export interface HardState {
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
@@ -41,8 +43,8 @@ export interface HardState {
 }
 
 /**
- * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries. Their obsolete rows are
- * removed. The rows that remain are the snapshot.
+ * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries.
+ * Their obsolete rows are removed. The rows that remain are the snapshot.
  */
 export interface SnapshotMetadata {
   /** The last compacted entry; 0 if the log is whole. */
@@ -50,8 +52,8 @@ export interface SnapshotMetadata {
   /** The term of that entry. */
   readonly term: Term;
   /**
-   * The end of the sender's snapshot, which may have arrived only in part. Rows that were obsolete at the sender are missing
-   * here. So nothing may be read before this index is committed.
+   * The end of the sender's snapshot, which may have arrived only in part. Rows that were obsolete at the
+   * sender are missing here. So nothing may be read before this index is committed.
    */
   readonly readableIndex: Index;
 }
@@ -60,9 +62,9 @@ export interface SnapshotMetadata {
 export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
 
 /**
- * What a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that wakes
- * clears or voids it before it sends anything. So if a leader restarts and finds its own sleep state, it has sent nothing new since it
- * fell asleep, and resumes its term.
+ * What a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that
+ * wakes clears or voids it before it sends anything. So if a leader restarts and finds its own sleep state,
+ * it has sent nothing new since it fell asleep, and resumes its term.
  */
 export interface SleepState {
   readonly term: Term;
@@ -71,7 +73,9 @@ export interface SleepState {
   readonly index: Index;
   /** The round in which the shard fell asleep. All later rounds are above it. */
   readonly round: number;
-  /** The members that the shard sleeps without, if there are any. Only the leader's sleep state names them. */
+  /**
+   * The members that the shard sleeps without, if there are any. Only the leader's sleep state names them.
+   */
   readonly absent?: readonly NodeId[];
 }
 
@@ -79,8 +83,8 @@ export interface Options {
   /** The shortest election timeout, ms. Each actual timeout is drawn from [1, 2) times this. */
   readonly electionTimeoutMs: number;
   /**
-   * The range of election timeouts is cut into `ranks` equal parts, and a node draws from part `rank`: the lower its rank, the
-   * sooner it campaigns. Only timing depends on it.
+   * The range of election timeouts is cut into `ranks` equal parts, and a node draws from part `rank`: the
+   * lower its rank, the sooner it campaigns. Only timing depends on it.
    */
   readonly rank: number;
   readonly ranks: number;
@@ -89,8 +93,8 @@ export interface Options {
   /** Whether a leader that hears from no majority for an election timeout steps down (thesis §6.2). */
   readonly checkQuorum: boolean;
   /**
-   * How long a busy leader waits for more work before its shard falls asleep, ms. 0: it never sleeps. A leader is busy if
-   * its last two pieces of work were at most this far apart.
+   * How long a busy leader waits for more work before its shard falls asleep, ms. 0: it never sleeps. A
+   * leader is busy if its last two pieces of work were at most this far apart.
    */
   readonly sleepAfterMs: number;
   /** The most unanswered messages to one peer. Only snapshot chunks and AppendEntries with entries count. */
@@ -113,7 +117,10 @@ export interface LogReader {
   configuration(upTo: Index): Entry | null;
 }
 
-/** A broken invariant: always a bug in the program, never a failure outside it. The node must stop and restart from its disk. */
+/**
+ * A broken invariant: always a bug in the program, never a failure outside it. The node must stop and restart
+ * from its disk.
+ */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);

@@ -3,7 +3,10 @@ import type { Polled } from "../hooks.ts";
 
 const MINUTE_MS = 60_000;
 
-/** When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll adds at most one. */
+/**
+ * When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll
+ * adds at most one.
+ */
 export function withElections(
   times: readonly number[],
   before: Polled<{ readonly term: number }>,

@@ -21,7 +21,10 @@ const CHANGES_MAX = 50;
 const useChanges = historyHook(withChanges);
 const useRates = historyHook(withRates);
 
-/** The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of the chosen shard. */
+/**
+ * The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of
+ * the chosen shard.
+ */
 export function ClusterView() {
   const { value: whole, error, shard, health } = useClusterState();
   const chosen = useShardStatus();
@@ -70,7 +73,10 @@ export function ClusterView() {
   );
 }
 
-/** The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a request. */
+/**
+ * The status of the chosen shard. The cluster's status shows the first shard, so only another shard needs a
+ * request.
+ */
 function useShardStatus(): Partial<QueryState<ClusterStatus | undefined>> {
   const { client } = useSession();
   const whole = useClusterState();

@@ -71,7 +71,10 @@ function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
 }
 
 interface RegionFieldProps {
-  /** The other members. Regions without a member come first, because two nodes in one region may fail together. */
+  /**
+   * The other members. Regions without a member come first, because two nodes in one region may fail
+   * together.
+   */
   readonly others: readonly ClusterMember[];
   readonly proposed?: string;
 }

@@ -3,8 +3,8 @@ import { locations } from "../../protocol/platform/regions.ts";
 import { roundTripOf, stateOf } from "./members.tsx";
 
 /**
- * The land of the earth, from Natural Earth (public domain): a row for each 4° of latitude, from 74° north, and a column for
- * each 4° of longitude, from 178° west.
+ * The land of the earth, from Natural Earth (public domain): a row for each 4° of latitude, from 74° north,
+ * and a column for each 4° of longitude, from 178° west.
  */
 const land = `
               ##     #         #########                   #       ######
@@ -59,7 +59,10 @@ const DOTS = land
 /** Nodes in one region stand side by side, this far apart. */
 const APART = 18;
 
-/** The map: where the nodes are, which one leads, and how far the others are from it. The table has the same in words. */
+/**
+ * The map: where the nodes are, which one leads, and how far the others are from it. The table has the same
+ * in words.
+ */
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;

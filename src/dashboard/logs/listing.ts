@@ -29,12 +29,15 @@ export interface Listing {
 }
 
 const PAGE_SIZE = 500;
-/** With an effort of 1: the most requests of a listing, and how many logs of a folder are counted before the rest is skipped. */
+/**
+ * With an effort of 1: the most requests of a listing, and how many logs of a folder are counted before the
+ * rest is skipped.
+ */
 const budget = { requests: 10, logsOfFolder: 1_000 };
 
 /**
- * Lists the logs and folders below a prefix. With `contains` it lists logs only. The nodes keep no sums, so this reads the logs,
- * up to `effort` times the budget. It wakes no node.
+ * Lists the logs and folders below a prefix. With `contains` it lists logs only. The nodes keep no sums, so
+ * this reads the logs, up to `effort` times the budget. It wakes no node.
  */
 export async function listingOf(
   client: Pick<Timberline, "logsPage">,
@@ -79,6 +82,9 @@ function add(sum: ListingRow, { earliest, tail, bytes, timestamp }: LogDescripti
   sum.timestamp = Math.max(sum.timestamp, timestamp);
 }
 
-/** The cursor after the last possible name in a folder. The dashboard may know that format, because it is part of the Worker. */
+/**
+ * The cursor after the last possible name in a folder. The dashboard may know that format, because it is part
+ * of the Worker.
+ */
 const cursorAfter = (folder: string): string =>
   btoa(`${folder}z`.padEnd(LOG_NAME_LENGTH_MAX, "~")).replaceAll("+", "-").replaceAll("/", "_");

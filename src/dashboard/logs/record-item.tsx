@@ -6,7 +6,10 @@ import { formatJson } from "./format-json.ts";
 
 /** The most characters of a value in its line. */
 const LINE_MAX = 400;
-/** The most characters of an open value. The rest is shown on demand, because browsers are slow with very long texts. */
+/**
+ * The most characters of an open value. The rest is shown on demand, because browsers are slow with very long
+ * texts.
+ */
 const WHOLE_MAX = 20_000;
 
 interface RecordItemProps {

@@ -43,7 +43,10 @@ function rate(...counters: readonly string[]): Measure["of"] {
     });
 }
 
-/** How much a counter has grown; null: the node did not answer both times. It begins at 0 again when the node's object restarts. */
+/**
+ * How much a counter has grown; null: the node did not answer both times. It begins at 0 again when the
+ * node's object restarts.
+ */
 function increase(counter: string, before: Scrape, now: Scrape, node: string, le?: string): number | null {
   const [from, to] = [before.sum(counter, node, le), now.sum(counter, node, le)];
   if (from === null || to === null) return null;
@@ -74,8 +77,8 @@ function bucketIncreases(name: string, before: Scrape, now: Scrape): readonly Bu
 }
 
 /**
- * The time within which this share of the durations ended, ms; null: there are none. Like Prometheus, it assumes an even spread
- * within a bucket.
+ * The time within which this share of the durations ended, ms; null: there are none. Like Prometheus, it
+ * assumes an even spread within a bucket.
  */
 function quantile(share: number, buckets: readonly Bucket[]): number | null {
   const wanted = share * (buckets.at(-1)?.count ?? 0);

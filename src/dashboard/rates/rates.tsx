@@ -54,7 +54,10 @@ interface Sample {
 
 /** How long samples are kept, s. */
 const SPAN_S = 300;
-/** If no answer comes for longer than this, the lines have a gap, ms. A node that hangs delays an answer by 5 s. */
+/**
+ * If no answer comes for longer than this, the lines have a gap, ms. A node that hangs delays an answer by 5
+ * s.
+ */
 const GAP_MS = 10_000;
 
 /** Adds what has happened between two answers of `GET /metrics`. */

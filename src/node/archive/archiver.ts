@@ -36,8 +36,8 @@ interface Hints {
 }
 
 /**
- * Lets the leader move old records to the archive: one segment at a time, while all other work continues. A segment counts only
- * once its bytes were read back, and its entry is committed. No request waits for it.
+ * Lets the leader move old records to the archive: one segment at a time, while all other work continues. A
+ * segment counts only once its bytes were read back, and its entry is committed. No request waits for it.
  */
 export class Archiver implements BackgroundTask {
   readonly #deps: NodeDeps;
@@ -52,7 +52,10 @@ export class Archiver implements BackgroundTask {
   #scanAt = 0;
   /** The last log name that was checked. Null: all were. */
   #after: string | null;
-  /** The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment again. */
+  /**
+   * The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment
+   * again.
+   */
   #lastEntry = toIndex(0);
 
   constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
@@ -139,7 +142,8 @@ export class Archiver implements BackgroundTask {
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
     blocks.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
-    // The span was measured by its records. Whole entries can be many times as large, and all of a segment is in memory.
+    // The span was measured by its records. Whole entries can be many times as large, and all of a segment is
+    // in memory.
     const { segmentBytes, blockBytes } = this.#deps.options.archive;
     const isFull =
       blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + SPARE_BLOCKS_MAX * blockBytes;
@@ -168,7 +172,10 @@ export class Archiver implements BackgroundTask {
     });
   }
 
-  /** A segment's name has a term. Only that term's leader may propose the entry: other leaders treat the object as an orphan. */
+  /**
+   * A segment's name has a term. Only that term's leader may propose the entry: other leaders treat the
+   * object as an orphan.
+   */
   #commit(log: LogId, segment: Segment): void {
     const { raft, storage, propose } = this.#deps;
     const { role, currentTerm, lastIndex } = raft.state;

@@ -19,8 +19,9 @@ export interface BlocksReader {
   /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */
   isWaiting(): boolean;
   /**
-   * Called when all blocks are in the cache together, or when one can't be read now. `hasPaid`: blocks were fetched for this
-   * reader. It must then not wait for its tenant's turn: during each wait, the blocks might leave the cache again.
+   * Called when all blocks are in the cache together, or when one can't be read now. `hasPaid`: blocks were
+   * fetched for this reader. It must then not wait for its tenant's turn: during each wait, the blocks might
+   * leave the cache again.
    */
   done(isThere: boolean, hasPaid: boolean): void;
 }
@@ -48,7 +49,10 @@ export class BlockCache {
   readonly #waiting = new Map<string, Fetch[]>();
   #isStarting = false;
 
-  /** `store`: null if there is no archive, so that nothing can be fetched. `limiter` is charged for what is fetched. */
+  /**
+   * `store`: null if there is no archive, so that nothing can be fetched. `limiter` is charged for what is
+   * fetched.
+   */
   constructor(store: Pick<ObjectStore, "get"> | null, limiter: RateLimiter | null = null) {
     this.#limiter = limiter;
     this.#store = store;
@@ -73,8 +77,8 @@ export class BlockCache {
   }
 
   /**
-   * Starts waiting fetches. This must not recurse: a fetch whose blocks are cached ends at once, and there can be thousands of
-   * such fetches.
+   * Starts waiting fetches. This must not recurse: a fetch whose blocks are cached ends at once, and there
+   * can be thousands of such fetches.
    */
   #goOn(): void {
     if (this.#isStarting) return;

@@ -23,8 +23,8 @@ export class BlocksMissing extends Error {
 const SEGMENTS_MAX = 16;
 
 /**
- * Reads batches as of one committed entry, from rows or from cached blocks of segments. Throws `StorageError`, or `BlocksMissing` if
- * a block is not cached.
+ * Reads batches as of one committed entry, from rows or from cached blocks of segments. Throws
+ * `StorageError`, or `BlocksMissing` if a block is not cached.
  */
 export class Reading {
   readonly #storage: Storage;
@@ -42,8 +42,8 @@ export class Reading {
   }
 
   /**
-   * The batches of `entries`. A range within the batch that was read last needs no row and no checksum. So all long polls that
-   * one commit wakes share one read, and so do small pages of one large batch.
+   * The batches of `entries`. A range within the batch that was read last needs no row and no checksum. So
+   * all long polls that one commit wakes share one read, and so do small pages of one large batch.
    */
   batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
     const { log, from, until, recordsMax } = range;
@@ -57,8 +57,8 @@ export class Reading {
   }
 
   /**
-   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in segments. A page ends at the same
-   * record, whether it is archived or not.
+   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in segments. A
+   * page ends at the same record, whether it is archived or not.
    */
   entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
     const { from, until, recordsMax, bytesMax } = range;
@@ -76,7 +76,10 @@ export class Reading {
     return [...old, ...this.#storage.batchEntries(rest)];
   }
 
-  /** The first record of a span that was appended at this time or later, or the span's end. `archived` as in `entries`. */
+  /**
+   * The first record of a span that was appended at this time or later, or the span's end. `archived` as in
+   * `entries`.
+   */
   seekTime(span: Span, timestamp: number, archived: number): Seq {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;

@@ -12,12 +12,12 @@ interface Hints {
 }
 
 /**
- * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a deletion. It also
- * scans for orphans, which a crashed leader can leave.
+ * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a
+ * deletion. It also scans for orphans, which a crashed leader can leave.
  *
- * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a deposed leader. All
- * members must also have stored these entries. Then a salvage finds the same trims and deletions at any
- * member, and asks for no removed object.
+ * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a
+ * deposed leader. All members must also have stored these entries. Then a salvage finds the same trims and
+ * deletions at any member, and asks for no removed object.
  */
 export class Reclaimer implements BackgroundTask {
   readonly #deps: NodeDeps;
@@ -29,11 +29,13 @@ export class Reclaimer implements BackgroundTask {
   isBusy = false;
   #dueAt = 0;
   /**
-   * When the next orphan scan starts. An orphan scan costs a call, so the first one starts at a random time: most short-lived nodes skip
-   * it.
+   * When the next orphan scan starts. An orphan scan costs a call, so the first one starts at a random time:
+   * most short-lived nodes skip it.
    */
   #orphanScanAt: number;
-  /** Where the next orphan scan begins. Null: at a random slot, because this instance may die before the end. */
+  /**
+   * Where the next orphan scan begins. Null: at a random slot, because this instance may die before the end.
+   */
   #orphanCursor: string | null = null;
 
   constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
@@ -99,7 +101,10 @@ export class Reclaimer implements BackgroundTask {
     else this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
   }
 
-  /** Where an orphan scan goes on after an object's name. It begins again once it has passed the shard's slots. */
+  /**
+   * Where an orphan scan goes on after an object's name. It begins again once it has passed the shard's
+   * slots.
+   */
   #orphanCursorAfter(last: string): string {
     const { from, until } = this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
     const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
@@ -119,13 +124,17 @@ export class Reclaimer implements BackgroundTask {
     return names.filter((name) => isObsolete(name, view, moment, known, slots));
   }
 
-  /** The last committed entry that all members hold. Null: this node does not lead, or a member needs a snapshot first. */
+  /**
+   * The last committed entry that all members hold. Null: this node does not lead, or a member needs a
+   * snapshot first.
+   */
   #heldByAll(): Index | null {
     const { role, commitIndex, snapshot } = this.#deps.raft.state;
     if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    // Before `readableIndex`, a log may lack the state that a later entry has replaced. It would seem not to exist.
+    // Before `readableIndex`, a log may lack the state that a later entry has replaced. It would seem not to
+    // exist.
     return index < Math.max(snapshot.index, snapshot.readableIndex) ? null : index;
   }
 
@@ -135,7 +144,10 @@ export class Reclaimer implements BackgroundTask {
   }
 }
 
-/** The folders that hold segments of a log or of its sources. An orphan scan finds the folders of incarnations that have no rows left. */
+/**
+ * The folders that hold segments of a log or of its sources. An orphan scan finds the folders of incarnations
+ * that have no rows left.
+ */
 function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];
   return [log, ...sources.map((source) => source.log)].flatMap((holder) => {

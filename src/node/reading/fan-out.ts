@@ -12,10 +12,16 @@ import type { LogSubscriber, Replica } from "./replica.ts";
 
 /** How readers are served. */
 export interface FanOutOptions {
-  /** The limits of one page, in records and bytes. A page holds at least one batch, even if that batch exceeds them. */
+  /**
+   * The limits of one page, in records and bytes. A page holds at least one batch, even if that batch exceeds
+   * them.
+   */
   readonly pageRecords: number;
   readonly pageBytes: number;
-  /** A round ends once it has sent this many bytes, or up to a page more. These bytes stay in memory until the round ends. */
+  /**
+   * A round ends once it has sent this many bytes, or up to a page more. These bytes stay in memory until the
+   * round ends.
+   */
   readonly roundBytes: number;
   /** How long a reader may give no credit while records wait, ms. Then it is dropped. */
   readonly stallMs: number;
@@ -23,14 +29,20 @@ export interface FanOutOptions {
 
 /** The most pages of one round. */
 const ROUND_PAGES = 64;
-/** The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other events. */
+/**
+ * The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other
+ * events.
+ */
 const PAUSE_MS = 2;
 /** In a tenant's turn, a round ends once it has cost this much, ms. */
 const TURN_MS = 2;
 
 /** The most pages that are kept from one round to the next. */
 const PAGES_MAX = 16;
-/** No pages are kept after a round that sent more bytes than this, because each page also holds its formatted text. */
+/**
+ * No pages are kept after a round that sent more bytes than this, because each page also holds its formatted
+ * text.
+ */
 const KEPT_BYTES_MAX = 4_194_304;
 
 /** The pages and bytes that a round has sent so far, and what that has cost. */
@@ -41,12 +53,12 @@ interface Sent {
 }
 
 /**
- * Serves all live readers of logs at one node. Each due reader gets a page, which is read only once for all readers at the
- * same position.
+ * Serves all live readers of logs at one node. Each due reader gets a page, which is read only once for all
+ * readers at the same position.
  *
- * The work is done in small rounds. A timer starts the next round. It fires only after the runtime has sent the last pages and
- * served other events, so appends go before readers. Readers get the time that is left. If little time is left, their pages get
- * larger.
+ * The work is done in small rounds. A timer starts the next round. It fires only after the runtime has sent
+ * the last pages and served other events, so appends go before readers. Readers get the time that is left. If
+ * little time is left, their pages get larger.
  *
  * Nothing is pending without new records, so the object may lose its memory. Its readers then join again.
  */
@@ -59,7 +71,9 @@ export class FanOut {
   readonly #early = new Set<LogSubscriber>();
   /** Readers that may have something to get, in the order in which they are served. */
   readonly #due = new Set<LogSubscriber>();
-  /** Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn. */
+  /**
+   * Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn.
+   */
   readonly #throttled = new Map<string, Set<LogSubscriber>>();
   /** Readers that wait for a later index than this node has. */
   readonly #ahead = new Set<LogSubscriber>();
@@ -127,11 +141,14 @@ export class FanOut {
     this.#goOn();
   }
 
-  /** Makes readers due if their log changed, or if they waited for a later index. `changed`: null means all logs. */
+  /**
+   * Makes readers due if their log changed, or if they waited for a later index. `changed`: null means all
+   * logs.
+   */
   #wake(changed: readonly WatchKey[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
-      // A reader that waits for its tenant's turn gets the new records in that turn. Moving it again would be work that no tenant
-      // pays for.
+      // A reader that waits for its tenant's turn gets the new records in that turn. Moving it again would be
+      // work that no tenant pays for.
       for (const reader of this.#byLog.get(log) ?? [])
         if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
     }
@@ -154,7 +171,10 @@ export class FanOut {
     this.#goOn();
   }
 
-  /** Runs a round, and returns the number of pages sent. A reader that needs another page goes to the end of the queue. */
+  /**
+   * Runs a round, and returns the number of pages sent. A reader that needs another page goes to the end of
+   * the queue.
+   */
   #round(due: Set<LogSubscriber>, replica: Replica, index: Index): number {
     if (index !== this.#pagesIndex || this.#pages.size > PAGES_MAX) this.#pages.clear();
     this.#pagesIndex = index;
@@ -201,7 +221,8 @@ export class FanOut {
   }
 
   /**
-   * The readers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests come in between.
+   * The readers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests
+   * come in between.
    */
   #throttledOf(tenant: string, limiter: RateLimiter): Set<LogSubscriber> {
     const known = this.#throttled.get(tenant);
@@ -242,7 +263,10 @@ export class FanOut {
     return false;
   }
 
-  /** Notes that a reader lacks credit, or drops it. This runs only when it has an update, so no timer keeps the object awake. */
+  /**
+   * Notes that a reader lacks credit, or drops it. This runs only when it has an update, so no timer keeps
+   * the object awake.
+   */
   #stall(reader: LogSubscriber): void {
     const { position } = reader;
     const now = this.#host.now();

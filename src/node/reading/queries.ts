@@ -46,8 +46,9 @@ const FORKS_MAX = 1_000;
 const emptyCache = new BlockCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing` if more blocks must
- * be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws `StorageError`.
+ * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing`
+ * if more blocks must be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws
+ * `StorageError`.
  */
 export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | BlocksMissing {
   try {
@@ -98,7 +99,10 @@ export function evaluate(
   }
 }
 
-/** The heads of those logs that belong to the shard. Until a split is cleared, the shard also has rows of the other half's logs. */
+/**
+ * The heads of those logs that belong to the shard. Until a split is cleared, the shard also has rows of the
+ * other half's logs.
+ */
 const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
   storage.heads(names, upTo).filter(({ incarnation }) => holds(slots, incarnation));
 
@@ -233,8 +237,8 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
 }
 
 /**
- * The most records of an exported page. Each line repeats its producer, so a line can be hundreds of times as large as its
- * record.
+ * The most records of an exported page. Each line repeats its producer, so a line can be hundreds of times as
+ * large as its record.
  */
 const EXPORTED_RECORDS_MAX = 5_000;
 
@@ -280,8 +284,9 @@ function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, readi
 }
 
 /**
- * The first record that a log ever had. Without a snapshot, a state needs all records from there on. An incarnation begins where the earlier
- * incarnations of its name ended. A restored log that begins elsewhere may be the copy of a part, so it needs all records from 0 on.
+ * The first record that a log ever had. Without a snapshot, a state needs all records from there on. An
+ * incarnation begins where the earlier incarnations of its name ended. A restored log that begins elsewhere
+ * may be the copy of a part, so it needs all records from 0 on.
  */
 function firstEver(incarnation: Incarnation, view: LogView): Seq {
   const [root] = incarnation.state.fork?.lineage ?? [];
@@ -294,7 +299,10 @@ interface HeldSpan extends Span {
   readonly archived: number;
 }
 
-/** The spans that hold the records [from, until) of a log, in order, and none empty. A fork has spans in its sources too. */
+/**
+ * The spans that hold the records [from, until) of a log, in order, and none empty. A fork has spans in its
+ * sources too.
+ */
 function spansOf({ id, state }: Incarnation, view: LogView, from: number, until: number): HeldSpan[] {
   const parts = [...(state.fork?.lineage ?? []), { log: id, until }];
   const spans = parts.map((part, at) => ({
@@ -319,7 +327,10 @@ function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: numbe
   return null;
 }
 
-/** Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any exists. */
+/**
+ * Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any
+ * exists.
+ */
 function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLimits): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
   let { recordsMax, bytesMax } = limits;
@@ -337,7 +348,10 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLim
   return batches;
 }
 
-/** Throws `StorageError` at a gap. A row with damaged columns is not found, and a reader must not skip its records. */
+/**
+ * Throws `StorageError` at a gap. A row with damaged columns is not found, and a reader must not skip its
+ * records.
+ */
 function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
   let next = from;
   for (const { start, count } of batches) {

@@ -12,8 +12,8 @@ const BYTES_MAX = 1_048_576;
 const UNSENT_BYTES_MAX = 4_194_304;
 
 /**
- * The end of the log in memory, because the entries that were just written are sent to each peer next. Bounded in
- * bytes, however long the log is. Older entries are read from storage.
+ * The end of the log in memory, because the entries that were just written are sent to each peer next.
+ * Bounded in bytes, however long the log is. Older entries are read from storage.
  */
 export class RecentEntries implements LogReader {
   readonly #storage: LogReader & Pick<Storage, "steps">;
@@ -36,8 +36,8 @@ export class RecentEntries implements LogReader {
   }
 
   /**
-   * Forgets old entries, at the end of each cycle. Entries after `sent` stay longer. Otherwise the leader would read each large
-   * entry back for each peer, and check it again.
+   * Forgets old entries, at the end of each cycle. Entries after `sent` stay longer. Otherwise the leader
+   * would read each large entry back for each peer, and check it again.
    */
   shrink(sent: Index): void {
     if (this.#bytes <= BYTES_MAX) return;
@@ -83,9 +83,10 @@ export class RecentEntries implements LogReader {
 type LogEnd = Pick<State, "currentTerm" | "lastIndex">;
 
 /**
- * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what the last decisions
- * needed, so most appends read no rows. The remembered data stays correct while this node leads, because only the leader's own
- * decisions change a log. Everything else is read from the rows. Readers have such a view too, as of one committed entry.
+ * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what
+ * the last decisions needed, so most appends read no rows. The remembered data stays correct while this node
+ * leads, because only the leader's own decisions change a log. Everything else is read from the rows. Readers
+ * have such a view too, as of one committed entry.
  */
 export class RecentLogs implements LogView {
   readonly #at: LogEnd;
@@ -140,7 +141,8 @@ export class RecentLogs implements LogView {
     this.#rows.metadataChangedAt(...args);
 
   /**
-   * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is read from its row.
+   * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is
+   * read from its row.
    */
   proposed(entry: LogEntry, index: Index, term: Term): void {
     if (entry.kind === "append") this.#appended(entry, index, term);

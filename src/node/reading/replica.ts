@@ -40,8 +40,9 @@ export class Replica {
   }
 
   /**
-   * The last committed index that can be read. Null: the node has an incomplete snapshot, or has just started and knows no commit
-   * yet. A known commit always lies after the snapshot, because compaction leaves the last entries.
+   * The last committed index that can be read. Null: the node has an incomplete snapshot, or has just started
+   * and knows no commit yet. A known commit always lies after the snapshot, because compaction leaves the
+   * last entries.
    */
   get readableIndex(): Index | null {
     const { commitIndex, snapshot } = this.#deps.raft.state;
@@ -68,7 +69,10 @@ export class Replica {
     return splits.changeIn(minIndex, upTo) && !hasSlot(splits.slotsAt(upTo), slotOf(name));
   }
 
-  /** Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records, or the end of the log here. */
+  /**
+   * Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records,
+   * or the end of the log here.
+   */
   hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
     const newest = view.incarnation(name);
@@ -83,8 +87,8 @@ export class Replica {
   }
 
   /**
-   * Answers a query as of the readable index `upTo`, from rows and cached blocks of segments. Null: this node can't find
-   * the records, and another node may. If blocks are missing, `fetch` them first.
+   * Answers a query as of the readable index `upTo`, from rows and cached blocks of segments. Null: this node
+   * can't find the records, and another node may. If blocks are missing, `fetch` them first.
    */
   result(query: Query, upTo: Index): QueryResult | BlocksMissing | null {
     if (query.kind === "pull") return this.#deps.splits.pulled(query, upTo);
@@ -98,7 +102,10 @@ export class Replica {
     }
   }
 
-  /** The logs as of a committed entry never change. So all reads between two commits look up a log's incarnation and tail only once. */
+  /**
+   * The logs as of a committed entry never change. So all reads between two commits look up a log's
+   * incarnation and tail only once.
+   */
   #reading(upTo: Index): Reading {
     if (this.#last?.upTo !== upTo) {
       const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#deps.storage, REMEMBERED_MAX);
@@ -120,11 +127,17 @@ export interface LogSubscriber {
   readonly position: ReaderPosition;
   /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
   readonly credit: number;
-  /** If nothing may be sent to this live reader: who lacks credit. That is the live reader itself, or others on its connection. */
+  /**
+   * If nothing may be sent to this live reader: who lacks credit. That is the live reader itself, or others
+   * on its connection.
+   */
   readonly heldUpBy: readonly LogSubscriber[];
   /** Stores its new position. */
   move(position: ReaderPosition): void;
-  /** Sends the records of a page, starting at the live reader's position. Returns the credit that this takes, bytes. */
+  /**
+   * Sends the records of a page, starting at the live reader's position. Returns the credit that this takes,
+   * bytes.
+   */
   send(page: PageResult): number;
   end(why: ReaderEnd): void;
 }

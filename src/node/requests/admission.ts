@@ -8,8 +8,9 @@ import { withConsistency } from "./serve-query.ts";
 import { PendingRequest } from "./waiting.ts";
 
 /**
- * Admission control: refuses a request at once, or starts its time limit and queues it for a cycle of `../member.ts`. That cycle
- * calls `serve` in `serve.ts`. Returns a function that cancels the request, for when its caller is gone.
+ * Admission control: refuses a request at once, or starts its time limit and queues it for a cycle of
+ * `../member.ts`. That cycle calls `serve` in `serve.ts`. Returns a function that cancels the request, for
+ * when its caller is gone.
  */
 export function admit(
   deps: MemberDeps,
@@ -54,13 +55,16 @@ export function admit(
     const { length } = coalescing;
     if (!pending.isAnswered)
       serve(deps, request, { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayForward, seenIndex });
-    // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one row together.
+    // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one
+    // row together.
     if (coalescing.length <= length) deps.write();
   });
   return cancel;
 }
 
-/** A request waits for its tenant's turn. A query that this node does not forward waits later, when it reads. */
+/**
+ * A request waits for its tenant's turn. A query that this node does not forward waits later, when it reads.
+ */
 function enterInTurn(
   deps: MemberDeps,
   request: Request,
@@ -85,8 +89,8 @@ function enterInTurn(
 }
 
 /**
- * Makes the function that replies to a request. A follower that got a provisional answer gets no other one. The caller of a command
- * with an id learns the leader's window.
+ * Makes the function that replies to a request. A follower that got a provisional answer gets no other one.
+ * The caller of a command with an id learns the leader's window.
  */
 function replyTo(
   { raft, recent }: MemberDeps,

@@ -20,7 +20,9 @@ export interface ServeContext {
   readonly timeoutMs: number;
   /** The end of this node's log when the request was first served. */
   readonly seenIndex: Index;
-  /** Whether this node may forward the request to the leader. A request from a peer is not forwarded again. */
+  /**
+   * Whether this node may forward the request to the leader. A request from a peer is not forwarded again.
+   */
   readonly mayForward: boolean;
 }
 
@@ -111,9 +113,9 @@ export function forward(
 }
 
 /**
- * Answers once `index` is committed: `Waiting.settle` in `waiting.ts` ends the wait. A deposed leader waits too. Its caller gets
- * `answer` if the next leader has kept the entry, `superseded` if an entry of another term took its place, and `outcome-unknown`
- * if the time runs out first.
+ * Answers once `index` is committed: `Waiting.settle` in `waiting.ts` ends the wait. A deposed leader waits
+ * too. Its caller gets `answer` if the next leader has kept the entry, `superseded` if an entry of another
+ * term took its place, and `outcome-unknown` if the time runs out first.
  */
 export function awaitEntry(
   deps: MemberDeps,
@@ -128,7 +130,10 @@ export function awaitEntry(
   pending.atEnd(afterCommit(deps, expected, (given) => pending.answer(given), pending.ifLate));
 }
 
-/** Returns a function that cancels the wait. `unknown` makes the answer if the log does not show what has happened. */
+/**
+ * Returns a function that cancels the wait. `unknown` makes the answer if the log does not show what has
+ * happened.
+ */
 function afterCommit(
   deps: MemberDeps,
   { index, term, answer }: Expected,
@@ -146,8 +151,8 @@ function afterCommit(
 }
 
 /**
- * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads. For `asker` and
- * `mayWrite` see `Raft.read`.
+ * Runs `then` once the log up to `atLeast` is committed, and a majority has confirmed that this node leads.
+ * For `asker` and `mayWrite` see `Raft.read`.
  */
 export function confirmLeadership(
   deps: MemberDeps,

@@ -32,7 +32,8 @@ export class Load {
     this.#limits = limits;
     this.requests = new PermitPool(limits.requestsMax);
     this.readers = new PermitPool(limits.readersMax);
-    // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants apart.
+    // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants
+    // apart.
     this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
   }
 
@@ -42,8 +43,8 @@ export class Load {
   }
 
   /**
-   * Why a request can't be admitted now; null: it can. `unconfirmed` counts the reads that wait for a majority, even
-   * after their requests are over.
+   * Why a request can't be admitted now; null: it can. `unconfirmed` counts the reads that wait for a
+   * majority, even after their requests are over.
    */
   refusal(request: Request, unconfirmed: number): FailureReason | null {
     // A split must get through when the node is overloaded. Each new node has only one pull in flight.
@@ -90,8 +91,8 @@ export class Load {
 }
 
 /**
- * Whether a request counts as a reader: it may wait for a commit or for the next record. A follower confirms all of its reads
- * with one request at a time.
+ * Whether a request counts as a reader: it may wait for a commit or for the next record. A follower confirms
+ * all of its reads with one request at a time.
  */
 const isReader = ({ kind }: Request): boolean => kind === "query" || kind === "idle";
 

@@ -44,7 +44,10 @@ const HINTED_MAX = 500;
 interface Count extends Record<keyof Usage, number> {
   /** The last name that was counted. Null: all are counted. */
   upTo: string | null;
-  /** The first entry that may have freed something after the count began. From that entry on, the true usage may be lower. */
+  /**
+   * The first entry that may have freed something after the count began. From that entry on, the true usage
+   * may be lower.
+   */
   freedAt: number;
 }
 
@@ -54,9 +57,10 @@ interface Hints {
 }
 
 /**
- * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries that the leader
- * proposes, and counts again only before it would refuse an entry. So a count costs no write of its own, and a tenant without
- * limits costs nothing. The counts are right as long as this node leads: then only its own entries change a log.
+ * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries
+ * that the leader proposes, and counts again only before it would refuse an entry. So a count costs no write
+ * of its own, and a tenant without limits costs nothing. The counts are right as long as this node leads:
+ * then only its own entries change a log.
  */
 export class Quotas implements BackgroundTask {
   readonly #deps: NodeDeps;
@@ -85,8 +89,8 @@ export class Quotas implements BackgroundTask {
   }
 
   /**
-   * The quotas that these commands must keep to. `"counting"`: their usage is not known yet; each call counts some more.
-   * `seenIndex` is the end of the log when the commands came.
+   * The quotas that these commands must keep to. `"counting"`: their usage is not known yet; each call counts
+   * some more. `seenIndex` is the end of the log when the commands came.
    */
   of(
     { tenant = "", limits }: RequestHeader,
@@ -104,8 +108,8 @@ export class Quotas implements BackgroundTask {
   }
 
   /**
-   * Why an entry must not be proposed. Null: it may be proposed, and it counts towards the rate of appends. `quotas` come from
-   * `of`; `now` never goes back.
+   * Why an entry must not be proposed. Null: it may be proposed, and it counts towards the rate of appends.
+   * `quotas` come from `of`; `now` never goes back.
    */
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
     const exceeded = this.exceeded(quotas, entry);
@@ -150,7 +154,8 @@ export class Quotas implements BackgroundTask {
     if (count.upTo !== null && compareUtf8(name, count.upTo) > 0) return;
     add(count, growthOf(entry, this.#view));
     if (!("producer" in entry) || entry.producer?.seq !== 0) return;
-    // A producer begins to count in a compaction, without an entry. Adding it now brings the next count on in time.
+    // A producer begins to count in a compaction, without an entry. Adding it now brings the next count on in
+    // time.
     count.bytes += producerBytes(entry.producer.id);
     this.#doubt(count);
   }
@@ -169,7 +174,8 @@ export class Quotas implements BackgroundTask {
   #count(quota: Quota, tenant: string, growth: Usage, seenIndex: Index): boolean {
     if (quota.bytes === null && quota.logs === null) return true;
     const { prefix } = quota;
-    // Storage that is freed after the request came does not start a new count. Otherwise counting might never end.
+    // Storage that is freed after the request came does not start a new count. Otherwise counting might never
+    // end.
     const isInDoubt = (count: Count): boolean =>
       count.upTo === null && count.freedAt <= seenIndex && limitPassed(quota, count, growth) !== null;
     let count = this.#counts.get(prefix);
@@ -204,7 +210,10 @@ function add(count: Count, { logs, bytes }: Usage): void {
   count.bytes += bytes;
 }
 
-/** The limit that `growth` would exceed. A tenant that is beyond a limit can still make changes that add nothing. */
+/**
+ * The limit that `growth` would exceed. A tenant that is beyond a limit can still make changes that add
+ * nothing.
+ */
 function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
   if (logs !== null && growth.logs > 0 && used.logs + growth.logs > logs) return "logs-limit";
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
@@ -221,7 +230,10 @@ function growthMax(commands: readonly Command[], view: LogView): Usage {
   return { logs, bytes: commands.reduce((sum, command) => sum + ITEM_BYTES + payloadBytes(command), 0) };
 }
 
-/** What an entry adds. `view` does not include the entry. This function reads only what the decision has just read. */
+/**
+ * What an entry adds. `view` does not include the entry. This function reads only what the decision has just
+ * read.
+ */
 function growthOf(entry: LogEntry, view: LogView): Usage {
   if (entry.kind === "metadata") return { logs: 0, bytes: metadataGrowth(entry, view) };
   const logs = entry.kind === "create" ? 1 : 0;
@@ -293,7 +305,10 @@ function aliasesIn(range: NameRange, storage: Storage): readonly string[] {
 const ownBytes = ({ incarnation, tail }: LogHead): number =>
   incarnation.deleted ? 0 : tail.bytes - incarnation.state.trimmedBytes;
 
-/** The bytes of a log. Its forks keep the records from `needed` on, even if the log has trimmed or deleted them. */
+/**
+ * The bytes of a log. Its forks keep the records from `needed` on, even if the log has trimmed or deleted
+ * them.
+ */
 function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index): number {
   const { incarnation, tail } = head;
   const view = storage.view(upTo);

@@ -3,10 +3,16 @@ import { mayRunAgain } from "../../protocol/transport/answers.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
-/** The most requests of one window. A leader has two windows, so it remembers a request for some seconds at its full speed. */
+/**
+ * The most requests of one window. A leader has two windows, so it remembers a request for some seconds at
+ * its full speed.
+ */
 const WINDOW_SIZE = 2_048;
 
-/** A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the log. */
+/**
+ * A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the
+ * log.
+ */
 type Remembered =
   | { readonly pending: PendingRequest }
   | { readonly answer: Answer }
@@ -21,9 +27,9 @@ interface Window {
 const newWindow = (): Window => ({ id: crypto.randomUUID(), requests: new Map() });
 
 /**
- * The requests with an id that this instance has served lately, in memory only (decision 33). A hedged append names a window, which no
- * other instance has. Its id is remembered for at least as long as that window is accepted. So at most one copy runs, however late
- * the other one comes, and no clock matters.
+ * The requests with an id that this instance has served lately, in memory only (decision 33). A hedged append
+ * names a window, which no other instance has. Its id is remembered for at least as long as that window is
+ * accepted. So at most one copy runs, however late the other one comes, and no clock matters.
  */
 export class RecentRequests {
   #newer = newWindow();
@@ -39,8 +45,8 @@ export class RecentRequests {
   }
 
   /**
-   * Whether this is the first copy of an append. Any later copy gets the answer of the first one. If that one has timed out
-   * before its commit, the later copy goes on with `awaitCommit`.
+   * Whether this is the first copy of an append. Any later copy gets the answer of the first one. If that one
+   * has timed out before its commit, the later copy goes on with `awaitCommit`.
    */
   isFirstCopy(id: string, pending: PendingRequest, awaitCommit: (expected: Expected) => void): boolean {
     const first = this.#find(id);
@@ -66,7 +72,10 @@ export class RecentRequests {
     this.#remember(id, pending, (answer) => (isStored(answer) ? "stored" : null));
   }
 
-  /** Whether all appends of that call are in the log of this leader of `term`. Then no later entry is committed without them. */
+  /**
+   * Whether all appends of that call are in the log of this leader of `term`. Then no later entry is
+   * committed without them.
+   */
   isInLog(id: string, term: Term): boolean {
     const call = this.#find(id);
     if (typeof call !== "object") return call === "stored";

@@ -31,8 +31,8 @@ interface Recipient {
 }
 
 /**
- * Serves a command. An append that can be coalesced waits for the rest of its cycle. Any other command is decided after the
- * waiting appends. Returns the refusal or failure, if that is known at once.
+ * Serves a command. An append that can be coalesced waits for the rest of its cycle. Any other command is
+ * decided after the waiting appends. Returns the refusal or failure, if that is known at once.
  */
 export function serveCommand(
   deps: MemberDeps,
@@ -44,8 +44,8 @@ export function serveCommand(
   const caller = { near: near ?? null, slot, quotas, pending };
   const now = deps.host.now();
   const began = beganAt ?? now;
-  // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its own.
-  // So does one that creates its log: the appends coalesced with it may have no right to do that.
+  // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its
+  // own. So does one that creates its log: the appends coalesced with it may have no right to do that.
   if (
     command.kind === "append" &&
     quotas.length === 0 &&
@@ -60,7 +60,10 @@ export function serveCommand(
   return serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
 }
 
-/** Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each node. */
+/**
+ * Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each
+ * node.
+ */
 export function serveCoalesced(deps: MemberDeps): void {
   if (deps.coalescing.length === 0) return;
   for (const appends of groupsOf(deps.coalescing.splice(0))) {
@@ -74,7 +77,10 @@ export function serveCoalesced(deps: MemberDeps): void {
   }
 }
 
-/** Decides a command on all entries so far. Some entries may be uncommitted, so the answer waits for their commit. */
+/**
+ * Decides a command on all entries so far. Some entries may be uncommitted, so the answer waits for their
+ * commit.
+ */
 function serveAs(
   deps: MemberDeps,
   command: Command,
@@ -104,7 +110,10 @@ function lackOfSpace(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]
   return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
 
-/** Appends an entry to the Raft log. The cycle in `../member.ts` replicates it, and `awaitEntry` in `context.ts` answers the callers. */
+/**
+ * Appends an entry to the Raft log. The cycle in `../member.ts` replicates it, and `awaitEntry` in
+ * `context.ts` answers the callers.
+ */
 function propose(
   deps: MemberDeps,
   name: string,
@@ -142,8 +151,9 @@ function failAll(deps: MemberDeps, reason: FailureReason, recipients: readonly R
 const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
 
 /**
- * Decides commands in their order. Answers when every command has an answer. At the deadline, it answers with what is known of
- * each command by then. Each step of a restore needs the earlier steps, so no step runs after a failed one.
+ * Decides commands in their order. Answers when every command has an answer. At the deadline, it answers with
+ * what is known of each command by then. Each step of a restore needs the earlier steps, so no step runs
+ * after a failed one.
  */
 export function serveCommands(
   deps: MemberDeps,
@@ -180,7 +190,10 @@ export function serveCommands(
   }
 }
 
-/** The answers to commands that all have an entry. One leader has made these entries, so the commit of the last one commits them all. */
+/**
+ * The answers to commands that all have an entry. One leader has made these entries, so the commit of the
+ * last one commits them all.
+ */
 function ifAllCommitted(requests: readonly PendingRequest[]): Expected | null {
   const answers: OutcomeAnswer[] = [];
   let last: Expected | undefined;

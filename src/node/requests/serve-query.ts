@@ -25,9 +25,9 @@ import type { PendingRequest } from "./waiting.ts";
 type Asked = RequestHeader & QueryRequest;
 
 /**
- * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees all that its client
- * can have seen, and never waits for an index that may not come. A pull waits if this node holds that entry, because the message about
- * its commit is on its way.
+ * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees
+ * all that its client can have seen, and never waits for an index that may not come. A pull waits if this
+ * node holds that entry, because the message about its commit is on its way.
  */
 export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {
   if (request.kind !== "query") return request;
@@ -35,14 +35,16 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
   return isAhead ? { ...request, consistency: "linearizable" } : request;
 }
 
-/** Serves a query. Any node answers from its own rows, once they reach the index that the request must see. */
+/**
+ * Serves a query. Any node answers from its own rows, once they reach the index that the request must see.
+ */
 export function serveQuery(deps: MemberDeps, request: Asked, context: ServeContext): void {
   const answerFrom = (index: Index): void => answerQuery(deps, request, index, context.pending);
   // An anonymous reader must not make the owner pay for rows.
   const mayWrite = deps.options.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
-    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is always a committed
-    // entry after the snapshot, because compaction leaves the last entries.
+    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is
+    // always a committed entry after the snapshot, because compaction leaves the last entries.
     answerFrom(toIndex(Math.max(deps.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (deps.raft.state.role.name === "leader") {
     confirmLeadership(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
@@ -54,7 +56,8 @@ export function serveQuery(deps: MemberDeps, request: Asked, context: ServeConte
       else context.pending.answer(isSuperseded ? failure(deps, "not-leader") : given);
     };
     const { id, currentTerm: term } = deps.raft.state;
-    // A newer instance of this object may have voted in a later term. Then this instance must not confirm the read.
+    // A newer instance of this object may have voted in a later term. Then this instance must not confirm the
+    // read.
     deps.storage.assertCurrent();
     const { query: _, consistency: _c, minIndex: _i, ...header } = request;
     const asked = {
@@ -68,8 +71,8 @@ export function serveQuery(deps: MemberDeps, request: Asked, context: ServeConte
 }
 
 /**
- * Answers once `index` can be read. An incomplete snapshot can't be read. A snapshot may begin during a wait, so each attempt
- * checks again.
+ * Answers once `index` can be read. An incomplete snapshot can't be read. A snapshot may begin during a wait,
+ * so each attempt checks again.
  */
 function answerQuery(
   deps: MemberDeps,
@@ -127,7 +130,10 @@ function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): v
   }
 }
 
-/** With this many live readers at one node, a log is crowded. Fewer are cheaper to serve by sockets than through the cache. */
+/**
+ * With this many live readers at one node, a log is crowded. Fewer are cheaper to serve by sockets than
+ * through the cache.
+ */
 export const CROWD = 1_000;
 
 function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: PageResult): boolean {
@@ -135,7 +141,10 @@ function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: PageRes
   return tails.size >= missing && tails.count((wait) => wait.log === log) >= missing;
 }
 
-/** Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is trimmed. */
+/**
+ * Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is
+ * trimmed.
+ */
 function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): boolean {
   // The new log may have a time to live that is shorter than this wait.
   if (allowMissing && !isMissing(page)) return false;
@@ -144,8 +153,8 @@ function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): b
 }
 
 /**
- * Waits at the end of a log, and reads again whenever the log changes. When the time is over, the answer is the empty page.
- * Only the first wait sets the timer.
+ * Waits at the end of a log, and reads again whenever the log changes. When the time is over, the answer is
+ * the empty page. Only the first wait sets the timer.
  */
 function awaitTail(
   deps: MemberDeps,

@@ -28,10 +28,12 @@ import { serveQuery } from "./serve-query.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
 /**
- * Serves a request that `admission.ts` has let in, within a cycle. Writes go on in `serve-command.ts`, and reads in `serve-query.ts`.
+ * Serves a request that `admission.ts` has let in, within a cycle. Writes go on in `serve-command.ts`, and
+ * reads in `serve-query.ts`.
  *
- * Every answer, even a refusal, waits until the entries that it was decided on are committed in the leader's term. A refusal
- * leaves no entry, so it also waits until a majority has confirmed that this node still led when it decided.
+ * Every answer, even a refusal, waits until the entries that it was decided on are committed in the leader's
+ * term. A refusal leaves no entry, so it also waits until a majority has confirmed that this node still led
+ * when it decided.
  */
 export function serve(deps: MemberDeps, request: MemberRequest, context: ServeContext): void {
   const { raft } = deps;
@@ -67,7 +69,10 @@ function serveLeader(deps: MemberDeps, { suspects }: RequestHeader, pending: Pen
   });
 }
 
-/** Any entry that is appended from now on confirms the read by its commit. The follower that asks may be the first to see that. */
+/**
+ * Any entry that is appended from now on confirms the read by its commit. The follower that asks may be the
+ * first to see that.
+ */
 function serveReadIndex(
   deps: MemberDeps,
   { asker, mayWrite }: RequestHeader & { readonly mayWrite?: true },
@@ -115,7 +120,8 @@ function lead(deps: MemberDeps, request: LeaderRequest, context: ServeContext): 
 }
 
 /**
- * Serves commands once the usage of their tenant is counted. After a count the request begins again: the leader may have changed.
+ * Serves commands once the usage of their tenant is counted. After a count the request begins again: the
+ * leader may have changed.
  */
 function serveWrite(
   deps: MemberDeps,
@@ -123,7 +129,8 @@ function serveWrite(
   context: ServeContext,
 ): void {
   const { pending } = context;
-  // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit, and so can name the split.
+  // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit,
+  // and so can name the split.
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex)) {
     confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
@@ -170,7 +177,10 @@ function isInOrder(deps: MemberDeps, { id, after }: CommandsRequest, pending: Pe
 /** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
 const WAY_MS_MAX = 60_000;
 
-/** Whether the request does not say when it began, although a command needs that time because its log changed recently. */
+/**
+ * Whether the request does not say when it began, although a command needs that time because its log changed
+ * recently.
+ */
 function lacksDate(
   { logs, host }: MemberDeps,
   { beganAt }: CommandRequest | CommandsRequest,
@@ -181,18 +191,27 @@ function lacksDate(
   return commands.some((command) => isOvertaken(command, logs, now, now - WAY_MS_MAX));
 }
 
-/** Whether a request must wake the shard. A node that is asleep answers local reads from its own committed rows. */
+/**
+ * Whether a request must wake the shard. A node that is asleep answers local reads from its own committed
+ * rows.
+ */
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
-/** Begins a leadership transfer. The answer says only that it has begun. Whether leadership moves shows in the status. */
+/**
+ * Begins a leadership transfer. The answer says only that it has begun. Whether leadership moves shows in the
+ * status.
+ */
 function serveTransfer(deps: MemberDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
   const begun = to === raft.state.id ? "begun" : placement.transfer(to, "request");
   pending.answer(begun === "begun" ? { kind: "transferring" } : failure(deps, begun));
 }
 
-/** Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that first. */
+/**
+ * Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that
+ * first.
+ */
 function serveMembers(deps: MemberDeps, change: ConfigurationChange, pending: PendingRequest): void {
   const begun = deps.raft.changeMembers(change, deps.now());
   const { configuration, configurationIndex, lastIndex } = deps.raft.state;

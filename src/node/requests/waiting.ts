@@ -16,10 +16,16 @@ interface FollowerWait {
   readonly give: (answer: Answer) => void;
 }
 
-/** A read that waits for a majority; `index` is null if this node stopped leading before the read was confirmed. */
+/**
+ * A read that waits for a majority; `index` is null if this node stopped leading before the read was
+ * confirmed.
+ */
 type ReadWait = (index: Index | null) => void;
 
-/** Everything that waits in one node: for a confirmed read, a commit, or a change of a log. It is kept only in memory. */
+/**
+ * Everything that waits in one node: for a confirmed read, a commit, or a change of a log. It is kept only in
+ * memory.
+ */
 export class Waiting {
   readonly #deps: NodeDeps;
   /** Writes that wait for their own entries. */
@@ -41,7 +47,10 @@ export class Waiting {
     this.#reads.set(context, wait);
   }
 
-  /** Gives a provisional answer as soon as the follower can commit by itself. The request stays open here until its real answer. */
+  /**
+   * Gives a provisional answer as soon as the follower can commit by itself. The request stays open here
+   * until its real answer.
+   */
   forFollower(wait: FollowerWait): void {
     this.#followers.add(wait);
     wait.pending.atEnd(() => this.#followers.delete(wait));
@@ -55,8 +64,8 @@ export class Waiting {
   /**
    * Ends the waits that are over. Called after a cycle, with the reads that it confirmed.
    *
-   * A deposed leader fails its reads at once. Its writes wait on, because the next leader may still commit their entries.
-   * `awaitEntry` in `context.ts` chooses their answers.
+   * A deposed leader fails its reads at once. Its writes wait on, because the next leader may still commit
+   * their entries. `awaitEntry` in `context.ts` chooses their answers.
    */
   settle(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) {
@@ -196,10 +205,10 @@ interface Deps extends NodeDeps {
 }
 
 /**
- * Lets a follower hear of commits at once while readers wait at that follower. Without readers it costs nothing. Each answer to
- * the leader says whether readers wait, so the leader learns of new readers with the next entry. If readers wait for entries that
- * this node already holds, the node asks the leader for a read index. That round tells the leader of the readers, and this node
- * of the commit.
+ * Lets a follower hear of commits at once while readers wait at that follower. Without readers it costs
+ * nothing. Each answer to the leader says whether readers wait, so the leader learns of new readers with the
+ * next entry. If readers wait for entries that this node already holds, the node asks the leader for a read
+ * index. That round tells the leader of the readers, and this node of the commit.
  */
 export class WaitingReaders {
   readonly #deps: Deps;
@@ -212,10 +221,13 @@ export class WaitingReaders {
     this.#deps = deps;
   }
 
-  /** Call this before consensus handles messages. The answers to them tell the leader whether readers wait. */
+  /**
+   * Call this before consensus handles messages. The answers to them tell the leader whether readers wait.
+   */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting, splits } = this.#deps;
-    // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are away until then.
+    // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are
+    // away until then.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);

@@ -11,7 +11,10 @@ import { queuedBytesOf } from "../requests/load.ts";
 import { type AskableNode, answered, isUndone, mayHaveHappened, PATIENCE_MS, RETRY_MS } from "./ask.ts";
 import { FirstBatches } from "./first-batches.ts";
 
-/** Appends after all earlier appends of the session to the same log. Throws the problems of the batch, refusals and failures. */
+/**
+ * Appends after all earlier appends of the session to the same log. Throws the problems of the batch,
+ * refusals and failures.
+ */
 export async function appendInOrder(
   queue: AppendQueue,
   message: AppendMessage,
@@ -42,20 +45,28 @@ interface Waiting {
 }
 
 /**
- * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as many new appends.
- * Without the wait, the first of them would go alone, and a call costs more than the appends in it.
+ * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as
+ * many new appends. Without the wait, the first of them would go alone, and a call costs more than the
+ * appends in it.
  */
 const GATHER_MS = 1;
 
 /**
- * The most bytes in one call, unless its first append alone is larger. A larger call could use up the bytes that tenants share.
+ * The most bytes in one call, unless its first append alone is larger. A larger call could use up the bytes
+ * that tenants share.
  */
 const CALL_BYTES_MAX = 2_097_152;
 
-/** The most calls for one log that are in flight. A leader sends no more messages than that to a peer without an answer. */
+/**
+ * The most calls for one log that are in flight. A leader sends no more messages than that to a peer without
+ * an answer.
+ */
 const CALLS_MAX = 8;
 
-/** How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up all calls with one append each. */
+/**
+ * How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up
+ * all calls with one append each.
+ */
 const PIPELINE_MS = 8;
 
 /** A call that takes longer has waited for something else than the distance, ms. */
@@ -80,16 +91,17 @@ interface Pipeline {
 }
 
 /**
- * Keeps the order of a session's appends to each log. Several calls may be in flight, and may overtake each other. So each names the
- * one before it, and the leader refuses a call that comes too early. After any failure no new call begins until all are settled.
+ * Keeps the order of a session's appends to each log. Several calls may be in flight, and may overtake each
+ * other. So each names the one before it, and the leader refuses a call that comes too early. After any
+ * failure no new call begins until all are settled.
  */
 export class AppendQueue {
   readonly #node: AskableNode;
   readonly #logs = new Map<string, Pipeline>();
   /**
-   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this shard. Its later appends
-   * must not be stored then, because the client still has to send the refused one again. Checksums stand for the names, which may
-   * be long: a wrong `moved` only costs a new session.
+   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this shard. Its
+   * later appends must not be stored then, because the client still has to send the refused one again.
+   * Checksums stand for the names, which may be long: a wrong `moved` only costs a new session.
    */
   readonly #moved = new Set<number>();
   /** How many appends went together in the last call. */
@@ -148,7 +160,10 @@ export class AppendQueue {
     this.#logs.delete(log);
   }
 
-  /** Resolves when one more call should begin although others are in flight. All calls together are no larger than one may be. */
+  /**
+   * Resolves when one more call should begin although others are in flight. All calls together are no larger
+   * than one may be.
+   */
   #nextCallDue(pipeline: Pipeline): Promise<null> {
     const { waiting, calls } = pipeline;
     const hasRoom = (): boolean => {
@@ -192,10 +207,10 @@ export class AppendQueue {
   }
 
   /**
-   * Waits for all calls, and answers each append once. An append that found no leader or came too early is sent again, unless
-   * a later append may have happened. Later appends that the log refused are sent again too, because the missing earlier append
-   * may have caused the refusal. An append that failed for another reason, like `busy`, has not happened, and does not hold up the
-   * others.
+   * Waits for all calls, and answers each append once. An append that found no leader or came too early is
+   * sent again, unless a later append may have happened. Later appends that the log refused are sent again
+   * too, because the missing earlier append may have caused the refusal. An append that failed for another
+   * reason, like `busy`, has not happened, and does not hold up the others.
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
@@ -219,7 +234,10 @@ export class AppendQueue {
     return this.#moved.size > 0 && this.#moved.has(crc32c.str(log)) ? moved : null;
   }
 
-  /** Notes a log that has moved. The oldest can go: a client that keeps to its limit of requests has read that refusal. */
+  /**
+   * Notes a log that has moved. The oldest can go: a client that keeps to its limit of requests has read that
+   * refusal.
+   */
   #noteMoved(log: string): void {
     const [oldest = 0] = this.#moved.add(crc32c.str(log));
     if (this.#moved.size > sessionLimits.requests) this.#moved.delete(oldest);
@@ -234,7 +252,10 @@ function saysMoved(answer: AppendAnswer): boolean {
   return answer.outcome.kind === "refused" && answer.outcome.refusal.reason === "moved";
 }
 
-/** The appends to send again. They all come after the last append that may have happened, and the first of them found no leader. */
+/**
+ * The appends to send again. They all come after the last append that may have happened, and the first of
+ * them found no leader.
+ */
 function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: readonly T[]): readonly T[] {
   const open = results.slice(results.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
   const first = open.findIndex(({ answer }) => isUndone(answer));
@@ -242,7 +263,9 @@ function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: reado
   return open.slice(first).filter(({ answer }) => isUndone(answer) || answer.kind === "outcome");
 }
 
-/** The answer to the append at this position. If the request failed as a whole, each append gets that failure. */
+/**
+ * The answer to the append at this position. If the request failed as a whole, each append gets that failure.
+ */
 function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
   const answer = asked.kind === "outcomes" ? asked.answers[nth] : asked;
   if (answer === undefined) throw new Error("a command has no answer");

@@ -22,11 +22,12 @@ export interface ShardNode extends AskableNode {
 }
 
 /**
- * The node, as one session asks it. Each request carries the session's tenant and limits, and is about one log.
+ * The node, as one session asks it. Each request carries the session's tenant and limits, and is about one
+ * log.
  *
- * A session remembers no range of slots, because a split can come at any time, and the leader knows of it first. If the shard
- * refuses a name, a fork may still live here under that name. So the session asks again, with a slot of this shard. That is safe
- * only because a session never creates a log.
+ * A session remembers no range of slots, because a split can come at any time, and the leader knows of it
+ * first. If the shard refuses a name, a fork may still live here under that name. So the session asks again,
+ * with a slot of this shard. That is safe only because a session never creates a log.
  */
 export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketContext): AskableNode {
   const header = { ...(tenant && { tenant }), ...(limits && { limits }) };
@@ -47,7 +48,10 @@ function isAbout(request: Request, log: string): boolean {
   return request.kind === "commands" && request.commands[0]?.name === log;
 }
 
-/** Whether the shard has no log of the name, and has stored nothing. A log can expire between two commands of a request. */
+/**
+ * Whether the shard has no log of the name, and has stored nothing. A log can expire between two commands of
+ * a request.
+ */
 function findsNoIncarnation(answer: Answer): boolean {
   const answers = answer.kind === "outcomes" ? answer.answers : [answer];
   return (
@@ -75,8 +79,8 @@ export const PATIENCE_MS = 10_000;
 export const RETRY_MS = 50;
 
 /**
- * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the next heartbeat. Asks
- * again only if the request had no effect.
+ * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the
+ * next heartbeat. Asks again only if the request had no effect.
  */
 async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
   const deadline = node.now() + PATIENCE_MS;
@@ -93,8 +97,8 @@ export function isUndone(answer: Answer): boolean {
 }
 
 /**
- * Finds where a live reader begins, with a read that sees all acknowledged writes. Throws the problems `log-not-found`, `log-gone`,
- * `moved`, `trimmed` and `beyond-tail`, and those of failures.
+ * Finds where a live reader begins, with a read that sees all acknowledged writes. Throws the problems
+ * `log-not-found`, `log-gone`, `moved`, `trimmed` and `beyond-tail`, and those of failures.
  */
 export async function openReader(
   node: AskableNode,
@@ -113,7 +117,10 @@ export async function openReader(
   return positionAt(name, { page, index: answer.index }, credit);
 }
 
-/** Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's time. */
+/**
+ * Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's
+ * time.
+ */
 async function renewAt(node: AskableNode, name: string, cluster: string): Promise<void> {
   const command = { kind: "renew", name, touch: true } as const;
   const { outcome } = answered(await askWithRetries(node, { kind: "command", command }), cluster);

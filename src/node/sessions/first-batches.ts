@@ -1,14 +1,18 @@
 import type { AppendCommand, ProducerTuple } from "../../core/log/types.ts";
 
 /**
- * Sets `followsFirstBatch` in a session's appends to one log. A leader may refuse a batch whose request began before its producer's
- * batch 0 was stored (`predatesProducer`). A session knows the order of its batches, so its client need not wait for that answer.
+ * Sets `followsFirstBatch` in a session's appends to one log. A leader may refuse a batch whose request began
+ * before its producer's batch 0 was stored (`predatesProducer`). A session knows the order of its batches, so
+ * its client need not wait for that answer.
  */
 export class FirstBatches {
   /** When each batch 0 was answered, by epoch and producer, ms. Infinity: it is in flight. */
   readonly #answeredAt = new Map<string, number>();
 
-  /** The appends of the next call. If it is sent again, its request may begin with the `oldest` append that has no answer. */
+  /**
+   * The appends of the next call. If it is sent again, its request may begin with the `oldest` append that
+   * has no answer.
+   */
   flag<T extends { readonly command: AppendCommand; readonly at: number }>(
     appends: readonly T[],
     oldest = appends[0],

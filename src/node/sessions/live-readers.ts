@@ -9,7 +9,8 @@ import type { FanOut } from "../reading/fan-out.ts";
 import type { LogSubscriber } from "../reading/replica.ts";
 
 /**
- * The live readers of one session, by their client's numbers. They share a connection, so a reader beyond its credit can block them all.
+ * The live readers of one session, by their client's numbers. They share a connection, so a reader beyond its
+ * credit can block them all.
  */
 export class SessionReaders {
   readonly #fanOut: FanOut;
@@ -56,8 +57,8 @@ export class SessionReaders {
   }
 
   /**
-   * Until a reader begins, reserves its number and counts it towards the node's limit of readers. Runs `open`. Throws the problems
-   * `follow-refused` and `too-many-requests`.
+   * Until a reader begins, reserves its number and counts it towards the node's limit of readers. Runs
+   * `open`. Throws the problems `follow-refused` and `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
     const refused = (detail: string) => new ProblemError("follow-refused", detail);
@@ -115,7 +116,10 @@ export class SessionReaders {
     for (const id of [...this.#readers.keys()]) this.end(id);
   }
 
-  /** Gives credit to a reader. Does nothing if it has just ended. False: the session would have too much credit. */
+  /**
+   * Gives credit to a reader. Does nothing if it has just ended. False: the session would have too much
+   * credit.
+   */
   grant(id: number, bytes: number): boolean {
     const reader = this.#readers.get(id);
     const before = reader?.position.credit ?? this.#reserved.get(id);
@@ -131,7 +135,10 @@ export class SessionReaders {
     for (const reader of this.#readers.values()) this.#fanOut.join(reader);
   }
 
-  /** Runs a change to the total credit of the readers. If the total was used up and is now positive, all readers become due. */
+  /**
+   * Runs a change to the total credit of the readers. If the total was used up and is now positive, all
+   * readers become due.
+   */
   #change(run: () => void): void {
     const wereHeldUp = this.credit <= 0;
     run();
@@ -144,7 +151,10 @@ export interface ReaderSession {
   readonly tenant: string;
   readonly format: ReaderFormat;
   deliver(message: string | Uint8Array): void;
-  /** Whether the tenant has room for more records. If not, the readers of the session become due again when there is room. */
+  /**
+   * Whether the tenant has room for more records. If not, the readers of the session become due again when
+   * there is room.
+   */
   askForRoom(): boolean;
   save(): void;
   ended(reader: SessionReader, why: ReaderEnd): void;
@@ -174,7 +184,10 @@ export class SessionReader implements LogSubscriber {
     return credit > 0 && !this.#session.askForRoom() ? 0 : credit;
   }
 
-  /** A reader that waits for room is dropped like a reader without credit, so its client can continue at another node. */
+  /**
+   * A reader that waits for room is dropped like a reader without credit, so its client can continue at
+   * another node.
+   */
   get heldUpBy(): readonly SessionReader[] {
     return this.position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
   }

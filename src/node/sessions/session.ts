@@ -70,9 +70,9 @@ interface PendingReply {
 }
 
 /**
- * One connection: it appends to many logs and follows many. Requests are answered in their order, and records of live readers
- * come between the answers. Only its live readers outlive the memory of the object. Nothing else needs to, because an object
- * with work in progress keeps its memory.
+ * One connection: it appends to many logs and follows many. Requests are answered in their order, and records
+ * of live readers come between the answers. Only its live readers outlive the memory of the object. Nothing
+ * else needs to, because an object with work in progress keeps its memory.
  */
 export class Session implements ReaderSession {
   /** The tenant towards whose limits the session counts. */
@@ -192,7 +192,9 @@ export class Session implements ReaderSession {
     this.#answered = this.#giveAfter(this.#answered, this.#answerTo(message, characters), characters);
   }
 
-  /** Sends an answer when its turn comes. That is outside of the event that caused it, so it needs a guard. */
+  /**
+   * Sends an answer when its turn comes. That is outside of the event that caused it, so it needs a guard.
+   */
   async #giveAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
     const give = await answer;
     await earlier;
@@ -218,8 +220,8 @@ export class Session implements ReaderSession {
   }
 
   /**
-   * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its request would keep the
-   * request's records in memory.
+   * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its
+   * request would keep the request's records in memory.
    */
   #saying(message: ServerMessage): () => void {
     const text = encodeServerMessage(message);

@@ -19,21 +19,24 @@ import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
 
 /**
- * The most sockets of a tenant that is alone at a node. All tenants together have less than twice as many; the platform's limit
- * is 32,768.
+ * The most sockets of a tenant that is alone at a node. All tenants together have less than twice as many;
+ * the platform's limit is 32,768.
  */
 export const SOCKETS_MAX = 10_000;
 
 /** The most live readers of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
 export const LIVE_READERS_MAX = 20_000;
 
-/** The most characters of appends that a tenant has in flight, if it is alone. Each character takes several bytes of memory. */
+/**
+ * The most characters of appends that a tenant has in flight, if it is alone. Each character takes several
+ * bytes of memory.
+ */
 const CHARACTERS_MAX = 8_388_608;
 
 /**
- * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused. Beyond `message`, a
- * message closes its session. `socket` is much lower, so a wave of new connections closes no open session. All the appends that a
- * tenant may have in flight cost less than `message`.
+ * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused.
+ * Beyond `message`, a message closes its session. `socket` is much lower, so a wave of new connections closes
+ * no open session. All the appends that a tenant may have in flight cost less than `message`.
  */
 const debtMsMax = { socket: 100, message: 500 };
 
@@ -64,8 +67,8 @@ export class Sockets implements SessionNode {
   readonly #deps: SocketDeps;
   readonly #sessions = new Map<WebSocket, Session>();
   /**
-   * The tenant of each socket. A socket that this node has closed counts towards its tenant's limit until the client closes it
-   * too: the platform still counts it, and can't be made to drop it.
+   * The tenant of each socket. A socket that this node has closed counts towards its tenant's limit until the
+   * client closes it too: the platform still counts it, and can't be made to drop it.
    */
   readonly #holders = new Map<WebSocket, string>();
   readonly #permits = new PermitPool(SOCKETS_MAX);
@@ -80,7 +83,8 @@ export class Sockets implements SessionNode {
     for (const socket of state.getWebSockets()) {
       const saved = socket.deserializeAttachment() as SessionState | null;
       if (saved === null) continue;
-      // A socket can outlive a deployment. Its client must not go on writing to a cluster that nobody else sees any more.
+      // A socket can outlive a deployment. Its client must not go on writing to a cluster that nobody else
+      // sees any more.
       if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker has another cluster now");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
@@ -89,7 +93,10 @@ export class Sockets implements SessionNode {
     node.followed(this.fanOut.hasReaders);
   }
 
-  /** Asks the node. The answer resumes the caller outside of the event, so the caller must enter the node through `guard`. */
+  /**
+   * Asks the node. The answer resumes the caller outside of the event, so the caller must enter the node
+   * through `guard`.
+   */
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
       const answer = (given: Answer): void => resolve(answerTo(request, given));
@@ -136,7 +143,10 @@ export class Sockets implements SessionNode {
     else session.close(closeCodes.overloaded, "the tenant sends more than its quota");
   }
 
-  /** Charges work that can't wait for its turn. False: the tenant is too far beyond its quota, and the work must not be done. */
+  /**
+   * Charges work that can't wait for its turn. False: the tenant is too far beyond its quota, and the work
+   * must not be done.
+   */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
     const limiter = this.#deps.node.replica?.limiter;
     if (limiter !== undefined && limiter.debtMs(tenant) > debtMs) return false;
@@ -204,8 +214,8 @@ export class Sockets implements SessionNode {
   }
 
   /**
-   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so only the alarm can end a
-   * session that sends nothing but pings.
+   * Closes the sessions whose tokens have expired. The runtime answers pings without the object, so only the
+   * alarm can end a session that sends nothing but pings.
    */
   #endExpired(): void {
     if (this.now() >= this.#firstExpiresAt) {
@@ -228,7 +238,8 @@ export class Sockets implements SessionNode {
 }
 
 /**
- * Whether the runtime has dropped a socket. A dropped socket has no tags. `readyState` can't tell: it says closed much earlier.
+ * Whether the runtime has dropped a socket. A dropped socket has no tags. `readyState` can't tell: it says
+ * closed much earlier.
  */
 function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
   if (socket.readyState === WebSocket.OPEN) return false;
@@ -240,7 +251,10 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
   }
 }
 
-/** The wire of a WebSocket. It skips a lost socket, which would throw at every use. The object learns of the loss separately. */
+/**
+ * The wire of a WebSocket. It skips a lost socket, which would throw at every use. The object learns of the
+ * loss separately.
+ */
 function wireOf(socket: WebSocket, unread: Unread<WebSocket>, reader: string): Wire {
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
   return {

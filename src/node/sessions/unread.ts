@@ -3,8 +3,9 @@ import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**
- * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its live readers wait. Answers can't wait, so
- * beyond `all` its sessions are closed. The difference is more than the largest page.
+ * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its live readers
+ * wait. Answers can't wait, so beyond `all` its sessions are closed. The difference is more than the largest
+ * page.
  */
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
@@ -14,7 +15,10 @@ const MESSAGE_BYTES = 256;
 /** The pause between two polls of the sockets, ms. The runtime has no event for a buffer that drains. */
 const POLL_MS = 50;
 
-/** The most sockets of a tenant that resume after one poll. Each costs the tenant time, even if no room is left for it. */
+/**
+ * The most sockets of a tenant that resume after one poll. Each costs the tenant time, even if no room is
+ * left for it.
+ */
 const RESUMED_MAX = 256;
 
 /** A socket, as far as it is counted. */
@@ -38,8 +42,9 @@ interface Backlog {
 }
 
 /**
- * Bounds what waits in a node's memory because the clients of a tenant don't read it. Credit can't do that: a client may give
- * credit without reading. A closed socket counts until its buffer is empty or dropped. Tokens for all logs are not counted.
+ * Bounds what waits in a node's memory because the clients of a tenant don't read it. Credit can't do that: a
+ * client may give credit without reading. A closed socket counts until its buffer is empty or dropped. Tokens
+ * for all logs are not counted.
  *
  * Nothing here is stored, because an object keeps its memory while a socket has something to send.
  */
@@ -92,7 +97,10 @@ export class Unread<Socket extends CountedSocket> {
     this.#waiting.get(tenant)?.delete(resume);
   }
 
-  /** Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever others hold. */
+  /**
+   * Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever
+   * others hold.
+   */
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
     if (Math.abs(this.#host.now() - this.#polledAt) >= POLL_MS) this.#poll();
@@ -108,9 +116,9 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * Gives back the permits of the messages that have left the buffers. The `bufferedAmount` of a lost socket keeps its last value.
-   * If the socket was lost before its client closed it, it gets an `error` event. Otherwise it gets no event, and only
-   * `isReleased` shows the loss.
+   * Gives back the permits of the messages that have left the buffers. The `bufferedAmount` of a lost socket
+   * keeps its last value. If the socket was lost before its client closed it, it gets an `error` event.
+   * Otherwise it gets no event, and only `isReleased` shows the loss.
    */
   #poll(): void {
     this.#polledAt = this.#host.now();

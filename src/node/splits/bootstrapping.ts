@@ -14,7 +14,10 @@ import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
 import type { Boot, Write } from "../storage/contract.ts";
 
-/** A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is cancelled. */
+/**
+ * A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is
+ * cancelled.
+ */
 const CHECK_EVERY_TIMEOUTS = 10;
 /** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
 const RETRY_PAUSE = 1 / 10;
@@ -28,9 +31,10 @@ interface Wait {
 }
 
 /**
- * A node of a new shard, before it is initialized (decision 25). It pulls the old shard's committed rows up to the step `split`. Then it
- * is initialized asleep, in the next term, with the leader that the step names. This is the only way in which such a node starts: it never
- * votes and answers nothing before. Late, lost or doubled calls can delay the initialization, but don't change its result.
+ * A node of a new shard, before it is initialized (decision 25). It pulls the old shard's committed rows up
+ * to the step `split`. Then it is initialized asleep, in the next term, with the leader that the step names.
+ * This is the only way in which such a node starts: it never votes and answers nothing before. Late, lost or
+ * doubled calls can delay the initialization, but don't change its result.
  */
 export class Bootstrapping {
   readonly #host: Host;
@@ -40,7 +44,10 @@ export class Bootstrapping {
   readonly #onInitialized: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
-  /** The members of the old shard, in the order in which they are asked. The first is the one that this node copies. */
+  /**
+   * The members of the old shard, in the order in which they are asked. The first is the one that this node
+   * copies.
+   */
   #sources: Origin["members"];
   /** How many pulls have brought nothing. After each, the next source is asked. */
   #misses = 0;
@@ -65,14 +72,20 @@ export class Bootstrapping {
     this.state = boot.hardState.isRemoved ? "abandoned" : "pulling";
   }
 
-  /** Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after `timeoutMs`. */
+  /**
+   * Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after
+   * `timeoutMs`.
+   */
   called({ members, index }: BootstrapRequest, timeoutMs: number, done: () => void): void {
     this.#sources = members;
     if (this.upTo >= index) done();
     else this.wait(timeoutMs, done, index);
   }
 
-  /** Calls `done` once: at the initialization, after `timeoutMs`, or as soon as the node can't be initialized. Meanwhile the node pulls. */
+  /**
+   * Calls `done` once: at the initialization, after `timeoutMs`, or as soon as the node can't be initialized.
+   * Meanwhile the node pulls.
+   */
   wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
     if (this.state !== "pulling") {
       done();
@@ -103,7 +116,8 @@ export class Bootstrapping {
   }
 
   alarm(): void {
-    // No leader calls. The members that the last one has named may all be lost, and an earlier one may know the way.
+    // No leader calls. The members that the last one has named may all be lost, and an earlier one may know
+    // the way.
     this.#addSources(this.#origin.members);
     if (this.state === "abandoned" && this.upTo > 0) this.#removeRows(null);
     else this.#pull();
@@ -149,7 +163,8 @@ export class Bootstrapping {
     this.#addSources(answer?.voters ?? []);
     this.#unknownAnswers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
-    // A late call has set up this node after its cluster was erased. No split can rely on a node without rows.
+    // A late call has set up this node after its cluster was erased. No split can rely on a node without
+    // rows.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || page?.isOver) {
       this.#abandon();
@@ -167,8 +182,8 @@ export class Bootstrapping {
   }
 
   /**
-   * Every node of the shard is initialized with the same log, so all of it counts as committed. It ends with a no-op of the new term, as
-   * the log of any sleeping shard ends with an entry of its leader.
+   * Every node of the shard is initialized with the same log, so all of it counts as committed. It ends with
+   * a no-op of the new term, as the log of any sleeping shard ends with an entry of its leader.
    */
   #initialize({ entries, upTo }: Pulled, leader: NodeId): void {
     const { storage } = this.#host;
@@ -214,7 +229,10 @@ export class Bootstrapping {
   }
 }
 
-/** The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the initialization. */
+/**
+ * The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the
+ * initialization.
+ */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
   const snapshot = { metadata: { index, term, readableIndex: index }, rows };
   return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };

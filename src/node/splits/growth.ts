@@ -30,14 +30,18 @@ interface Hints {
 }
 
 /**
- * Decides at the leader when its shard needs a split: load or storage is over its threshold for minutes, and both halves have a good
- * part of it. The leader counts writes, because its clock stands still while it works.
+ * Decides at the leader when its shard needs a split: load or storage is over its threshold for minutes, and
+ * both halves have a good part of it. The leader counts writes, because its clock stands still while it
+ * works.
  */
 export class Growth implements BackgroundTask {
   readonly #deps: NodeDeps;
   readonly #splitter: Splitter;
   readonly #limit: StorageLimit;
-  /** The writes of the present window. They are told apart by their halves only if the window before was over the threshold. */
+  /**
+   * The writes of the present window. They are told apart by their halves only if the window before was over
+   * the threshold.
+   */
   #writes = 0;
   #halves: Halves = [0, 0];
   /** When the present window began, on the clock of consensus. */
@@ -69,7 +73,10 @@ export class Growth implements BackgroundTask {
     return this.#weighing !== null;
   }
 
-  /** Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on its way. */
+  /**
+   * Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on
+   * its way.
+   */
   get overload(): Overload | null {
     const { role, sleepState } = this.#deps.raft.state;
     const isHot = this.#hotWindows >= WINDOWS && sleepState === null;
@@ -81,7 +88,10 @@ export class Growth implements BackgroundTask {
     return isUneven ? { threshold, reason: "uneven" } : null;
   }
 
-  /** Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its threshold. */
+  /**
+   * Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its
+   * threshold.
+   */
   wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void {
     this.#writes += count;
     const incarnation = this.#hotWindows > 0 ? read() : null;
@@ -90,7 +100,8 @@ export class Growth implements BackgroundTask {
 
   tick(): void {
     if (!this.#shouldSplit() || typeof this.#splitter.plan() !== "string") return;
-    // The split was refused. The times over a threshold start anew, so that the next attempt does not come at once.
+    // The split was refused. The times over a threshold start anew, so that the next attempt does not come at
+    // once.
     this.#evenWindows = Math.min(1, this.#evenWindows);
     this.#largeSince = null;
   }

@@ -17,8 +17,9 @@ const PULLED_ROWS_MAX = 2_000;
 const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG];
 
 /**
- * The splits in a node's log, and so the slots of its shard at each index (decision 25). A shard that was split off also has the
- * earlier splits of its ancestors. They are kept in memory, because every request needs them.
+ * The splits in a node's log, and so the slots of its shard at each index (decision 25). A shard that was
+ * split off also has the earlier splits of its ancestors. They are kept in memory, because every request
+ * needs them.
  */
 export class Splits {
   readonly #raft: Raft;
@@ -60,7 +61,10 @@ export class Splits {
     return this.slotsAt(after).until !== this.slotsAt(upTo).until;
   }
 
-  /** The last index that is known to be committed. A node that has started again may know no commit, but a release proves one. */
+  /**
+   * The last index that is known to be committed. A node that has started again may know no commit, but a
+   * release proves one.
+   */
   get committedTo(): Index {
     let index = this.#raft.state.commitIndex;
     for (const { steps } of this.all)
@@ -100,7 +104,8 @@ export class Splits {
     const nothing = { kind: "pulled", entries: [], upTo: after, leader: null } as const;
     // A node that lacks the plan proves no end.
     if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
-    // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted before that.
+    // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted
+    // before that.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
     const end = toIndex(Math.min(upTo, split.steps.split));
     const mayGive = !isSpare || this.#raft.state.role.name === "leader" || split.steps.split <= upTo;
@@ -116,8 +121,8 @@ export class Splits {
   }
 
   /**
-   * Which rows a new shard with these slots needs. It gets the states of all logs. A name may belong to one half while its newest
-   * incarnation is a fork in the other half, and only the states show that.
+   * Which rows a new shard with these slots needs. It gets the states of all logs. A name may belong to one
+   * half while its newest incarnation is a fork in the other half, and only the states show that.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
     const view = this.#storage.view(upTo);

@@ -36,8 +36,9 @@ function newTarget(id: NodeId, now: number): Target {
 const hasEnded = ({ answer }: Target): boolean => answer !== null && answer.state !== "pulling";
 
 /**
- * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at last deletes the logs
- * of the other shard. It keeps nothing that the next leader needs: the steps in the log say what is left to do.
+ * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at
+ * last deletes the logs of the other shard. It keeps nothing that the next leader needs: the steps in the log
+ * say what is left to do.
  */
 export class Splitter implements BackgroundTask {
   readonly #deps: NodeDeps;
@@ -60,7 +61,10 @@ export class Splitter implements BackgroundTask {
     return this.#open !== null || this.#deps.splits.uncleared !== null;
   }
 
-  /** The split that is in progress, as this node knows it. Only a leader knows which nodes the split waits for. */
+  /**
+   * The split that is in progress, as this node knows it. Only a leader knows which nodes the split waits
+   * for.
+   */
   get status(): SplitStatus | null {
     const { splits } = this.#deps;
     const split = this.#open ?? splits.uncleared;
@@ -78,7 +82,10 @@ export class Splitter implements BackgroundTask {
     return this.#deps.splits.openAt(this.#deps.raft.state.lastIndex);
   }
 
-  /** Lets a leader that is awake plan a split. Returns the first slot of the new shard, or why nothing was planned. */
+  /**
+   * Lets a leader that is awake plan a split. Returns the first slot of the new shard, or why nothing was
+   * planned.
+   */
   plan(): number | SplitRefusal | "not-leader" {
     const { raft, splits } = this.#deps;
     const { role, lastIndex, configuration } = raft.state;
@@ -89,7 +96,8 @@ export class Splitter implements BackgroundTask {
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-in-progress";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
-    // The nodes of a cancelled split are abandoned for good, so the next attempt takes the next slot, and with it another name.
+    // The nodes of a cancelled split are abandoned for good, so the next attempt takes the next slot, and
+    // with it another name.
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-shards";
@@ -101,11 +109,15 @@ export class Splitter implements BackgroundTask {
     return isTaken ? at : "not-leader";
   }
 
-  /** Lets a leader that is awake cancel a split, unless its log has the step `split`. From that step on, a split only goes forward. */
+  /**
+   * Lets a leader that is awake cancel a split, unless its log has the step `split`. From that step on, a
+   * split only goes forward.
+   */
   cancel(at: number): number | SplitRefusal | "not-leader" {
     const { raft, splits } = this.#deps;
     const { role, commitIndex } = raft.state;
-    // Otherwise an earlier leader's step `split` may still be committed, and this node's log would deny it to a salvage.
+    // Otherwise an earlier leader's step `split` may still be committed, and this node's log would deny it to
+    // a salvage.
     if (role.name !== "leader" || commitIndex < role.termStart) return "not-leader";
     if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
     const split = this.#open;
@@ -113,7 +125,10 @@ export class Splitter implements BackgroundTask {
     return this.#write(at, "cancelled") ? at : "not-leader";
   }
 
-  /** Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper each time. */
+  /**
+   * Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper
+   * each time.
+   */
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#deps;
     const { role, sleepState, commitIndex } = raft.state;
@@ -159,12 +174,13 @@ export class Splitter implements BackgroundTask {
     const targets = this.#targets;
     if (split.steps.split !== NEVER)
       return targets.every((target) => this.#isBootstrapped(target)) ? "released" : null;
-    // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node copies a member that was added.
+    // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node
+    // copies a member that was added.
     if (!split.voters.includes(this.#deps.raft.state.id)) return "cancelled";
     // A faulty member is replaced only after the split, and it may never hold the plan.
     if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
-    // A salvage finds the new shard through any one member. So each must hold the plan, and no earlier leader's step `cancelled`.
-    // An entry of this term has replaced any such step.
+    // A salvage finds the new shard through any one member. So each must hold the plan, and no earlier
+    // leader's step `cancelled`. An entry of this term has replaced any such step.
     const needed = Math.max(split.steps.planned, termStart);
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
     if (isKnown && targets.every((target) => this.#isReady(target))) return "split";
@@ -195,8 +211,9 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one knows that a first node was
-   * replaced. Only a call before the step `split` sets up a node, so added ones are called only after it.
+   * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one
+   * knows that a first node was replaced. Only a call before the step `split` sets up a node, so added ones
+   * are called only after it.
    */
   #toCall({ steps, regions }: Split): readonly Target[] {
     if (steps.split === NEVER) return this.#targets;
@@ -221,7 +238,8 @@ export class Splitter implements BackgroundTask {
           target.answer?.state === "initialized" &&
           this.#targets.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
         )
-          // The new shard must replace a node that will never be initialized. If that is its first leader, nothing else wakes it.
+          // The new shard must replace a node that will never be initialized. If that is its first leader,
+          // nothing else wakes it.
           host.ask({ shard, id, region }, { kind: "read-index" }, options.electionTimeoutMs, () => {});
         const upTo = target.answer?.state === "pulling" ? target.answer.upTo : 0;
         if (upTo >= request.index) target.readyAt = calledAt;
@@ -249,8 +267,8 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Deletes some logs of the other shard. Compaction then removes their rows. The row of each deletion stays, and leads requests for
-   * its name to the log's slot.
+   * Deletes some logs of the other shard. Compaction then removes their rows. The row of each deletion stays,
+   * and leads requests for its name to the log's slot.
    */
   #clear({ at }: Split): void {
     const { raft, storage, splits, host, enter, propose } = this.#deps;

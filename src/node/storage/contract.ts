@@ -13,21 +13,23 @@ import type {
 } from "../../core/raft/types.ts";
 
 /**
- * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches the disk
- * later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at all.
+ * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches
+ * the disk later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at
+ * all.
  *
- * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`, `freed`, `lastFreeing`
- * and `obsoleteBytes` don't, because they only say where to look, and the two that list keys.
+ * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`,
+ * `freed`, `lastFreeing` and `obsoleteBytes` don't, because they only say where to look, and the two that
+ * list keys.
  */
 export interface Storage extends LogReader {
   /**
-   * Null for a node that was never bootstrapped. Writes nothing. It checks the node's own row and the last entries, unless the
-   * storage is marked as damaged.
+   * Null for a node that was never bootstrapped. Writes nothing. It checks the node's own row and the last
+   * entries, unless the storage is marked as damaged.
    */
   load(): Boot | null;
   /**
-   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a partition the runtime
-   * may not know. Then only a write shows that this instance is old (decision 21).
+   * Throws if the runtime knows that another instance of this object has superseded this one. Behind a
+   * partition the runtime may not know. Then only a write shows that this instance is old (decision 21).
    */
   assertCurrent(): void;
   /** Bytes in use. What was removed does not count. */
@@ -38,25 +40,27 @@ export interface Storage extends LogReader {
   start(): void;
   /** Stores `Boot.damage`, for good. */
   markDamaged(reason: string): void;
-  /** Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest. */
+  /**
+   * Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest.
+   */
   transaction<T>(body: () => T): T;
   /** Writes the hard state, the sleep state, the truncation, the snapshot and the entries, in that order. */
   write(persist: Write): void;
   /**
-   * Removes obsolete rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be more. Reads as of the
-   * snapshot index or later give the same results as before.
+   * Removes obsolete rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be
+   * more. Reads as of the snapshot index or later give the same results as before.
    */
   collectGarbage(rowsMax: number): boolean;
   /**
-   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of data. Returns the index
-   * up to which they are checked.
+   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of
+   * data. Returns the index up to which they are checked.
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
   /** The name of a row's log, even if the row is damaged. Null: it belongs to no log, or is gone. */
   logNameOf(index: Index): string | null;
   /**
-   * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or ended a log, or with it
-   * enough states and metadata are replaced.
+   * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or
+   * ended a log, or with it enough states and metadata are replaced.
    */
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
@@ -71,7 +75,10 @@ export interface Storage extends LogReader {
   names(range: NameRange): readonly string[];
   /** Like `names`, but only for the newest `limit` forks of a log. */
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
-  /** The newest incarnations of these names, deleted or not, with their ends. Names that no log ever had are left out. */
+  /**
+   * The newest incarnations of these names, deleted or not, with their ends. Names that no log ever had are
+   * left out.
+   */
   heads(names: readonly string[], upTo: Index): readonly LogHead[];
   /** The newest incarnations of all names in a range, deleted or not, in code point order. */
   usages(range: NameRange): readonly LogUsage[];
@@ -83,18 +90,26 @@ export interface Storage extends LogReader {
   presentKeys(range: MetadataRange): readonly string[];
   /** The next rows that belong to any log, in order. */
   changes(range: ChangeRange): readonly LogChange[];
-  /** The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written. */
+  /**
+   * The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written.
+   */
   steps(): readonly MetadataEntry[];
   /**
-   * The incarnations that entries in (after, upTo] created, appended to, changed or deleted. For a created log, the result also has
-   * the previous incarnation of its name, which may have expired without an entry.
+   * The incarnations that entries in (after, upTo] created, appended to, changed or deleted. For a created
+   * log, the result also has the previous incarnation of its name, which may have expired without an entry.
    */
   touched(after: Index, upTo: Index): readonly LogId[];
   /** The names that entries in (after, upTo] gave to a new log, or to an alias. */
   claimed(after: Index, upTo: Index): readonly string[];
-  /** Like `touched`, but only incarnations that have ended, or whose records were trimmed, deleted or archived. */
+  /**
+   * Like `touched`, but only incarnations that have ended, or whose records were trimmed, deleted or
+   * archived.
+   */
   freed(after: Index, upTo: Index): readonly LogId[];
-  /** Logs that may expire or have a retention, in the order of their last change of state, after index `after`. */
+  /**
+   * Logs that may expire or have a retention, in the order of their last change of state, after index
+   * `after`.
+   */
   swept(after: Index, limit: number, upTo: Index): readonly Incarnation[];
 }
 
@@ -107,7 +122,10 @@ export interface Boot {
   readonly sleepState: SleepState | null;
   /** The hints that were written with the sleep state. */
   readonly hints?: string;
-  /** What the node has found wrong with its storage. It must take no part, and the other fields may be wrong too. */
+  /**
+   * What the node has found wrong with its storage. It must take no part, and the other fields may be wrong
+   * too.
+   */
   readonly damage?: string;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
@@ -184,7 +202,8 @@ export interface MetadataRange extends NameRange {
 
 /**
  * - `damaged`: a checksum is wrong, or the Raft log has a gap. The node takes no further part.
- * - `unreadable`: a query did not find the rows that it needs. No checksum shows that the fault is this node's, so only the query fails.
+ * - `unreadable`: a query did not find the rows that it needs. No checksum shows that the fault is this
+ *   node's, so only the query fails.
  * - `newer-schema`: a later version wrote the rows.
  * - `misuse`: the caller asked for something impossible, and nothing was written.
  */
@@ -220,7 +239,10 @@ export interface PageLimits {
   readonly mayBeEmpty?: boolean;
 }
 
-/** The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than needed. */
+/**
+ * The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than
+ * needed.
+ */
 export function takeWithin<T>(
   items: Iterable<T>,
   { recordsMax, bytesMax, mayBeEmpty = false }: PageLimits,

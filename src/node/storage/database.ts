@@ -19,7 +19,10 @@ export interface Sql {
   readonly databaseSize: number;
 }
 
-/** The part of a Durable Object's storage that a node uses. Anything else with this interface can hold a node too. */
+/**
+ * The part of a Durable Object's storage that a node uses. Anything else with this interface can hold a node
+ * too.
+ */
 export interface Database {
   readonly sql: Sql;
   readonly kv: { get(key: string): unknown };
@@ -58,7 +61,10 @@ export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings:
 export const firstValue = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
   column<T>(sql, query, ...bindings)[0] ?? null;
 
-/** With a bare `LIMIT ?`, SQLite's plan depends on the value. So it prepares the statement at each use, at twice the cost. */
+/**
+ * With a bare `LIMIT ?`, SQLite's plan depends on the value. So it prepares the statement at each use, at
+ * twice the cost.
+ */
 export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
 /** A row of ballast has at most this size, bytes. */
@@ -68,8 +74,8 @@ const PIECE_BYTES_MAX = 1_048_576;
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
 
 /**
- * Rows without meaning that hold space in a database. A full database can still remove rows. So a node can drop the ballast, and
- * then has space for an election and for trims. No other state depends on the ballast.
+ * Rows without meaning that hold space in a database. A full database can still remove rows. So a node can
+ * drop the ballast, and then has space for an election and for trims. No other state depends on the ballast.
  */
 export class Ballast {
   /** Whether the previous instance of this object ended because the database was full. */
@@ -95,11 +101,14 @@ export class Ballast {
     this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
   }
 
-  /** Reserves `bytes`, a power of two, if the database has space for twice that much. Otherwise the ballast is dropped. */
+  /**
+   * Reserves `bytes`, a power of two, if the database has space for twice that much. Otherwise the ballast is
+   * dropped.
+   */
   take(bytes: number): void {
     const piece = Math.min(bytes, PIECE_BYTES_MAX);
-    // If an INSERT with SELECT finds no space, SQLite undoes only the statement. With VALUES it undoes the transaction, which
-    // ends the object.
+    // If an INSERT with SELECT finds no space, SQLite undoes only the statement. With VALUES it undoes the
+    // transaction, which ends the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
     this.drop();
     try {
@@ -109,7 +118,8 @@ export class Ballast {
       this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
     } catch (error) {
       if (!isFullError(error)) throw error;
-      // If more than the statement was undone, the platform throws here too, and lets no message leave the object.
+      // If more than the statement was undone, the platform throws here too, and lets no message leave the
+      // object.
       this.drop();
     }
   }

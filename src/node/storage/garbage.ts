@@ -11,23 +11,29 @@ interface Pass {
   readonly view: LogView;
   /** The rows up to here may have come in a snapshot, without rows that were obsolete at the sender. */
   readonly readableIndex: Index;
-  /** The results of `firstNeeded` so far. Each call looks at all forks of its log, and many rows may ask about the same log. */
+  /**
+   * The results of `firstNeeded` so far. Each call looks at all forks of its log, and many rows may ask about
+   * the same log.
+   */
   readonly needed: Map<LogId, number>;
   /** The same for `isHeld`. */
   readonly held: Map<LogId, boolean>;
 }
 
 /**
- * Garbage collection: removes the rows that are obsolete as of the snapshot index. `view` is as of that index too. These rows are obsolete:
+ * Garbage collection: removes the rows that are obsolete as of the snapshot index. `view` is as of that index
+ * too. These rows are obsolete:
  * - no-ops;
- * - configurations, states and metadata entries that later ones replace (a batch that came with a state stays);
+ * - configurations, states and metadata entries that later ones replace (a batch that came with a state
+ *   stays);
  * - batches that are in segments;
  * - batches and segments that are trimmed or belong to deleted logs, unless a fork reads them;
- * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation continues there);
+ * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation
+ *   continues there);
  * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are visited.
  *
- * It visits the rows after `collectedIndex` in order, reads or removes about `rowsMax` of them, and returns the index up to which
- * all rows are visited.
+ * It visits the rows after `collectedIndex` in order, reads or removes about `rowsMax` of them, and returns
+ * the index up to which all rows are visited.
  */
 export function removeObsoleteRows(
   rows: CompactedRows,
@@ -56,8 +62,8 @@ export function removeObsoleteRows(
 }
 
 /**
- * The chunks of a snapshot are read at different times. If a log was deleted and its name was used again meanwhile, an
- * early chunk has rows of an incarnation that later chunks do not mention.
+ * The chunks of a snapshot are read at different times. If a log was deleted and its name was used again
+ * meanwhile, an early chunk has rows of an incarnation that later chunks do not mention.
  */
 function removeOrphans(rows: CompactedRows, rowsMax: number): number {
   let removed = 0;
@@ -90,8 +96,8 @@ function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number 
 }
 
 /**
- * Removes the previous state, and also earlier incarnations and trimmed records. The sender of a snapshot may have removed the row
- * that began or trimmed this incarnation. Then this node never visited that row.
+ * Removes the previous state, and also earlier incarnations and trimmed records. The sender of a snapshot may
+ * have removed the row that began or trimmed this incarnation. Then this node never visited that row.
  */
 function removeBeforeState(
   pass: Pass,
@@ -106,15 +112,16 @@ function removeBeforeState(
   if (kind === "archive" && removed < rowsMax) removed += removeArchived(pass, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
   const incarnation = view.incarnationOf(log);
-  // The row of a segment may also hold the state. Then the row stays, although the segment's records are trimmed.
+  // The row of a segment may also hold the state. Then the row stays, although the segment's records are
+  // trimmed.
   const mayBeLeft = isTrimmed(incarnation) && (index <= readableIndex || incarnation.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
   return removed + reap(pass, log, timestamp, rowsMax - removed);
 }
 
 /**
- * Removes the batches of a log that are in its segments. Their producers stay known: the records are still in the log, so a
- * retry must not store them again.
+ * Removes the batches of a log that are in its segments. Their producers stay known: the records are still in
+ * the log, so a retry must not store them again.
  */
 function removeArchived({ rows, view }: Pass, log: LogId, rowsMax: number): number {
   const incarnation = view.incarnationOf(log);
@@ -140,7 +147,8 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
   let removed = 0;
   let incarnation = rows.incarnationBefore(name, index);
   while (incarnation !== null && removed < rowsMax) {
-    // Reap the source first, while the incarnation's rows still name it. The incarnation counts as over even before its rows are removed.
+    // Reap the source first, while the incarnation's rows still name it. The incarnation counts as over even
+    // before its rows are removed.
     const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
     if (source !== null) removed += reap(pass, source, 0, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
@@ -149,7 +157,10 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
   return removed;
 }
 
-/** Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been their last reader. */
+/**
+ * Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been
+ * their last reader.
+ */
 function reap(pass: Pass, log: LogId, now: number, rowsMax: number): number {
   const { rows, view } = pass;
   const incarnation = view.incarnationOf(log);

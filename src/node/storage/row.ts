@@ -11,7 +11,10 @@ const FRAMING_BYTES_MAX = 20_000;
 /** About the size of a row without the data of its entry, but with its index entries, bytes. */
 export const ROW_BYTES = 300;
 
-/** Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder wrote. */
+/**
+ * Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder
+ * wrote.
+ */
 export const toLogEntry = ({ kind, data }: Entry): LogEntry | null =>
   kind === "command" ? decodeLogEntry(data) : null;
 
@@ -75,7 +78,10 @@ export function toSegmentOf({ index, data }: Entry): Segment {
   throw new StorageError("misuse", `entry ${index} tells of no segment`, index);
 }
 
-/** The value that a metadata entry's row holds; null if it removes the value. Throws `StorageError` for any other row. */
+/**
+ * The value that a metadata entry's row holds; null if it removes the value. Throws `StorageError` for any
+ * other row.
+ */
 export function toMetadataValue({ index, data }: Entry): Uint8Array | null {
   const logged = decodeLogEntry(data);
   if (logged.kind === "metadata") return logged.value;

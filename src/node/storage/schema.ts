@@ -4,12 +4,15 @@ import { firstValue, type Sql } from "./database.ts";
 /**
  * The node's own state.
  *
- * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the absent peers.
+ * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the
+ *   absent peers.
  * - Garbage collection has removed all rows that the rows up to `collected_index` made obsolete.
  * - `is_removed` is 1 once the node knows that it was removed.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
- * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad checksum anywhere.
- * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the ballast was dropped.
+ * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad
+ *   checksum anywhere.
+ * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the
+ *   ballast was dropped.
  */
 const NODE_TABLE = `
   CREATE TABLE node (
@@ -43,11 +46,12 @@ const NODE_TABLE = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a metadata entry changes.
  * - `until` is set for a segment of the archive: the record up to which it reaches.
- * - `frees` is 1 if a row calls for compaction, else null: records may be obsolete after it, or `obsolete` has reached its threshold.
- * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last row that frees.
- *   It is in the rows, so it outlasts a restart without a write of its own.
- * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps them apart,
- *   and lists skip them.
+ * - `frees` is 1 if a row calls for compaction, else null: records may be obsolete after it, or `obsolete`
+ *   has reached its threshold.
+ * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last
+ *   row that frees. It is in the rows, so it outlasts a restart without a write of its own.
+ * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps
+ *   them apart, and lists skip them.
  * - `previous` is the index of the log's batch before this batch. Pages follow it: see `sqlite-pages.ts`.
  * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
  * - `data` comes last, so that reading the other columns never touches its pages.
@@ -101,9 +105,9 @@ const ENTRIES_TABLE = `
 `;
 
 /**
- * The record up to which a log's batches are gone or have lost their records. The last batch of each producer stays without
- * records, so there can be millions of such rows, which need not be read again. A wrong value costs only time or space.
- * `producer_bytes` is what these rows count as in a quota.
+ * The record up to which a log's batches are gone or have lost their records. The last batch of each producer
+ * stays without records, so there can be millions of such rows, which need not be read again. A wrong value
+ * costs only time or space. `producer_bytes` is what these rows count as in a quota.
  */
 const EMPTIED_TABLE =
   "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
@@ -114,8 +118,9 @@ const VERSION_TABLE = `
 `;
 
 /**
- * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read decision 17 before
- * you add one. A new migration rules out a rollback to the last release, and must not read all rows of `ENTRIES_TABLE`.
+ * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read
+ * decision 17 before you add one. A new migration rules out a rollback to the last release, and must not read
+ * all rows of `ENTRIES_TABLE`.
  */
 const migrations: readonly string[] = [VERSION_TABLE + NODE_TABLE + ENTRIES_TABLE + EMPTIED_TABLE];
 

@@ -1,6 +1,6 @@
 /**
- * The sparse indexes of the table `entries` (decision 38). Cloudflare bills each index entry as a row written,
- * and a row read costs a thousandth of that. So rows that come close together share one index entry.
+ * The sparse indexes of the table `entries` (decision 38). Cloudflare bills each index entry as a row
+ * written, and a row read costs a thousandth of that. So rows that come close together share one index entry.
  *
  * A series is what a lookup searches: the batches of a log, the batches of a producer, or the versions of a
  * metadata key. A run is a stretch of one series. Only its first row, the anchor, is indexed. A lookup finds
@@ -85,7 +85,8 @@ export interface Promotion {
 export function promotionsAfter(sql: Sql, removed: readonly Header[]): Map<Index, Promotion> {
   const promotions = new Map<Index, Promotion>();
   for (const column of ["run", "producer_run"] as const) {
-    // Each row of the same log is checked. A damaged one could be missed otherwise, and left without an anchor.
+    // Each row of the same log is checked. A damaged one could be missed otherwise, and left without an
+    // anchor.
     const rest = `NOT INDEXED WHERE idx > ?1 AND idx <= ?2 AND (${column} = -?2 OR log = ?3) ORDER BY idx`;
     for (const anchor of removed) {
       const run = anchor[column] ?? 0;
@@ -102,8 +103,8 @@ export function promotionsAfter(sql: Sql, removed: readonly Header[]): Map<Index
 }
 
 /**
- * Checks the row at `index` and the later rows of its runs. Call this when a search with a bound ended at that
- * row. A flipped bit in `start`, for example, may have made it pass over the right row.
+ * Checks the row at `index` and the later rows of its runs. Call this when a search with a bound ended at
+ * that row. A flipped bit in `start`, for example, may have made it pass over the right row.
  */
 export function checkRunsFrom(sql: Sql, index: Index): void {
   const row = readHeader(sql, "WHERE idx = ?", index);
@@ -112,8 +113,8 @@ export function checkRunsFrom(sql: Sql, index: Index): void {
     readHeaders(sql, "NOT INDEXED WHERE idx > ? AND idx <= ? AND log = ?", index, end, row.log);
 }
 
-// The rest of this file builds SQL, and its string parameters are SQL expressions. SQLite uses a partial index
-// only if a query repeats the index's conditions word for word.
+// The rest of this file builds SQL, and its string parameters are SQL expressions. SQLite uses a partial
+// index only if a query repeats the index's conditions word for word.
 
 /** A condition for the anchors of a log's batches, which `entries_by_log` orders by `start`. */
 export const isBatchAnchor = (log: string): string =>
@@ -126,11 +127,15 @@ export const isMetadataAnchor = (log: string): string =>
 /** What a row does to its metadata entry. */
 export type KeyChange = "sets" | "removes";
 
-/** A condition for the anchors that set metadata, or that remove it. `entries_by_key` orders them by `key`. */
+/**
+ * A condition for the anchors that set metadata, or that remove it. `entries_by_key` orders them by `key`.
+ */
 export const isKeyAnchor = (log: string, change: KeyChange): string =>
   `${isMetadataAnchor(log)} AND (anchor.removes IS NULL) = ${Number(change === "sets")}`;
 
-/** A condition for a producer's anchors with a run, or without. `entries_by_producer` orders them by tuple. */
+/**
+ * A condition for a producer's anchors with a run, or without. `entries_by_producer` orders them by tuple.
+ */
 export const isProducerAnchor = (log: string, producer: string, hasRun: boolean): string =>
   `anchor.log = ${log} AND anchor.producer = ${producer} AND anchor.producer_run >= 0
    AND (anchor.producer_run > 0) = ${Number(hasRun)}`;
@@ -141,8 +146,8 @@ export const runRows = (column: RunColumn): string => `
     ON it.idx BETWEEN anchor.idx AND max(anchor.idx, anchor.${column}) AND abs(it.${column}) = +anchor.${column}`;
 
 /**
- * The clauses from `FROM` to `ORDER BY` for the batches `it` of a log that meet `condition`, oldest first. They
- * begin with the run that holds the record `from`.
+ * The clauses from `FROM` to `ORDER BY` for the batches `it` of a log that meet `condition`, oldest first.
+ * They begin with the run that holds the record `from`.
  */
 export const batchesFrom = (log: string, from: string, condition: string): string => `
   FROM ${runRows("run")}
@@ -162,8 +167,8 @@ const isSameSeries = {
  * The index of the last row in the run of `anchor` that meets `condition`.
  *
  * Suppose that a bit has flipped in the last batch of a log, in a column that the scan compares. If the scan
- * passed over that row, no checksum would be checked, and the leader would assign its positions again. So a row
- * matches by its run or by its series, and the scan's length does not depend on the stored number either.
+ * passed over that row, no checksum would be checked, and the leader would assign its positions again. So a
+ * row matches by its run or by its series, and the scan's length does not depend on the stored number either.
  */
 const lastInRun = (column: RunColumn, upTo: string, condition: string): string => `
   CASE WHEN anchor.${column} = 0 THEN anchor.idx ELSE (
@@ -217,8 +222,8 @@ export interface ProducerRange {
 }
 
 /**
- * A producer's batch with the highest (epoch, seq), and the newest one if several have it. `condition` may put
- * an upper bound on the tuple or on the timestamp. Its parameters start at ?5.
+ * A producer's batch with the highest (epoch, seq), and the newest one if several have it. `condition` may
+ * put an upper bound on the tuple or on the timestamp. Its parameters start at ?5.
  */
 export function readHighestBatch(
   sql: Sql,

@@ -62,12 +62,15 @@ function previousBatch(sql: Sql, row: Header, recent: readonly Header[]): Index 
 }
 
 /**
- * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does, because a compaction costs
- * writes, and drops the trailing entries that slow followers need.
+ * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does,
+ * because a compaction costs writes, and drops the trailing entries that slow followers need.
  */
 const OBSOLETE_BYTES_MAX = 262_144;
 
-/** Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves the next compaction. */
+/**
+ * Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves
+ * the next compaction.
+ */
 function countObsolete(sql: Sql, row: Columns, total: number): Columns {
   const obsolete = total + replacedBytes(sql, row);
   return obsolete < OBSOLETE_BYTES_MAX ? { obsolete } : { frees: 1 };
@@ -77,7 +80,10 @@ const BYTES_OF_KEY = `
   SELECT ${ROW_BYTES} + 2 * length(key) + length(data) FROM entries
   WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
-/** About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and its indexes. */
+/**
+ * About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and
+ * its indexes.
+ */
 function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = null, state }: Columns): number {
   // States are small, so the size of the new one stands for that of the old one.
   if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
@@ -118,14 +124,20 @@ function needsSweeps({ ttlS, expiresAt, retention: { ageMs, bytes, records } }: 
   return [ttlS, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
 
-/** Whether a new row may make records obsolete. Creating a log may too, if its name was used before: that ends an expired incarnation. */
+/**
+ * Whether a new row may make records obsolete. Creating a log may too, if its name was used before: that ends
+ * an expired incarnation.
+ */
 function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
   const traits = traitsOf(kind);
   if (traits.effect !== "begins") return traits.frees;
   return firstValue(sql, "SELECT 1 FROM entries WHERE name = ? LIMIT 1", name) !== null;
 }
 
-/** The last index of the Raft log. A snapshot leaves out obsolete rows, so the snapshot's index may be beyond the last row. */
+/**
+ * The last index of the Raft log. A snapshot leaves out obsolete rows, so the snapshot's index may be beyond
+ * the last row.
+ */
 export function readLastIndex(sql: Sql): number {
   const query = `SELECT max(coalesce((SELECT max(idx) FROM entries), 0),
                             coalesce((SELECT snapshot_index FROM node), 0)) AS last`;
@@ -138,9 +150,10 @@ export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Bin
 }
 
 /**
- * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One query is not enough:
- * a half-read cursor keeps the table locked, and reading it to its end could need too much memory. The window function yields
- * rows in order as it goes, so SQLite stops at the first row that does not fit.
+ * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One
+ * query is not enough: a half-read cursor keeps the table locked, and reading it to its end could need too
+ * much memory. The window function yields rows in order as it goes, so SQLite stops at the first row that
+ * does not fit.
  */
 export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): Index {
   const query = `

@@ -54,7 +54,10 @@ interface ObsoleteRange {
   readonly until: number;
   /** The row of the incarnation's state. It is kept, even if it is also the row of a segment. */
   readonly stateIndex: Index;
-  /** A producer's last batch is kept without its records, unless it was appended before this time. Infinite: none is kept. */
+  /**
+   * A producer's last batch is kept without its records, unless it was appended before this time. Infinite:
+   * none is kept.
+   */
   readonly producersBefore: number;
 }
 
@@ -68,20 +71,24 @@ const SKIPPED_ROWS_MAX = 256;
 const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
 
 /**
- * A replaced state stays in its row if the row is at least this many times as large as the state. Rewriting a large batch costs
- * more than it saves.
+ * A replaced state stays in its row if the row is at least this many times as large as the state. Rewriting a
+ * large batch costs more than it saves.
  */
 const DATA_PER_STATE = 16;
 
 /**
- * The compacted rows of a node, up to `upTo`, with the operations that `removeObsoleteRows` needs. A method that takes `rowsMax`
- * removes at most that many rows, and returns how many. Each row is checked before it is changed or removed: otherwise a damaged
- * column could make a live row look obsolete, and the damage would vanish with it.
+ * The compacted rows of a node, up to `upTo`, with the operations that `removeObsoleteRows` needs. A method
+ * that takes `rowsMax` removes at most that many rows, and returns how many. Each row is checked before it is
+ * changed or removed: otherwise a damaged column could make a live row look obsolete, and the damage would
+ * vanish with it.
  */
 export class CompactedRows {
   readonly #sql: Sql;
   readonly #upTo: Index;
-  /** How the current `removeBatches` has changed the `producer_bytes` of its log. It is written once, because each write is billed. */
+  /**
+   * How the current `removeBatches` has changed the `producer_bytes` of its log. It is written once, because
+   * each write is billed.
+   */
   #producerGrowth = 0;
 
   constructor(sql: Sql, upTo: Index) {
@@ -161,8 +168,8 @@ export class CompactedRows {
   }
 
   /**
-   * An append with a writer's sequence, as a plain append. It carries a state of up to 4 KB, which does not count towards a tenant's
-   * limits. Null: the row is of another kind, or is not worth the work.
+   * An append with a writer's sequence, as a plain append. It carries a state of up to 4 KB, which does not
+   * count towards a tenant's limits. Null: the row is of another kind, or is not worth the work.
    */
   #withoutState(index: Index): Entry | null {
     const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${DATA_PER_STATE} * length(state)`;
@@ -180,7 +187,10 @@ export class CompactedRows {
     for (const header of states) updateRow(this.#sql, header, { source: null });
   }
 
-  /** Removes the rows of an incarnation. The rows with its name go last, because the incarnation is found by them. */
+  /**
+   * Removes the rows of an incarnation. The rows with its name go last, because the incarnation is found by
+   * them.
+   */
   removeIncarnation(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
     const parts = [
@@ -198,8 +208,8 @@ export class CompactedRows {
   }
 
   /**
-   * Removes all versions of a metadata key but the last. If each version removed only the one before it, every
-   * row of a run would be promoted to its anchor in turn, and each promotion is billed.
+   * Removes all versions of a metadata key but the last. If each version removed only the one before it,
+   * every row of a run would be promoted to its anchor in turn, and each promotion is billed.
    */
   removeOldVersions(log: LogId, key: string, rowsMax: number): number {
     const last = readHeader(this.#sql, `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`, log, key, this.#upTo);
@@ -230,8 +240,9 @@ export class CompactedRows {
   }
 
   /**
-   * Removes the next batches that have records. A producer's last batch stays without them, so that a retry is recognized.
-   * It continues where the last call ended, because there may be millions of earlier rows without records.
+   * Removes the next batches that have records. A producer's last batch stays without them, so that a retry
+   * is recognized. It continues where the last call ended, because there may be millions of earlier rows
+   * without records.
    */
   #reduceNext({ log, until }: ObsoleteRange, rowsMax: number): number {
     const query = `
@@ -349,7 +360,10 @@ const readEmptied = (sql: Sql, log: LogId): number =>
 /** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
 const LOGS_MAX = 1_000;
 
-/** As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `collectedIndex` have no obsolete records left. */
+/**
+ * As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `collectedIndex` have no obsolete
+ * records left.
+ */
 export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index, upTo: Index): number {
   const query = `SELECT DISTINCT log FROM entries WHERE ${IS_FREEING} AND idx > ? AND idx <= ? LIMIT ${LOGS_MAX}`;
   return column<LogId>(sql, query, collectedIndex, upTo).reduce(
@@ -358,7 +372,10 @@ export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index
   );
 }
 
-/** Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a running total. */
+/**
+ * Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a
+ * running total.
+ */
 function obsoleteBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return 0;

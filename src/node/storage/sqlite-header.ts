@@ -7,8 +7,9 @@ import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts
 import type { RowKind } from "./row.ts";
 
 /**
- * All columns of a row of `entries` but its data; `schema.ts` explains them. A header has a checksum of its own, so a node can
- * trust a term or the end of a log without reading a large batch. In a no-op or a configuration, the columns of logs are null.
+ * All columns of a row of `entries` but its data; `schema.ts` explains them. A header has a checksum of its
+ * own, so a node can trust a term or the end of a log without reading a large batch. In a no-op or a
+ * configuration, the columns of logs are null.
  */
 export interface Header {
   readonly idx: Index;
@@ -58,7 +59,10 @@ export const HEADER_LENGTH = scalars.length + 2;
 const words = new Float64Array(32);
 const wordBytes = new Uint8Array(words.buffer);
 
-/** CRC-32C over the first `length` of at most 32 values: whole numbers, texts and nulls. `before` is as for `crc32c`. */
+/**
+ * CRC-32C over the first `length` of at most 32 values: whole numbers, texts and nulls. `before` is as for
+ * `crc32c`.
+ */
 export function checksumOfValues(values: readonly unknown[], length = values.length, before = 0): number {
   for (let at = 0; at < length; at += 1) words[at] = wordOf(values[at]);
   return crc32c(wordBytes.subarray(0, length * words.BYTES_PER_ELEMENT), before);
@@ -88,7 +92,10 @@ export function toHeader(row: readonly SqlValue[]): Header {
   return header as unknown as Header;
 }
 
-/** All rows of a statement. They are read to their end before any is checked, because a half-read cursor keeps its table locked. */
+/**
+ * All rows of a statement. They are read to their end before any is checked, because a half-read cursor keeps
+ * its table locked.
+ */
 export const rowsOf = (sql: Sql, query: string, ...bindings: readonly Binding[]): SqlValue[][] =>
   Array.from(sql.exec(query, ...bindings).raw());
 
@@ -126,8 +133,8 @@ export function insertRow(sql: Sql, columns: Columns, data: Uint8Array): void {
 }
 
 /**
- * A text as SQLite gives it back. A NUL or half of a surrogate pair may change on the way. Every member would then take the row for
- * damaged, so one odd name could stop a shard.
+ * A text as SQLite gives it back. A NUL or half of a surrogate pair may change on the way. Every member would
+ * then take the row for damaged, so one odd name could stop a shard.
  */
 const asStored = (sql: Sql, text: string): SqlValue =>
   /^[ -~]*$/.test(text) ? text : firstValue(sql, "SELECT ?", text);

@@ -13,7 +13,10 @@ import {
 
 /** How many of the last rows are checked at start. */
 const CHECKED_ROWS = 256;
-/** A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each request. */
+/**
+ * A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each
+ * request.
+ */
 const CHECKED_ROWS_ASLEEP = 8;
 
 /** The columns of the table `node` that its checksum covers. */
@@ -113,9 +116,9 @@ function damaged(message: string, index: Index | null = null): StorageError {
 }
 
 /**
- * The sleep state, if it is still in force. Within a term, a log that has grown beyond its index is never cut back to that index,
- * because there the node held the same log as its leader. An incomplete state counts as none: a node that is awake by
- * mistake loses at most an election timeout.
+ * The sleep state, if it is still in force. Within a term, a log that has grown beyond its index is never cut
+ * back to that index, because there the node held the same log as its leader. An incomplete state counts as
+ * none: a node that is awake by mistake loses at most an election timeout.
  */
 function sleepStateInForce(row: NodeRow, lastIndex: Index): SleepState | null {
   const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
@@ -141,8 +144,9 @@ function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastI
 }
 
 /**
- * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object starts often and its log
- * is long. So this checks only the newest rows, where a fault of the last writes would be. Readers and the scrubber check the rest.
+ * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object
+ * starts often and its log is long. So this checks only the newest rows, where a fault of the last writes
+ * would be. Readers and the scrubber check the rest.
  */
 function checkEnd(sql: Sql, { hardState, sleepState, snapshot, lastIndex, lastTerm }: Boot): void {
   if (lastTerm > hardState.currentTerm)

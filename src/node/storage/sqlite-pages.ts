@@ -1,7 +1,7 @@
 /**
  * Reads a page of one log's batches. Suppose that 30 logs take turns. A scan of the sparse index's runs would
- * then pass over 29 rows for each row that it needs. So each batch names the one before it, and a page follows
- * those links back from its last batch.
+ * then pass over 29 rows for each row that it needs. So each batch names the one before it, and a page
+ * follows those links back from its last batch.
  */
 
 import type { Entry, Index } from "../../core/raft/types.ts";
@@ -54,7 +54,10 @@ function withRecordsFrom(sql: Sql, sizes: readonly Size[], from: number): Size[]
 const LATER_ANCHORS = `
   FROM entries AS anchor WHERE ${isBatchAnchor("?1")} AND start > ?3 AND start < ?4 AND +idx <= ?2`;
 
-/** A few large batches can fill a page. So the walk starts at the first anchor beyond ?5 bytes, if there is one. */
+/**
+ * A few large batches can fill a page. So the walk starts at the first anchor beyond ?5 bytes, if there is
+ * one.
+ */
 const ANCHOR_BEYOND_BYTES = `
   SELECT idx ${LATER_ANCHORS} AND bytes > ?5 + (SELECT bytes ${LATER_ANCHORS} ORDER BY start LIMIT 1)
   ORDER BY start LIMIT 1`;
@@ -63,8 +66,8 @@ const ANCHOR_BEYOND_BYTES = `
 const LINKED_BATCH = "SELECT idx FROM entries WHERE idx = page.previous AND log = ?1";
 
 /**
- * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON text
- * leaves SQLite faster than many rows do.
+ * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON
+ * text leaves SQLite faster than many rows do.
  */
 const SIZES_OF_BATCHES = `
   WITH RECURSIVE page (idx, start, count, size, previous) AS (

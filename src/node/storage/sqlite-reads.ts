@@ -38,7 +38,10 @@ const IS_BEGINNING = kindIn(({ effect }) => effect === "begins");
 const IS_END = kindIn(({ effect }) => effect === "ends");
 const IS_TOUCH = kindIn(({ touches }) => touches);
 
-/** Names with the prefix ?1, after ?2. UTF-8 has no byte FF, so they all sort before the prefix followed by that byte. */
+/**
+ * Names with the prefix ?1, after ?2. UTF-8 has no byte FF, so they all sort before the prefix followed by
+ * that byte.
+ */
 const IS_IN_RANGE = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND name <> ?2";
 
 /** A condition for the row `made`: it is the newest row of its name, as of `upTo`. */
@@ -98,7 +101,8 @@ export class SqliteReads {
   #rescan(range: ChangeRange, log: LogId | null): Header[] {
     const states = this.#next("name IS NOT NULL", range);
     if (log === null) return states;
-    // A run that began before the range has no anchor in it. It ends within the first indexes, so they are scanned.
+    // A run that began before the range has no anchor in it. It ends within the first indexes, so they are
+    // scanned.
     const scannedTo = toIndex(Math.min(range.upTo, range.after + RUN_SPAN));
     const scanned = this.#next("+log = ?4 AND key IS NOT NULL", { ...range, upTo: scannedTo }, log);
     const anchors = this.#next(isMetadataAnchor("?4"), { ...range, after: scannedTo }, log);
@@ -138,8 +142,8 @@ export class SqliteReads {
   }
 
   /**
-   * One statement reads all heads, because starting a statement costs more than reading a row. The names are bound as JSON, which
-   * does not limit their number.
+   * One statement reads all heads, because starting a statement costs more than reading a row. The names are
+   * bound as JSON, which does not limit their number.
    */
   heads(names: readonly string[], upTo: Index): readonly LogHead[] {
     const query = `
@@ -205,7 +209,10 @@ export class SqliteReads {
     return this.#changed(after, upTo, IS_FREEING);
   }
 
-  /** The incarnations that have a row matching `isOfKind`. For each incarnation that began, also the previous incarnation of its name. */
+  /**
+   * The incarnations that have a row matching `isOfKind`. For each incarnation that began, also the previous
+   * incarnation of its name.
+   */
   #changed(after: Index, upTo: Index, isOfKind: string): readonly LogId[] {
     const query = `
       SELECT log FROM entries WHERE idx > ?1 AND idx <= ?2 AND ${isOfKind}
@@ -227,7 +234,10 @@ export class SqliteReads {
   }
 }
 
-/** An expression for the first key of a log up to `?4`. Removed metadata entries count too; null if there is none. */
+/**
+ * An expression for the first key of a log up to `?4`. Removed metadata entries count too; null if there is
+ * none.
+ */
 function firstKey(isAfter: string, log = "made.log"): string {
   // A blob sorts after all texts.
   const first = (change: KeyChange): string => `

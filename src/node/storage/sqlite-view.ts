@@ -200,7 +200,10 @@ const firstKey = (isAfter: string): string =>
   `(SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor("?1", "sets")} AND ${isAfter}
       AND key < ?2 || CAST(x'FF' AS TEXT) AND +idx <= ?5)`;
 
-/** Steps from key to key, past their older versions. It meets a removed metadata entry only until compaction drops its last value. */
+/**
+ * Steps from key to key, past their older versions. It meets a removed metadata entry only until compaction
+ * drops its last value.
+ */
 function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: MetadataRange): SqlValue[][] {
   const query = `
     WITH RECURSIVE keys (found) AS (

@@ -30,7 +30,9 @@ export class SqliteStorage extends SqliteReads implements Storage {
   readonly #writer: EntryWriter;
   /** Null before the first write, and after a failed write. */
   #lastIndex: number | null = null;
-  /** A write inside a transaction is part of that transaction. A savepoint for the write would only cost time. */
+  /**
+   * A write inside a transaction is part of that transaction. A savepoint for the write would only cost time.
+   */
   #inTransaction = false;
 
   constructor(storage: Database) {
@@ -45,7 +47,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
     return readBoot(this.sql);
   }
 
-  /** The runtime checks this for a read of a key, but not for a `SELECT` (workerd, `ActorSqlite::requireNotBroken`). */
+  /**
+   * The runtime checks this for a read of a key, but not for a `SELECT` (workerd,
+   * `ActorSqlite::requireNotBroken`).
+   */
   assertCurrent(): void {
     this.#storage.kv.get("");
   }
@@ -128,8 +133,8 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /**
-   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the logs of another shard
-   * for its own, and remove their segments. So the steps together have a checksum too.
+   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the
+   * logs of another shard for its own, and remove their segments. So the steps together have a checksum too.
    */
   steps(): readonly MetadataEntry[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);

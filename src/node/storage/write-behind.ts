@@ -2,8 +2,9 @@ import type { Entry } from "../../core/raft/types.ts";
 import type { Storage } from "./contract.ts";
 
 /**
- * A storage that can write entries a moment later, so that messages can leave first: the platform's output gate holds only
- * what is sent after a write. Any other use of the storage writes the waiting entries first, so every read sees them.
+ * A storage that can write entries a moment later, so that messages can leave first: the platform's output
+ * gate holds only what is sent after a write. Any other use of the storage writes the waiting entries first,
+ * so every read sees them.
  */
 export class WriteBehind implements Storage {
   readonly #storage: Storage;

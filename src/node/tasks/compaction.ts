@@ -7,12 +7,16 @@ import type { BackgroundTask } from "./task.ts";
 /** How often a node checks for entries that call for compaction, ms. */
 const CHECK_EVERY_MS = 10_000;
 
-/** The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat interval. */
+/**
+ * The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat
+ * interval.
+ */
 const REMOVAL_PAUSE = 1 / 50;
 
 /**
- * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps a bounded number of trailing
- * entries for slow followers, unless they have trimmed or deleted records, or have replaced many bytes of states and metadata.
+ * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps
+ * a bounded number of trailing entries for slow followers, unless they have trimmed or deleted records, or
+ * have replaced many bytes of states and metadata.
  */
 export class Compaction implements BackgroundTask {
   readonly #deps: NodeDeps;
@@ -46,7 +50,10 @@ export class Compaction implements BackgroundTask {
     write();
   }
 
-  /** Checks for obsolete rows, at intervals or `atOnce`. If the storage is almost full, no entries are kept for slow followers. */
+  /**
+   * Checks for obsolete rows, at intervals or `atOnce`. If the storage is almost full, no entries are kept
+   * for slow followers.
+   */
   check(atOnce: boolean): void {
     const now = this.#deps.now();
     const { isShort } = this.#limit;
@@ -62,7 +69,10 @@ export class Compaction implements BackgroundTask {
     this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
   }
 
-  /** Lets consensus compact the entries before the trailing ones. Call `Raft.ready` afterwards. Most calls do nothing, and cost little. */
+  /**
+   * Lets consensus compact the entries before the trailing ones. Call `Raft.ready` afterwards. Most calls do
+   * nothing, and cost little.
+   */
   advance(): void {
     const { snapshot, commitIndex } = this.#deps.raft.state;
     const index = this.#trailingStart(commitIndex);
@@ -72,10 +82,11 @@ export class Compaction implements BackgroundTask {
   }
 
   /**
-   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows obsolete. Also, trailing entries
-   * that have grown to twice their limit, in number or in bytes, are cut back to the limit. One committed entry always stays,
-   * however large, because a restarted node learns from it what is committed. Until a split is released, its new
-   * nodes must find the rows as they were at the step `split`, so nothing after that step is compacted.
+   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows
+   * obsolete. Also, trailing entries that have grown to twice their limit, in number or in bytes, are cut
+   * back to the limit. One committed entry always stays, however large, because a restarted node learns from
+   * it what is committed. Until a split is released, its new nodes must find the rows as they were at the
+   * step `split`, so nothing after that step is compacted.
    */
   #trailingStart(commitIndex: Index): Index {
     const { snapshot } = this.#deps.raft.state;
@@ -114,8 +125,9 @@ export class Compaction implements BackgroundTask {
   }
 
   /**
-   * Whether no obsolete rows are left up to the snapshot index. A node with an incomplete snapshot can't tell which rows are obsolete: the
-   * missing rows may keep other rows alive, as a fork keeps the rows of its source.
+   * Whether no obsolete rows are left up to the snapshot index. A node with an incomplete snapshot can't tell
+   * which rows are obsolete: the missing rows may keep other rows alive, as a fork keeps the rows of its
+   * source.
    */
   get isClean(): boolean {
     const { index, readableIndex } = this.#deps.raft.state.snapshot;
@@ -127,8 +139,9 @@ export class Compaction implements BackgroundTask {
 const PARTS = 8;
 
 /**
- * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object has written.
- * That is enough to bound the garbage between two checks: the first check of an instance finds all earlier garbage in the rows.
+ * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object
+ * has written. That is enough to bound the garbage between two checks: the first check of an instance finds
+ * all earlier garbage in the rows.
  */
 export class TrailingEntries {
   readonly #partBytes: number;

@@ -15,9 +15,9 @@ interface ScanStep {
 }
 
 /**
- * A leader goes through all logs in turn, a few in each step. This decides how many logs a step checks. Rows read are billed, and
- * most wakes are for one request. So the first step after a sleep takes only the logs that have changed since the last step, and
- * a few others.
+ * A leader goes through all logs in turn, a few in each step. This decides how many logs a step checks. Rows
+ * read are billed, and most wakes are for one request. So the first step after a sleep takes only the logs
+ * that have changed since the last step, and a few others.
  */
 export class LogScan {
   readonly #storage: Storage;

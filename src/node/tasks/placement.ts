@@ -11,7 +11,10 @@ const LAG_MAX = 64;
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
 
-/** Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the appends. */
+/**
+ * Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the
+ * appends.
+ */
 export class Placement implements BackgroundTask {
   readonly #deps: Deps;
   #writers: Writers;
@@ -27,8 +30,8 @@ export class Placement implements BackgroundTask {
   }
 
   /**
-   * Counts an append that the leader has accepted. `near` is the member nearest to its client; null: not known. A removed member
-   * does not count.
+   * Counts an append that the leader has accepted. `near` is the member nearest to its client; null: not
+   * known. A removed member does not count.
    */
   appended(near: NodeId | null, now: number): void {
     const { id, configuration } = this.#deps.raft.state;
@@ -62,7 +65,10 @@ export class Placement implements BackgroundTask {
     return this.#deps.raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }
 
-  /** Whether a peer can take over: it answers, it lacks only a few entries, and no other leadership transfer is in progress. */
+  /**
+   * Whether a peer can take over: it answers, it lacks only a few entries, and no other leadership transfer
+   * is in progress.
+   */
   #isReady(to: NodeId, now: number): boolean {
     const { role, lastIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
@@ -81,8 +87,8 @@ export class Placement implements BackgroundTask {
 }
 
 /**
- * The rank of a node in `region` as a leader: the regions of `leaderRegions` come first, in their order, and all other
- * regions share the last rank.
+ * The rank of a node in `region` as a leader: the regions of `leaderRegions` come first, in their order, and
+ * all other regions share the last rank.
  */
 export function rankIn(leaderRegions: readonly string[], region: string): Pick<Options, "rank" | "ranks"> {
   const index = leaderRegions.indexOf(region);

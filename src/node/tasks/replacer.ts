@@ -5,16 +5,22 @@ import type { JoinRequest } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
-/** The pause after an attempt is one election timeout, and doubles with each further attempt, at most this often. */
+/**
+ * The pause after an attempt is one election timeout, and doubles with each further attempt, at most this
+ * often.
+ */
 const DOUBLINGS_MAX = 9;
 
 /**
- * Lets a leader replace a member that says that it is damaged or has lost its storage (decision 30). It sets up a new node in the
- * same region, and begins an ordinary change of the members. Any later leader completes that change, so nothing here is stored.
+ * Lets a leader replace a member that says that it is damaged or has lost its storage (decision 30). It sets
+ * up a new node in the same region, and begins an ordinary change of the members. Any later leader completes
+ * that change, so nothing here is stored.
  */
 export class Replacer implements BackgroundTask {
   readonly #deps: NodeDeps;
-  /** The attempts since the last calm time. Successes count too: the new nodes may fail one after the other. */
+  /**
+   * The attempts since the last calm time. Successes count too: the new nodes may fail one after the other.
+   */
   #attempts = 0;
   /** When the next attempt may begin, on the clock of consensus. */
   #dueAt = Number.NEGATIVE_INFINITY;
@@ -56,7 +62,10 @@ export class Replacer implements BackgroundTask {
     this.#setUp(id);
   }
 
-  /** Sets up the new node, and then begins the change if it is still due. A node that is never added does no harm. */
+  /**
+   * Sets up the new node, and then begins the change if it is still due. A node that is never added does no
+   * harm.
+   */
   #setUp(id: NodeId): void {
     const { raft, host, identity } = this.#deps;
     const { configuration, configurationIndex: expectedIndex } = raft.state;
@@ -77,7 +86,10 @@ export class Replacer implements BackgroundTask {
     });
   }
 
-  /** A new Worker knows only the first nodes. Those that were replaced and are empty must name the members: see `leaveTombstones`. */
+  /**
+   * A new Worker knows only the first nodes. Those that were replaced and are empty must name the members:
+   * see `leaveTombstones`.
+   */
   #leaveTombstones(): void {
     const { raft, identity } = this.#deps;
     this.#owesTombstones = false;
@@ -93,7 +105,10 @@ export class Replacer implements BackgroundTask {
     return { ...own, id, region, configuration, configurationIndex };
   }
 
-  /** Gives an object an identity, as long as that `isWanted`. `done` is not called if the object does not answer. */
+  /**
+   * Gives an object an identity, as long as that `isWanted`. `done` is not called if the object does not
+   * answer.
+   */
   #join(identity: Identity, isWanted: () => boolean, done?: (isJoined: boolean) => void): void {
     const { raft, host, enter } = this.#deps;
     const ask = (request: JoinRequest): void =>

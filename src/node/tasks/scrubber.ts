@@ -6,7 +6,10 @@ import type { BackgroundTask } from "./task.ts";
 const ROWS_MIN = 16;
 /** The most rows of one check, and of one second. Faster heartbeats make the checks smaller. */
 const ROWS_MAX = 1_024;
-/** The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a thousandth of one written. */
+/**
+ * The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a
+ * thousandth of one written.
+ */
 const ROWS_PER_COMMIT = 8;
 /** The bytes of data that a check may read for each of its rows. A check has at least one row. */
 const BYTES_PER_ROW = 4_096;
@@ -16,16 +19,21 @@ const ROWS_AFTER_SLEEP = 3;
 const EVERY_HEARTBEATS = 2;
 
 /**
- * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage in rows that nobody
- * reads, while the other members still have good copies. A bad checksum throws, as in any read: see `Node.noteDamage`.
+ * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage
+ * in rows that nobody reads, while the other members still have good copies. A bad checksum throws, as in any
+ * read: see `Node.noteDamage`.
  */
 export class Scrubber implements BackgroundTask {
   readonly #deps: NodeDeps;
   #dueAt = 0;
   #hasSlept: boolean;
-  /** The last row that was checked, and the commit index at that time. Null: this instance has checked none. */
+  /**
+   * The last row that was checked, and the commit index at that time. Null: this instance has checked none.
+   */
   #last: { readonly checked: Index; readonly commitIndex: Index } | null = null;
-  /** The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows. */
+  /**
+   * The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows.
+   */
   #passEnd = toIndex(0);
 
   constructor(deps: NodeDeps) {
@@ -55,7 +63,10 @@ export class Scrubber implements BackgroundTask {
     this.#last = { checked, commitIndex };
   }
 
-  /** The row after which a check begins. Objects are short-lived, so each instance starts at a random row. The clock is random enough. */
+  /**
+   * The row after which a check begins. Objects are short-lived, so each instance starts at a random row. The
+   * clock is random enough.
+   */
   #start(commitIndex: Index): Index {
     const last = this.#last;
     if (last !== null && last.checked < this.#passEnd) return last.checked;

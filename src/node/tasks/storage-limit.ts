@@ -26,8 +26,8 @@ interface Hints {
 }
 
 /**
- * Decides at the leader whether the members have space for an entry. Among the members that keep up, the fullest one counts: no
- * member may get so full that it can't write an entry that frees storage.
+ * Decides at the leader whether the members have space for an entry. Among the members that keep up, the
+ * fullest one counts: no member may get so full that it can't write an entry that frees storage.
  */
 export class StorageLimit implements BackgroundTask {
   /** Measures the storage of this node. */
@@ -38,8 +38,8 @@ export class StorageLimit implements BackgroundTask {
   readonly #reserveBytes: number;
   readonly #keeper: BallastKeeper | null;
   /**
-   * Peers whose last report said that they are exhausted. The sizes of peers are forgotten in a sleep, but this set must be kept,
-   * because these peers have no reserve.
+   * Peers whose last report said that they are exhausted. The sizes of peers are forgotten in a sleep, but
+   * this set must be kept, because these peers have no reserve.
    */
   readonly #exhausted: Set<NodeId>;
   /** The bytes that this node has freed since its last sleep, while peers were exhausted. */
@@ -66,7 +66,10 @@ export class StorageLimit implements BackgroundTask {
     return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
-  /** Called after each cycle's writes. An exhausted node also calls it before a cycle, because there may be space again. */
+  /**
+   * Called after each cycle's writes. An exhausted node also calls it before a cycle, because there may be
+   * space again.
+   */
   review(now: number): void {
     const before = this.gauge.bytes;
     this.gauge.review();
@@ -121,7 +124,10 @@ export class StorageLimit implements BackgroundTask {
     return this.bytes > this.highWaterMark - this.#reserveBytes;
   }
 
-  /** The size at which records are refused. A full storage stays full until it has space for more than one batch. */
+  /**
+   * The size at which records are refused. A full storage stays full until it has space for more than one
+   * batch.
+   */
   get #limit(): number {
     return this.highWaterMark - (this.#isFull ? this.#reserveBytes / 8 : 0);
   }
@@ -152,7 +158,9 @@ function isGrowth(entry: LogEntry, logs: LogView): boolean {
   return entry.kind === "create" || batchOf(entry) !== null;
 }
 
-/** The size of this node's storage. Reading it costs an SQL statement, so it is estimated between two reads. */
+/**
+ * The size of this node's storage. Reading it costs an SQL statement, so it is estimated between two reads.
+ */
 class Gauge {
   readonly #storage: Pick<Storage, "size">;
   readonly #stepBytes: number;
@@ -196,7 +204,10 @@ class Gauge {
 const BALLAST_SHARE = 1 / 8;
 /** The smallest ballast, bytes. */
 const BALLAST_BYTES_MIN = 131_072;
-/** Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be 1 MiB. */
+/**
+ * Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be
+ * 1 MiB.
+ */
 const BATCH_SPACE_BYTES = 2_097_152;
 /** The largest ballast, bytes: as much as a leader can have in flight. */
 const BALLAST_BYTES_MAX = 16_777_216;
@@ -205,8 +216,8 @@ const BALLAST_BYTES_MAX = 16_777_216;
 const RETRY_MS = 60_000;
 
 /**
- * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then drops its ballast,
- * and counts as full until it can write the ballast again.
+ * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then
+ * drops its ballast, and counts as full until it can write the ballast again.
  */
 class BallastKeeper {
   readonly #ballast: Ballast;
@@ -231,8 +242,8 @@ class BallastKeeper {
   }
 
   /**
-   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may need that space to
-   * vote.
+   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may
+   * need that space to vote.
    */
   leaderless(): void {
     if (this.#held !== null) this.#ballast.touch();

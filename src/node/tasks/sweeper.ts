@@ -16,8 +16,9 @@ interface Hints {
 }
 
 /**
- * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at a time, in
- * turn, while the shard is awake. No request depends on it: the leader checks a log's expiry at every request.
+ * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at
+ * a time, in turn, while the shard is awake. No request depends on it: the leader checks a log's expiry at
+ * every request.
  */
 export class Sweeper implements BackgroundTask {
   readonly #deps: NodeDeps;

@@ -12,7 +12,10 @@ import { StorageLimit } from "./storage-limit.ts";
 import { Sweeper } from "./sweeper.ts";
 import type { BackgroundTask } from "./task.ts";
 
-/** Makes a node's background tasks, in the order in which they run. Those that other code calls are also returned by name. */
+/**
+ * Makes a node's background tasks, in the order in which they run. Those that other code calls are also
+ * returned by name.
+ */
 export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, quotas: Quotas) {
   const { archive } = deps.host;
   const placement = new Placement(deps);

@@ -4,8 +4,8 @@ import type { WriterOptions } from "../../protocol/platform/node-options.ts";
 type Counts = Map<NodeId, number>;
 
 /**
- * Counts appends by the member that is nearest to their client, in fixed windows from `now` on. It has no timer: a window ends
- * with the first call after its end.
+ * Counts appends by the member that is nearest to their client, in fixed windows from `now` on. It has no
+ * timer: a window ends with the first call after its end.
  */
 export class Writers {
   readonly #options: WriterOptions;

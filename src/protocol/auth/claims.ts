@@ -4,7 +4,9 @@ import * as z from "../http/zod.ts";
 const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).meta({ description });
 
-/** The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed. */
+/**
+ * The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed.
+ */
 export const limitsSchema = z
   .strictObject({
     appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),

@@ -4,15 +4,20 @@ import { ProblemError } from "../http/problem.ts";
 /** What a caller may do, as a site's own `authorize` says it. */
 export interface Permissions {
   /**
-   * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and manages
-   * the cluster. No action includes another.
+   * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and
+   * manages the cluster. No action includes another.
    */
   readonly actions: readonly ("read" | "append" | "admin")[];
   /** The permissions are for logs whose names begin with this prefix; `""`: for all logs. */
   readonly prefix: string;
-  /** When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end then. */
+  /**
+   * When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end
+   * then.
+   */
   readonly expiresAt?: number | null;
-  /** What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
+  /**
+   * What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md.
+   */
   readonly limits?: Partial<TenantLimits>;
 }
 
@@ -34,8 +39,9 @@ export function assertAllowed(grant: Grant, action: Action, log: string): void {
 }
 
 /**
- * A fork shows its source's records, so its creator must be allowed to read the source. The route has already checked `admin` on
- * the fork's own name. A later read needs `read` only on the fork's name. Throws the problem `forbidden`.
+ * A fork shows its source's records, so its creator must be allowed to read the source. The route has already
+ * checked `admin` on the fork's own name. A later read needs `read` only on the fork's name. Throws the
+ * problem `forbidden`.
  */
 export function assertMayFork(grant: Grant, source: string): void {
   assertAllowed(grant, "read", source);

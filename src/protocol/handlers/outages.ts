@@ -1,6 +1,8 @@
 let count = 0;
 
-/** How many attempts of the Worker's own client in this isolate have found the cluster unavailable or full. */
+/**
+ * How many attempts of the Worker's own client in this isolate have found the cluster unavailable or full.
+ */
 export const outages = (): number => count;
 
 export function countOutage({ status }: { readonly status: number | null }): void {

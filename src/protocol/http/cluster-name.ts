@@ -1,7 +1,9 @@
 import type { Vars } from "../platform/vars.ts";
 import { ProblemError } from "./problem.ts";
 
-/** A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster. */
+/**
+ * A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster.
+ */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 export const CLUSTER_NAME_RULE = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
 

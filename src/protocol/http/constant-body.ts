@@ -3,8 +3,8 @@ const utf8 = new TextEncoder();
 const encoded = new Map<string, Uint8Array>();
 
 /**
- * The body of a large text that is a part of the program, after the short text `before`. Anybody may ask for such a text, and
- * nobody pays for it. So all readers share one copy, which is kept for good.
+ * The body of a large text that is a part of the program, after the short text `before`. Anybody may ask for
+ * such a text, and nobody pays for it. So all readers share one copy, which is kept for good.
  */
 export function constantBody(text: string, before = ""): ReadableStream<Uint8Array> {
   const bytes = encoded.get(text) ?? utf8.encode(text);

@@ -1,14 +1,14 @@
 import { HEADERS_MAX } from "../../core/log/limits.ts";
 
 /**
- * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the values can be stored as
- * they were sent. The scanner takes linear time, and builds no values. Each function named `…End` returns the position after its
- * part, or `NONE`.
+ * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the
+ * values can be stored as they were sent. The scanner takes linear time, and builds no values. Each function
+ * named `…End` returns the position after its part, or `NONE`.
  */
 
 /**
- * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate pair, which UTF-8 can't
- * hold.
+ * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate
+ * pair, which UTF-8 can't hold.
  */
 export const NONE = -1;
 
@@ -86,7 +86,8 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
   let at = start;
   for (; at + 4 <= end; at += 4) {
     const word = view.getInt32(at, true);
-    // Subtracting sets the highest bit of a byte that was too small. XOR turns a quote, or a backslash, into zero.
+    // Subtracting sets the highest bit of a byte that was too small. XOR turns a quote, or a backslash, into
+    // zero.
     const small =
       (word - 0x2020_2020) | ((word ^ 0x2222_2222) - 0x0101_0101) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
     if ((small & ~word & 0x8080_8080) !== 0) break;
@@ -94,7 +95,10 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
   return plainEnd(bytes, at, end);
 }
 
-/** The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of escapes. */
+/**
+ * The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of
+ * escapes.
+ */
 function escapeEnd(bytes: Uint8Array, at: number): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
   const unit = codeUnitAt(bytes, at);
@@ -117,7 +121,8 @@ function codeUnitAt(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * The end of the array or object at `start`, whose last character is `close`. `partEnd` gives the end of an element or a member.
+ * The end of the array or object at `start`, whose last character is `close`. `partEnd` gives the end of an
+ * element or a member.
  */
 export function partsEnd(
   bytes: Uint8Array,
@@ -199,8 +204,9 @@ export interface ScannedObject {
 }
 
 /**
- * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, as the end of a sentence. No name
- * may occur twice in the record or in its headers, because `JSON.parse` would drop its first value.
+ * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, as the end of
+ * a sentence. No name may occur twice in the record or in its headers, because `JSON.parse` would drop its
+ * first value.
  */
 export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
   const record = scanObject(bytes, start);
@@ -230,7 +236,10 @@ function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
   return end === NONE ? fault : { starts, end, member };
 }
 
-/** The end of the object at `start`. `take` gets each member's name and the start of its value, and returns the value's end. */
+/**
+ * The end of the object at `start`. `take` gets each member's name and the start of its value, and returns
+ * the value's end.
+ */
 export function membersEnd(
   bytes: Uint8Array,
   start: number,

@@ -11,7 +11,9 @@ import { producerIdPattern } from "./producer-id.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
 
-/** A non-negative integer in canonical decimal form: no sign, no leading zero, no fraction, at most 2^53 - 1. */
+/**
+ * A non-negative integer in canonical decimal form: no sign, no leading zero, no fraction, at most 2^53 - 1.
+ */
 export function naturalParameter(min = 0, max: number = Number.MAX_SAFE_INTEGER) {
   return z
     .string()

@@ -27,14 +27,15 @@ export function isUtf8(bytes: Uint8Array): boolean {
 }
 
 /**
- * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value or a name, which
- * takes up to a hundred times the memory of its text. A batch within its limits has fewer such characters.
+ * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value
+ * or a name, which takes up to a hundred times the memory of its text. A batch within its limits has fewer
+ * such characters.
  */
 const DELIMITERS_MAX = BATCH_BYTES_MAX;
 
 /**
- * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem `invalid-body`, also if the
- * values would not fit into memory.
+ * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem
+ * `invalid-body`, also if the values would not fit into memory.
  */
 export function parseJson(
   text: string,

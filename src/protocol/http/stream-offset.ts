@@ -9,8 +9,8 @@ const DIGITS = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
- * The offset of a position, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text stop within a record so
- * as not to split a character.
+ * The offset of a position, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text
+ * stop within a record so as not to split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {
   return [seq, byte].map((number) => String(number).padStart(DIGITS, "0")).join("_");

@@ -39,7 +39,10 @@ export function invalidParameter(part: Part, name: string, message: string): Pro
   return invalidRequest(part, [{ path: [name], message }]);
 }
 
-/** The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is one. */
+/**
+ * The problem for a body that its schema refuses. `record` is the position of the faulty record, if there is
+ * one.
+ */
 export function invalidBody(issues: readonly Issue[], record?: number): ProblemError {
   return invalidRequest("body", issues, record === undefined ? {} : { record });
 }

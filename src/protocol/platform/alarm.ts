@@ -1,7 +1,8 @@
 /**
- * The one alarm of an object, as the node in memory knows it. Setting it is a billed write, so it is only ever moved earlier. If
- * it fires too soon, it finds nothing due and is set again. If it is more than `lostAfterMs` late, it counts as lost, because the
- * platform eventually gives up on an alarm. Then the next event sets it again.
+ * The one alarm of an object, as the node in memory knows it. Setting it is a billed write, so it is only
+ * ever moved earlier. If it fires too soon, it finds nothing due and is set again. If it is more than
+ * `lostAfterMs` late, it counts as lost, because the platform eventually gives up on an alarm. Then the next
+ * event sets it again.
  */
 export class Alarm {
   readonly #set: (at: number) => void;

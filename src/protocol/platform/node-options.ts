@@ -15,8 +15,8 @@ const defaults = {
 };
 
 /**
- * Constants that a test may change, so that it need not wait for minutes or write gigabytes. A variable of the same name does that,
- * but only on a local cluster: a deployed node ignores it.
+ * Constants that a test may change, so that it need not wait for minutes or write gigabytes. A variable of
+ * the same name does that, but only on a local cluster: a deployed node ignores it.
  */
 export const testKnobs = [
   "TIMBERLINE_HEARTBEAT_MS",
@@ -45,7 +45,9 @@ export type NodeVars = {
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** How long a leader has to answer a follower's ping, ms: see `FailureDetector`. */
   readonly pingMs: number;
-  /** Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32). */
+  /**
+   * Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32).
+   */
   readonly writesForReads: boolean;
   /** Preferred regions of the leader, the best first. */
   readonly leaderRegions: readonly string[];
@@ -81,7 +83,10 @@ export const defaultDiscovery: DiscoveryOptions = {
 /** A new node takes about 100 kB. */
 const STORAGE_BYTES_MIN = 1_000_000;
 
-/** Leadership moves to a member that carries this many windows. After a move it stays for twice as many windows. */
+/**
+ * Leadership moves to a member that carries this many windows. After a move it stays for twice as many
+ * windows.
+ */
 const WRITERS_WINDOWS = 6;
 
 /** Two heartbeats in a row may be lost or late without an election: see decision 13. */
@@ -159,7 +164,10 @@ export function tenantQuotaOf(vars: NodeVars): number {
   throw new ProblemError("misconfigured", detail);
 }
 
-/** What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's storage. */
+/**
+ * What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's
+ * storage.
+ */
 function freeShare({ TIMBERLINE_REGIONS = "", TIMBERLINE_SHARDS }: NodeVars): number {
   const nodes = (listOf(TIMBERLINE_REGIONS).length || 3) * Math.max(1, Number(TIMBERLINE_SHARDS) || 1);
   return Math.min(platformBytes.free, Math.floor(platformBytes.freeAccount / nodes));
@@ -234,7 +242,8 @@ export interface WriterOptions {
   /** How many windows in a row one member must carry. */
   readonly windows: number;
   /**
-   * A member carries a window if it has more than this share of the appends. At least 0.5, so that two members can't take turns.
+   * A member carries a window if it has more than this share of the appends. At least 0.5, so that two
+   * members can't take turns.
    */
   readonly share: number;
   /** A window with fewer appends does not count. */
@@ -257,10 +266,15 @@ export interface DiscoveryOptions {
 
 /** When a shard splits by itself. */
 export interface SplitOptions {
-  /** A shard does not split by itself if the cluster could then have more shards than this. 1: it never does. */
+  /**
+   * A shard does not split by itself if the cluster could then have more shards than this. 1: it never does.
+   */
   readonly shardsMax: number;
   /** The load threshold. */
   readonly writesPerSecond: number;
-  /** How long load or storage must be over its threshold, ms. A split that makes no progress for this long is cancelled. */
+  /**
+   * How long load or storage must be over its threshold, ms. A split that makes no progress for this long is
+   * cancelled.
+   */
   readonly afterMs: number;
 }

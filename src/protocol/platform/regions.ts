@@ -41,7 +41,10 @@ export const isJurisdiction = (name: string): name is Jurisdiction => Object.has
 
 const radians = (degrees: number): number => (degrees * Math.PI) / 180;
 
-/** How far a region is from a location, as half of their central angle (the haversine formula). Unknown regions are the farthest. */
+/**
+ * How far a region is from a location, as half of their central angle (the haversine formula). Unknown
+ * regions are the farthest.
+ */
 export function distance(region: string, from: GeoLocation): number {
   if (!isRegion(region)) return Number.POSITIVE_INFINITY;
   const to = locations[region];

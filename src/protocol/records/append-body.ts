@@ -117,7 +117,9 @@ function ndjsonBatch(text: string): readonly RawRecord[] {
   return withinLimits(records);
 }
 
-/** The lines that are not blank, with their numbers, from 1. Throws `too-large` before it has read too many. */
+/**
+ * The lines that are not blank, with their numbers, from 1. Throws `too-large` before it has read too many.
+ */
 function filledLines(text: string): readonly { readonly number: number; readonly text: string }[] {
   const lines = [];
   for (let start = 0, number = 1; start < text.length; number += 1) {
@@ -185,8 +187,8 @@ function hinted({ kind, message, options }: ProblemError, hint: string): Problem
 const LENGTH_BYTES = 4;
 
 /**
- * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if it is UTF-8.
- * Changes `body`. Throws `invalid-body` and `too-large`.
+ * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if
+ * it is UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
  */
 function framedBatch(body: Uint8Array): SentBatch {
   const sizes = takeSizes(body);
@@ -204,7 +206,10 @@ function framedBatch(body: Uint8Array): SentBatch {
   return { ...batch.finish(), contentType: null };
 }
 
-/** The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all records are UTF-8. */
+/**
+ * The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all
+ * records are UTF-8.
+ */
 function takeSizes(body: Uint8Array): readonly number[] {
   const view = viewOf(body);
   const sizes: number[] = [];

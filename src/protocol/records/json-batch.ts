@@ -23,8 +23,9 @@ import {
 import { mediaTypes } from "../http/media-type.ts";
 
 /**
- * The fast path of appends: it copies records from JSON (valid UTF-8) into a batch, without parsing them. It knows only the
- * common forms, and returns null for wrong or unusual JSON. After a null, the schema reads the records, and says what is wrong.
+ * The fast path of appends: it copies records from JSON (valid UTF-8) into a batch, without parsing them. It
+ * knows only the common forms, and returns null for wrong or unusual JSON. After a null, the schema reads the
+ * records, and says what is wrong.
  */
 
 /** A batch, and the media type of all its records: a log of JSON accepts only JSON values. */
@@ -41,8 +42,9 @@ const names = {
 };
 
 /**
- * Takes the member `records` out of an object. `rest` is the object's text with `[]` in place of the records; it is not checked.
- * `onParsed` gets the number of values that still had to be parsed: headers, and texts with escapes.
+ * Takes the member `records` out of an object. `rest` is the object's text with `[]` in place of the records;
+ * it is not checked. `onParsed` gets the number of values that still had to be parsed: headers, and texts
+ * with escapes.
  */
 export function liftRecords(
   bytes: Uint8Array,

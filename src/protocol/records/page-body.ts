@@ -13,7 +13,9 @@ const framingBytes: Readonly<Record<ManyFormat, number>> = { json: 72, ndjson: 7
 
 const NEWLINE = 0x0a;
 
-/** The records of a page in a format, between the texts `before` and `after`. In JSON, commas separate them. */
+/**
+ * The records of a page in a format, between the texts `before` and `after`. In JSON, commas separate them.
+ */
 export function pageBytes(
   page: PageRecords,
   format: ManyFormat,
@@ -74,8 +76,8 @@ interface SequencedRecord {
 type PageRecords = Pick<PageResult, "batches" | "from" | "next">;
 
 /**
- * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold records outside the
- * page. In a fork, a batch may hold more records than its `count`.
+ * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold
+ * records outside the page. In a fork, a batch may hold more records than its `count`.
  */
 export function eachRecord(
   { batches, from, next }: PageRecords,
@@ -121,8 +123,8 @@ const noBytes = new Uint8Array();
 const SPACE = 0x20;
 
 /**
- * Writes records as JSON, from stored bytes to bytes. A JSON value is given as it was sent, so it may have line ends, but only
- * between its tokens.
+ * Writes records as JSON, from stored bytes to bytes. A JSON value is given as it was sent, so it may have
+ * line ends, but only between its tokens.
  */
 export class RecordJson {
   readonly #out: ByteWriter;

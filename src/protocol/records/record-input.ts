@@ -67,14 +67,20 @@ export function bytesRecord(value: Uint8Array): RawRecord {
 /** The value of `json` in a record, as it was sent. Null: the record has none. */
 export type JsonSource = Uint8Array | null;
 
-/** The source of the record in a line of valid JSON. `at` is its position in the batch. Throws the problem `invalid-body`. */
+/**
+ * The source of the record in a line of valid JSON. `at` is its position in the batch. Throws the problem
+ * `invalid-body`.
+ */
 export function lineSource(line: string, at: number): JsonSource {
   const record = scanRecord(utf8.encode(line));
   if (typeof record === "string") throw invalidRecord(at, record);
   return record.member("json");
 }
 
-/** The sources of the records in `{"records":[…]}`. The schema must have accepted `text`. Throws the problem `invalid-body`. */
+/**
+ * The sources of the records in `{"records":[…]}`. The schema must have accepted `text`. Throws the problem
+ * `invalid-body`.
+ */
 export function batchSources(text: string): readonly JsonSource[] {
   const bytes = utf8.encode(text);
   const sources: JsonSource[] = [];
@@ -91,7 +97,8 @@ export function batchSources(text: string): readonly JsonSource[] {
     lists += 1;
     return lists === 1 && bytes[at] === OPEN_ARRAY ? partsEnd(bytes, at, CLOSE_ARRAY, recordEnd) : NONE;
   });
-  // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs twice.
+  // The schema has checked the last value of each name. So the scanner can only fail here if a name occurs
+  // twice.
   if (end === NONE) throw new ProblemError("invalid-body", 'The body has "records", or another name, twice.');
   return sources;
 }

@@ -112,8 +112,8 @@ const request = z.union([
 ]);
 
 /**
- * Parses a client's message. Null: its subject is not known, or it is long and not an append. `onParsed` gets the number of
- * values that had to be parsed.
+ * Parses a client's message. Null: its subject is not known, or it is long and not an append. `onParsed` gets
+ * the number of values that had to be parsed.
  */
 export function parseMessage(
   text: string,
@@ -169,8 +169,8 @@ interface PlainAppend {
 }
 
 /**
- * Whether a message is a valid plain append whose `records` are empty. Almost all messages are such appends. Checking one with
- * the schema would take a third of the time that is needed to read it.
+ * Whether a message is a valid plain append whose `records` are empty. Almost all messages are such appends.
+ * Checking one with the schema would take a third of the time that is needed to read it.
  */
 function isPlainAppend(value: unknown): value is PlainAppend {
   if (!isObject(value)) return false;

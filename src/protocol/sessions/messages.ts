@@ -35,7 +35,10 @@ interface ReaderOutput {
 /** The format of a reader's output. */
 export interface ReaderFormat {
   records(reader: number, page: PageResult): ReaderOutput;
-  /** Says that the reader has sent what the log had when the reader began. Absent: the client sees that from `log_tail`. */
+  /**
+   * Says that the reader has sent what the log had when the reader began. Absent: the client sees that from
+   * `log_tail`.
+   */
   readonly caughtUp?: (next: number) => Uint8Array;
   /** The last message of a reader. Null: it ends without one. */
   end(
@@ -46,8 +49,9 @@ export interface ReaderFormat {
 }
 
 /**
- * The message that follows a page with which a reader reaches `catchUpTo`, the end that its log had when it began. Undefined: the page
- * ends before that, the reader has caught up earlier and has no `catchUpTo`, or the format has no such message.
+ * The message that follows a page with which a reader reaches `catchUpTo`, the end that its log had when it
+ * began. Undefined: the page ends before that, the reader has caught up earlier and has no `catchUpTo`, or
+ * the format has no such message.
  */
 export function caughtUpAfter(
   format: ReaderFormat,
@@ -87,7 +91,9 @@ const eventFormat: ReaderFormat = {
   },
 };
 
-/** A watch fires once: its message uses all of its credit. Of the ends of its reader, it names only a move. */
+/**
+ * A watch fires once: its message uses all of its credit. Of the ends of its reader, it names only a move.
+ */
 const watchFormat: ReaderFormat = {
   records: () => ({ message: "changed", bytes: 1 }),
   end: (_reader, { kind }) => (kind === "moved" ? kind : null),
@@ -103,8 +109,8 @@ export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
- * The message for each page, for only one reader number, because most sessions use the same number. Messages for other numbers are
- * not kept, because there may be thousands.
+ * The message for each page, for only one reader number, because most sessions use the same number. Messages
+ * for other numbers are not kept, because there may be thousands.
  */
 const messages = new WeakMap<PageResult, { readonly reader: number; readonly output: ReaderOutput }>();
 const texts = new WeakMap<PageResult, { readonly text: string; readonly bytes: number }>();
@@ -130,7 +136,10 @@ function pageText(page: PageResult): { readonly text: string; readonly bytes: nu
   return { text: `${decoder.decode(sent)}${sent.length}}`, bytes: sent.length };
 }
 
-/** A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to continue. */
+/**
+ * A page as events. Each id is the sequence number after the record, so that `Last-Event-ID` says where to
+ * continue.
+ */
 function pageEvents(page: PageResult): Uint8Array {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
   if (page.snapshot)

@@ -8,11 +8,14 @@ import type { RequestHeader } from "../transport/requests.ts";
 export const SESSION_PROTOCOL = "timberline.v1";
 
 /**
- * The limits of a session and of its messages. `session.ts`, `input.ts` and `live-readers.ts` enforce them. What a client leaves unread
- * is limited for each tenant, not for each socket: see `unread.ts`.
+ * The limits of a session and of its messages. `session.ts`, `input.ts` and `live-readers.ts` enforce them.
+ * What a client leaves unread is limited for each tenant, not for each socket: see `unread.ts`.
  */
 export const sessionLimits = {
-  /** The most unanswered requests. They go to the leader together, so many small ones cost little more than a few. */
+  /**
+   * The most unanswered requests. They go to the leader together, so many small ones cost little more than a
+   * few.
+   */
   requests: 256,
   /** Characters of their messages together. */
   characters: 8_388_608,
@@ -48,17 +51,24 @@ export const closeCodes = {
 } as const;
 
 /**
- * The purpose of a socket. `session`: appends and live readers. `follow`: one live reader of a client. `events`: one live reader that the Worker
- * turns into server-sent events. `watch`: one live reader that only tells the Worker of a change.
+ * The purpose of a socket. `session`: appends and live readers. `follow`: one live reader of a client.
+ * `events`: one live reader that the Worker turns into server-sent events. `watch`: one live reader that only
+ * tells the Worker of a change.
  */
 export type SocketKind = "session" | "follow" | "events" | "watch";
 
-/** What never changes about a socket. Its requests carry the tenant, limits and trace of the request that opened it. */
+/**
+ * What never changes about a socket. Its requests carry the tenant, limits and trace of the request that
+ * opened it.
+ */
 export interface SocketContext extends Omit<RequestHeader, "slot"> {
   readonly kind: SocketKind;
   /** The name of the cluster, as problems have it. */
   readonly cluster: string;
-  /** Only for a session that an alias has led to its shard: the name that the client chose, and the alias's slot. */
+  /**
+   * Only for a session that an alias has led to its shard: the name that the client chose, and the alias's
+   * slot.
+   */
   readonly alias?: { readonly log: string; readonly slot: number };
   /** The path that leads to the API, for the types of problems. */
   readonly prefix?: string;
@@ -87,7 +97,9 @@ export interface SessionState extends SocketContext {
 /** The reader's number, if a socket has only one live reader. */
 export const ONLY_READER = 0;
 
-/** The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once. */
+/**
+ * The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once.
+ */
 export const readerOf = ({ kind, tenant = "" }: SocketContext): string => (kind === "watch" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
@@ -102,13 +114,18 @@ export interface ReaderPosition {
   readonly log: LogId;
   /** The next record that is wanted. */
   readonly next: Seq;
-  /** Bytes that may still be sent, as `LiveReader.send` counts them; below 0 if the last page exceeded the credit. */
+  /**
+   * Bytes that may still be sent, as `LiveReader.send` counts them; below 0 if the last page exceeded the
+   * credit.
+   */
   readonly credit: number;
   /** A node can serve the live reader only once it knows that this index is committed. */
   readonly minIndex: Index;
   /** The next page begins with the log's snapshot, as it is then. */
   readonly awaitsSnapshot?: true;
-  /** The log's tail when the live reader began. Absent once everything before it was sent: it has caught up. */
+  /**
+   * The log's tail when the live reader began. Absent once everything before it was sent: it has caught up.
+   */
   readonly catchUpTo?: Seq;
   /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
   readonly stalledAt: number | null;

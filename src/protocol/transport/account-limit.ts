@@ -1,7 +1,7 @@
 /**
- * The limits of a Cloudflare account: four daily amounts of the free plan, and the spending limit. Only an error's message
- * tells them apart. Sources (2026-12-25): https://developers.cloudflare.com/durable-objects/platform/pricing/ and
- * …/spend-management/.
+ * The limits of a Cloudflare account: four daily amounts of the free plan, and the spending limit. Only an
+ * error's message tells them apart. Sources (2026-12-25):
+ * https://developers.cloudflare.com/durable-objects/platform/pricing/ and …/spend-management/.
  */
 export const accountLimits = ["requests", "duration", "rows-read", "rows-written", "spending"] as const;
 

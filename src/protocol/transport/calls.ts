@@ -33,7 +33,10 @@ export const paths = {
   socket: "/socket",
 } as const;
 
-/** A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays broken. */
+/**
+ * A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays
+ * broken.
+ */
 export interface NodeLink extends CallLimits {
   /** The node's name, for errors. */
   readonly name: string;
@@ -66,8 +69,9 @@ export function stubOf(
 }
 
 /**
- * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments can share a bucket
- * even if their clusters have the same name. All shards of a cluster have the same prefix, so that a split moves no object.
+ * The prefix of a cluster's objects in the archive. Object ids differ between deployments, so two deployments
+ * can share a bucket even if their clusters have the same name. All shards of a cluster have the same prefix,
+ * so that a split moves no object.
  */
 export function archivePrefix(nodes: DurableObjectNamespace, shard: string): string {
   const cluster = clusterNameOf(shard);
@@ -93,9 +97,9 @@ export async function sendMessages(
 const clocks = new Clocks();
 
 /**
- * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock. Throws
- * `TransportError` if the request may have been executed. A limit of the account is always a `Failure`, so that a node
- * can pass it on.
+ * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock.
+ * Throws `TransportError` if the request may have been executed. A limit of the account is always a
+ * `Failure`, so that a node can pass it on.
  */
 export function askNode<R extends Request>(
   link: NodeLink,
@@ -134,7 +138,10 @@ export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress):
   return control(nodes, address, paths.status);
 }
 
-/** Gives a node its identity; it stays silent. False if it has another identity already. Throws `TransportError`. */
+/**
+ * Gives a node its identity; it stays silent. False if it has another identity already. Throws
+ * `TransportError`.
+ */
 export async function prepareNode(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -166,8 +173,9 @@ export function askBootstrapRecord(
 }
 
 /**
- * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node or holds a bootstrap record. Null: it knows
- * of no cluster. Such an object stores `pin`, if there is one, and never becomes a node. Throws `TransportError`.
+ * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node
+ * or holds a bootstrap record. Null: it knows of no cluster. Such an object stores `pin`, if there is one,
+ * and never becomes a node. Throws `TransportError`.
  */
 export function jurisdictionAt(
   nodes: DurableObjectNamespace,
@@ -178,8 +186,8 @@ export function jurisdictionAt(
 }
 
 /**
- * Erases all that an object holds. The first call restarts a node, so only the second call gets an answer. Throws
- * `TransportError`.
+ * Erases all that an object holds. The first call restarts a node, so only the second call gets an answer.
+ * Throws `TransportError`.
  */
 export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddress): Promise<void> {
   const erase = () => control(nodes, address, paths.erase);
@@ -187,8 +195,8 @@ export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddr
 }
 
 /**
- * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts. Otherwise it gives the
- * reason. Throws `TransportError`.
+ * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts.
+ * Otherwise it gives the reason. Throws `TransportError`.
  */
 export async function openSocket(
   nodes: DurableObjectNamespace,
@@ -203,7 +211,10 @@ export async function openSocket(
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), { after });
 }
 
-/** Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its storage too. */
+/**
+ * Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its
+ * storage too.
+ */
 export async function requestAbort(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -255,7 +266,10 @@ export function pathOf({ url }: globalThis.Request): string {
 
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;
 
-/** A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the call. */
+/**
+ * A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the
+ * call.
+ */
 const BYTES_MAX = 2_048;
 
 const HEADER = "Short-Body";

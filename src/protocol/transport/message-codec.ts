@@ -27,8 +27,8 @@ const fault: Codec<Fault> = {
 const entries = listOf({ write: packEntry, read: unpackEntry });
 
 /**
- * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields. So the order of the
- * types and of their fields is part of the wire format: add only at the end.
+ * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields.
+ * So the order of the types and of their fields is part of the wire format: add only at the end.
  */
 const layouts: Layouts = {
   PreVote: { lastIndex: index, lastTerm: number, configurationIndex: index },
@@ -99,8 +99,8 @@ export const encodeMessages = (messages: readonly Message[], packer = pack): Uin
   packer(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
 
 /**
- * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are ignored. The data of
- * entries are views on `body`. Throws `CodecError`.
+ * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are
+ * ignored. The data of entries are views on `body`. Throws `CodecError`.
  */
 export const decodeMessages = (body: Uint8Array): Message[] =>
   unpack(body).map((packed) => codecAt(toNatural(toList(packed)[0])).read(packed));

@@ -3,8 +3,9 @@ import type { QueryResult } from "./requests.ts";
 import { type After, Clock } from "./time.ts";
 
 /**
- * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock stands still while code
- * runs, so nothing can be measured. A write also pays for its messages to the other nodes.
+ * What work costs an object, in milliseconds of processor time. These are estimates: the platform's clock
+ * stands still while code runs, so nothing can be measured. A write also pays for its messages to the other
+ * nodes.
  */
 export const costMs = {
   request: 1,
@@ -40,7 +41,9 @@ interface RateBalance {
 
 /** What a `RateLimiter` needs from its object. */
 export interface RateLimiterParts {
-  /** The part of the object's time that one tenant gets while others use the object too: above 0, at most 1. */
+  /**
+   * The part of the object's time that one tenant gets while others use the object too: above 0, at most 1.
+   */
   readonly quota: number;
   /** Ms since the epoch. */
   now(): number;
@@ -50,8 +53,9 @@ export interface RateLimiterParts {
 }
 
 /**
- * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm, ITU-T I.371). Work
- * beyond a tenant's quota waits. A refusal would not help: the next attempt would come at once, and cost as much.
+ * Shares the time of one object between tenants, by virtual scheduling (the generic cell rate algorithm,
+ * ITU-T I.371). Work beyond a tenant's quota waits. A refusal would not help: the next attempt would come at
+ * once, and cost as much.
  *
  * The tenant `""` owns the whole cluster, and never waits.
  */
@@ -109,7 +113,10 @@ export class RateLimiter {
     return tenant !== "" && ((this.#accounts.get(tenant)?.turns.size ?? 0) > 0 || this.waitMs(tenant) > 0);
   }
 
-  /** Runs `work` later, after the tenant's earlier work and within its quota. Returns a function that cancels it. */
+  /**
+   * Runs `work` later, after the tenant's earlier work and within its quota. Returns a function that cancels
+   * it.
+   */
   wait(tenant: string, work: () => void): () => void {
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, this.#clock.now());
     const { turns } = account;
@@ -185,8 +192,9 @@ const rowsCostMs = (rows: readonly Uint8Array[]): number =>
   rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
 
 /**
- * Permits (for requests, sockets or bytes) that tenants share, by one rule: a tenant never takes more than it leaves free. So a tenant that is alone
- * gets half. However much the others hold, the next tenant can take half of the rest.
+ * Permits (for requests, sockets or bytes) that tenants share, by one rule: a tenant never takes more than it
+ * leaves free. So a tenant that is alone gets half. However much the others hold, the next tenant can take
+ * half of the rest.
  */
 export class PermitPool {
   readonly #size: number;

@@ -20,11 +20,15 @@ export interface NodeCall {
   readonly timeoutMs: number;
   /** The request comes from a peer, and must not be forwarded again. */
   readonly forwarded: boolean;
-  /** The caller routes by the members of this configuration. Null if it does not need to know of newer ones. */
+  /**
+   * The caller routes by the members of this configuration. Null if it does not need to know of newer ones.
+   */
   readonly knownIndex: Index | null;
 }
 
-/** Requests and answers travel as maps, so that a later version can add a field, which this version ignores. */
+/**
+ * Requests and answers travel as maps, so that a later version can add a field, which this version ignores.
+ */
 export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packer([call]);
 
 /** Decodes what `encodeCall` gave. Throws `CodecError`. */
@@ -46,8 +50,8 @@ export function encodeReply({ answer, members, arrivedAt, shards }: DatedReply):
 }
 
 /**
- * The answer without most records that lie outside its page: one record of a large batch should not travel with all the others.
- * This happens last, so that the tenant has paid for all that the node read.
+ * The answer without most records that lie outside its page: one record of a large batch should not travel
+ * with all the others. This happens last, so that the tenant has paid for all that the node read.
  */
 function narrowed(answer: Answer): Answer {
   if (answer.kind !== "result" || answer.result.kind !== "page") return answer;

@@ -14,8 +14,9 @@ import type { HandlerAnswer, HandlerRequest, IdleAnswer, IdleRequest } from "./h
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
- * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached. The region of a
- * removed node may be unknown, and is then empty. Such a node needs no hint, because it was placed already.
+ * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached.
+ * The region of a removed node may be unknown, and is then empty. Such a node needs no hint, because it was
+ * placed already.
  */
 export interface NodeAddress {
   readonly shard: string;
@@ -29,13 +30,13 @@ export type Request = RequestHeader &
     | CommandRequest
     | CommandsRequest
     /**
-     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). It has no `asker` if it
-     * only wakes the leader. `mayWrite`: see `Raft.writeForReads`.
+     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). It has
+     * no `asker` if it only wakes the leader. `mayWrite`: see `Raft.writeForReads`.
      */
     | { readonly kind: "read-index"; readonly mayWrite?: true }
     /**
-     * Asks a node who leads. If that leader is among the `suspects`, a follower pings it first. The ping is such a request too, and
-     * makes the leader send heartbeats. Otherwise the request wakes nobody.
+     * Asks a node who leads. If that leader is among the `suspects`, a follower pings it first. The ping is
+     * such a request too, and makes the leader send heartbeats. Otherwise the request wakes nobody.
      */
     | { readonly kind: "leader" }
     | TransferRequest
@@ -54,13 +55,16 @@ export type Request = RequestHeader &
 export interface RequestHeader {
   /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
   readonly traceparent?: string;
-  /** The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the whole cluster. */
+  /**
+   * The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the
+   * whole cluster.
+   */
   readonly tenant?: string;
   /** The limits in the request's token. */
   readonly limits?: TenantLimits;
   /**
-   * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A request that can't
-   * create a log may name any slot of a shard, to look for its log there.
+   * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A
+   * request that can't create a log may name any slot of a shard, to look for its log there.
    */
   readonly slot?: number;
   /** The members that have left the sender without an answer. */
@@ -71,7 +75,10 @@ export interface RequestHeader {
 
 /** A request that the leader refuses if something newer has happened since it began. */
 interface Dated {
-  /** When the client's request began, ms on the receiver's clock. Null: the caller does not know that clock. Absent: now. */
+  /**
+   * When the client's request began, ms on the receiver's clock. Null: the caller does not know that clock.
+   * Absent: now.
+   */
   readonly beganAt?: number | null;
 }
 
@@ -79,7 +86,10 @@ interface Dated {
 export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly kind: "command";
   readonly command: C;
-  /** Set if the caller may send this append twice. The copies have the same id, and get the same answer: see `RecentRequests`. */
+  /**
+   * Set if the caller may send this append twice. The copies have the same id, and get the same answer: see
+   * `RecentRequests`.
+   */
   readonly id?: string;
   /** Only the instance of the leader that has this window may execute the command. */
   readonly window?: string;
@@ -88,8 +98,8 @@ export interface CommandRequest<C extends Command = Command> extends Dated {
 }
 
 /**
- * Commands that the leader decides one after the other, with no other command in between. Each command sees the writes of the
- * earlier ones.
+ * Commands that the leader decides one after the other, with no other command in between. Each command sees
+ * the writes of the earlier ones.
  */
 export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly kind: "commands";
@@ -97,7 +107,9 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   readonly commands: readonly C[];
   /** Set by a session, so that its next call can name this one. */
   readonly id?: string;
-  /** The call whose appends must be in the leader's log already. Otherwise this one fails as `out-of-order`. */
+  /**
+   * The call whose appends must be in the leader's log already. Otherwise this one fails as `out-of-order`.
+   */
   readonly after?: string;
   readonly near?: NodeId;
 }
@@ -121,7 +133,10 @@ export interface SplitRequest {
   readonly cancel?: number;
 }
 
-/** The leader of a shard that splits calls a node of the new shard. The node answers once it has the rows up to `index`. */
+/**
+ * The leader of a shard that splits calls a node of the new shard. The node answers once it has the rows up
+ * to `index`.
+ */
 export interface BootstrapRequest {
   readonly kind: "bootstrap";
   /** A node without an identity takes this one, but only before the step `split`. */
@@ -133,8 +148,9 @@ export interface BootstrapRequest {
 }
 
 /**
- * A leader prepares and starts a node, before it adds that node to its shard. An empty node first answers with a `nonce` of its
- * instance, and the leader asks again with it. So a late call can't set up a member again that has voted and lost its storage.
+ * A leader prepares and starts a node, before it adds that node to its shard. An empty node first answers
+ * with a `nonce` of its instance, and the leader asks again with it. So a late call can't set up a member
+ * again that has voted and lost its storage.
  */
 export interface JoinRequest {
   readonly kind: "join";
@@ -153,7 +169,10 @@ export interface JoinAnswer {
 export interface QueryRequest<Q extends Query = Query> {
   readonly kind: "query";
   readonly query: Q;
-  /** `linearizable` sees everything that was acknowledged before the request. `local` sees what this node has committed. */
+  /**
+   * `linearizable` sees everything that was acknowledged before the request. `local` sees what this node has
+   * committed.
+   */
   readonly consistency: "linearizable" | "local";
   /** If the node has not committed this index, the read is `linearizable`. 0: none. */
   readonly minIndex: Index;
@@ -193,8 +212,8 @@ export interface PageQuery {
 }
 
 /**
- * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the last `count` records;
- * or at the first record that was appended at this time or later, ms since the epoch.
+ * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the
+ * last `count` records; or at the first record that was appended at this time or later, ms since the epoch.
  */
 export type PageStart =
   | { readonly at: "seq"; readonly seq: number }
@@ -237,7 +256,10 @@ export interface RowsQuery {
 export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly kind: "pull";
   readonly at: number;
-  /** The new node copies another member. So a follower gives it rows only after the step `split`, when the moved logs wait. */
+  /**
+   * The new node copies another member. So a follower gives it rows only after the step `split`, when the
+   * moved logs wait.
+   */
   readonly isSpare?: boolean;
 }
 
@@ -271,13 +293,19 @@ export interface UsageQuery {
 interface AnswerHeader {
   /** The committed splits that the node knew when it answered. Absent: none. */
   readonly splitPoints?: readonly SplitPoint[];
-  /** Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a change. */
+  /**
+   * Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a
+   * change.
+   */
   readonly voters?: Origin["members"];
   /** Only for a command with an `id`: the leader, and the window that the caller's next commands can name. */
   readonly window?: { readonly leader: NodeId; readonly id: string };
 }
 
-/** The leader's answer to a follower, before the commit. `answer` holds once the entry at `index` is committed with the leader's term. */
+/**
+ * The leader's answer to a follower, before the commit. `answer` holds once the entry at `index` is committed
+ * with the leader's term.
+ */
 export interface ProvisionalAnswer {
   readonly kind: "provisional";
   readonly index: Index;
@@ -326,7 +354,9 @@ export type SplitRefusal =
 /** How far a node of a new shard is. */
 export interface BootstrapAnswer {
   readonly kind: "bootstrap";
-  /** `abandoned`: it will never be initialized, because its split is over. `absent`: it has lost its storage. */
+  /**
+   * `abandoned`: it will never be initialized, because its split is over. `absent`: it has lost its storage.
+   */
   readonly state: "pulling" | "initialized" | "abandoned" | "absent";
   /** While it pulls: it has the rows up to this index. */
   readonly upTo: number;
@@ -368,7 +398,10 @@ export interface QueryAnswer<R extends QueryResult = QueryResult> {
 export type QueryResult =
   | PageResult
   | Description
-  /** The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are left out. */
+  /**
+   * The ends of logs, in the order of the request. Logs that do not exist, or are still being restored, are
+   * left out.
+   */
   | { readonly kind: "ends"; readonly ends: readonly LogEnds[] }
   | Names
   | LogsResult
@@ -406,7 +439,10 @@ export interface PageResult {
   readonly log: LogId;
   /** The first record of the page. The first batch may begin before it. */
   readonly from: Seq;
-  /** Where the next page begins. The last batch may have records from here on, but they are not part of this page. */
+  /**
+   * Where the next page begins. The last batch may have records from here on, but they are not part of this
+   * page.
+   */
   readonly next: Seq;
   readonly tail: Seq;
   readonly earliest: Seq;
@@ -414,8 +450,9 @@ export interface PageResult {
   readonly complete: boolean;
   readonly batches: readonly StoredBatch[];
   /**
-   * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the first record that it ever
-   * had. If that position is trimmed, `from` is less than `earliest`, and the page has no records.
+   * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the
+   * first record that it ever had. If that position is trimmed, `from` is less than `earliest`, and the page
+   * has no records.
    */
   readonly snapshot?: StoredAppSnapshot | null;
   readonly state: LogState;
@@ -475,7 +512,10 @@ export interface Rows {
   readonly upTo: Index;
   /** Some records are in the archive, and so in no row. */
   readonly isArchived: boolean;
-  /** The slots of the shard as of the answer's index. Rows of logs with other slots are left over from a split. */
+  /**
+   * The slots of the shard as of the answer's index. Rows of logs with other slots are left over from a
+   * split.
+   */
   readonly slots: Slots;
 }
 
@@ -512,7 +552,10 @@ export interface ExportedBatch extends StoredBatch {
   readonly producer: ProducerTuple | null;
 }
 
-/** The request failed. Every reason but `outcome-unknown` means that nothing happened. A new reason must mean that too. */
+/**
+ * The request failed. Every reason but `outcome-unknown` means that nothing happened. A new reason must mean
+ * that too.
+ */
 export interface Failure {
   readonly kind: "failure";
   readonly reason: FailureReason;
@@ -539,9 +582,14 @@ export const failureReasons = [
   "logs-limit",
   /** The platform refuses, because the account has reached a limit. */
   "account-limit",
-  /** A node runs an older version that does not know this request, or has not said yet which version it runs. */
+  /**
+   * A node runs an older version that does not know this request, or has not said yet which version it runs.
+   */
   "upgrade-in-progress",
-  /** The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the node's time. */
+  /**
+   * The tenant has used its quota of this node's permits for requests (see `PermitPool`), or its quota of the
+   * node's time.
+   */
   "too-many-requests",
   /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
   "too-many-readers",
@@ -551,7 +599,10 @@ export const failureReasons = [
   "unreadable",
   /** The records are in the archive, which can't be read now. */
   "archive-unavailable",
-  /** The caller must say when the request began, on this node's clock: the log has changed within the last minute. */
+  /**
+   * The caller must say when the request began, on this node's clock: the log has changed within the last
+   * minute.
+   */
   "undated",
   /** The command names a window that this leader does not have. */
   "unknown-window",
@@ -573,6 +624,8 @@ export type FailureReason = (typeof failureReasons)[number];
 export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
-  /** How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no shard. */
+  /**
+   * How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no shard.
+   */
   readonly shards?: number | undefined;
 }

@@ -19,7 +19,10 @@ export interface Salvaged {
   readonly damaged: { readonly index: Index; readonly log: string | null } | null;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** The node has only the beginning of a Raft snapshot. So it lacks rows that later entries replace, and those entries too. */
+  /**
+   * The node has only the beginning of a Raft snapshot. So it lacks rows that later entries replace, and
+   * those entries too.
+   */
   readonly isPartial: boolean;
   /** The splits in the node's log, at any step. Null: a step is damaged. */
   readonly splits:

@@ -4,8 +4,9 @@ import type { Index, NodeId, Term } from "../../core/raft/types.ts";
 import type { HandlerStatus } from "./handlers.ts";
 
 /**
- * What a node tells about itself. The fields that users see are explained once, where they get their public names: in
- * `memberFacts` (worker/api/cluster/status.ts) and `nodeMetrics` (worker/api/service/member-metrics.ts). Comments here say the rest.
+ * What a node tells about itself. The fields that users see are explained once, where they get their public
+ * names: in `memberFacts` (worker/api/cluster/status.ts) and `nodeMetrics`
+ * (worker/api/service/member-metrics.ts). Comments here say the rest.
  */
 export interface Status {
   readonly identity: Identity;
@@ -35,9 +36,15 @@ export interface Status {
   readonly counters: Counters;
   /** The committed splits that the node knows. Absent: none. */
   readonly splitPoints?: readonly SplitPoint[];
-  /** The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are there. Absent: none. */
+  /**
+   * The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are
+   * there. Absent: none.
+   */
   readonly plannedSlots?: readonly number[];
-  /** A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's node will never be initialized. */
+  /**
+   * A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's
+   * node will never be initialized.
+   */
   readonly isRemoved?: true;
   /** What the node has found wrong with its storage. It takes no part any more. */
   readonly damage?: string;
@@ -54,8 +61,9 @@ export interface Status {
 /** A split that is in progress. */
 export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   /**
-   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `bootstrapping`: the logs have moved, and not all new
-   * nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.
+   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `bootstrapping`: the logs
+   * have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other
+   * shard's logs.
    */
   readonly step: "copying" | "bootstrapping" | "clearing";
   /** When the last step was written, ms since the epoch. */
@@ -67,7 +75,10 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
 /** Why a shard does not split by itself, although its load or its storage is over the threshold. */
 export interface Overload {
   readonly threshold: "load" | "storage";
-  /** `uneven`: one half of the slots has most of it, as with one busy log. `shards-max`: the shard is as small as it may get. */
+  /**
+   * `uneven`: one half of the slots has most of it, as with one busy log. `shards-max`: the shard is as small
+   * as it may get.
+   */
   readonly reason: "uneven" | "shards-max";
 }
 
@@ -147,7 +158,10 @@ export interface ObjectMeasures {
   /** Ms since the epoch. */
   readonly startedAt: number;
   readonly storageBytes: number;
-  /** The shortest of the last calls, by peer. It includes the time of a disk write only if all of these calls carried entries. */
+  /**
+   * The shortest of the last calls, by peer. It includes the time of a disk write only if all of these calls
+   * carried entries.
+   */
   readonly roundTripsMs: Counts;
   /** HTTP requests from the Worker and from peers, also for status and metrics. */
   readonly requests: number;

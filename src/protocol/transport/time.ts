@@ -13,9 +13,9 @@ interface Deadline {
 }
 
 /**
- * Many deadlines with one timer. Most deadlines are cancelled long before they are reached, and a timer would be the most
- * expensive part of each. The timer may outlast the deadlines, but never by more than `lingerMs`, because a timer keeps the
- * object in memory.
+ * Many deadlines with one timer. Most deadlines are cancelled long before they are reached, and a timer would
+ * be the most expensive part of each. The timer may outlast the deadlines, but never by more than `lingerMs`,
+ * because a timer keeps the object in memory.
  */
 export class Deadlines {
   readonly #now: () => number;
@@ -74,8 +74,8 @@ export interface SpareController {
 const USES_MAX = 100;
 
 /**
- * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next ones.
- * `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
+ * Runs `use`, whose signal aborts after `timeoutMs`: a call that hangs must end, not pile up with the next
+ * ones. `AbortSignal.timeout` is not used: its timer outlives the answer, and keeps the object in memory.
  * With `spares`, a controller serves many calls, one at a time.
  */
 export async function inTime<T>(
@@ -95,7 +95,10 @@ export async function inTime<T>(
   }
 }
 
-/** Time for consensus and for quotas. It follows the wall clock, but never goes back, even if the wall clock does. */
+/**
+ * Time for consensus and for quotas. It follows the wall clock, but never goes back, even if the wall clock
+ * does.
+ */
 export class Clock {
   readonly #wallNow: () => number;
   #lastWall: number;
@@ -136,7 +139,10 @@ export interface SlowCall {
   readonly notify: () => number;
 }
 
-/** An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a time, because timers are expensive. */
+/**
+ * An `After` for the time limit of a call that also reports when the call is slow. It has one timer at a
+ * time, because timers are expensive.
+ */
 export function reportingSlow({ afterMs, notify }: SlowCall, after: After = byTimer): After {
   return (ms, run) => {
     const arm = (nextMs: number, leftMs: number): (() => void) =>
@@ -159,17 +165,23 @@ interface Exchange {
   readonly arrivedAt: number;
 }
 
-/** A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that time. */
+/**
+ * A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that
+ * time.
+ */
 const QUICK_MS = 1_000;
 
-/** The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours, and may jump. */
+/**
+ * The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours,
+ * and may jump.
+ */
 export class Clocks {
   /** An upper bound on how far the clock of each node is ahead of ours, ms. */
   readonly #aheadMs = new Map<string, number>();
 
   /**
-   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the fastest call takes
-   * to reach the node. Null: not known.
+   * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the
+   * fastest call takes to reach the node. Null: not known.
    */
   there(node: string, at: number): number | null {
     const aheadMs = this.#aheadMs.get(node);

@@ -12,7 +12,10 @@ interface TransportErrorOptions extends ErrorOptions {
 export class TransportError extends Error {
   /** Why the node did not accept the request: then nothing has happened. */
   readonly refusal: FailureReason | null;
-  /** The object was reset, or the connection was lost: maybe before the call. A new link may reach the object at once. */
+  /**
+   * The object was reset, or the connection was lost: maybe before the call. A new link may reach the object
+   * at once.
+   */
   readonly linkBroke: boolean;
   /** The limit of the account that caused the error, if any. */
   readonly limit: AccountLimit | undefined;
@@ -97,7 +100,8 @@ function refusalIn(error: unknown): FailureReason | null {
   const { overloaded, remote, durableObjectReset } = (error ?? {}) as StubError;
   if (durableObjectReset) return null;
   const limit = accountLimitIn(error);
-  // A limit on rows can be reached in the middle of a request, and a leader sends an entry before it writes it.
+  // A limit on rows can be reached in the middle of a request, and a leader sends an entry before it writes
+  // it.
   if (limit !== undefined) return remote || limit.startsWith("rows") ? null : "account-limit";
   // The flag alone is not enough: an object may also run out of memory or time while it works.
   return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;

@@ -52,7 +52,10 @@ export function command<Takes extends Inputs>(spec: {
   };
 }
 
-/** Defines a command that has other commands below it, in the order of the help. The command `fallback` runs if none is named. */
+/**
+ * Defines a command that has other commands below it, in the order of the help. The command `fallback` runs
+ * if none is named.
+ */
 export function commandSet(
   about: string,
   commands: Readonly<Record<string, Definition>>,
@@ -174,7 +177,10 @@ export function addGlobalOptions(program: Command): void {
     .hook("preAction", () => void Object.assign(globalOptions, program.opts()));
 }
 
-/** Reads an address. A wrong one is refused here, because later it would look like a cluster that does not answer. */
+/**
+ * Reads an address. A wrong one is refused here, because later it would look like a cluster that does not
+ * answer.
+ */
 function address(text: string): string {
   const url = URL.parse(text);
   if (url?.protocol === "http:" || url?.protocol === "https:") return text;
@@ -199,7 +205,8 @@ export function duration(text: string): number {
 }
 
 /**
- * Reads a time as the API does, as ms since the epoch. It refuses short numbers: they may be seconds, or a date without hyphens.
+ * Reads a time as the API does, as ms since the epoch. It refuses short numbers: they may be seconds, or a
+ * date without hyphens.
  */
 export function instant(text: string): number {
   const ms = /^\d{1,12}$/.test(text) ? null : instantOf(text);
@@ -245,8 +252,8 @@ export const REGION_HELP = `Regions:\n${Object.entries(regionNames)
   .join("\n")}`;
 
 /**
- * Reads a secret from the standard input if `isInput`, or else from the environment. A secret in an argument would be visible to
- * other users of the machine, and would stay in the shell's history.
+ * Reads a secret from the standard input if `isInput`, or else from the environment. A secret in an argument
+ * would be visible to other users of the machine, and would stay in the shell's history.
  */
 export async function secretFrom(
   variable: string | undefined,

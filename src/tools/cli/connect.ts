@@ -47,8 +47,9 @@ const transientProblems: readonly Problem["kind"][] = [
 ];
 
 /**
- * Tells the user once per outage that the command tries again. The message comes only after the second attempt, because a write
- * that may have happened is not always sent again. If too few nodes answer, the message comes after the first attempt.
+ * Tells the user once per outage that the command tries again. The message comes only after the second
+ * attempt, because a write that may have happened is not always sent again. If too few nodes answer, the
+ * message comes after the first attempt.
  */
 function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
   let isReported = false;
@@ -85,7 +86,10 @@ export interface ClusterAddress {
   readonly token: string | undefined;
 }
 
-/** The target of a command. For the address and the token, options come first, then the environment, then the current context. */
+/**
+ * The target of a command. For the address and the token, options come first, then the environment, then the
+ * current context.
+ */
 export function clusterAddressOf({ url, context }: GlobalOptions): ClusterAddress {
   const given = context === undefined ? url || process.env.TIMBERLINE_URL || undefined : undefined;
   const name = given === undefined ? (context ?? readContexts().current) : null;
@@ -102,8 +106,9 @@ export function clusterAddressOf({ url, context }: GlobalOptions): ClusterAddres
 }
 
 /**
- * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual local address. Throws
- * `CliError` if the cluster is stopped, because another cluster may have its address by now.
+ * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual
+ * local address. Throws `CliError` if the cluster is stopped, because another cluster may have its address by
+ * now.
  */
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {

@@ -41,10 +41,13 @@ export function workOf(load: Load): Work {
 /** The work of one second, without the rows of entries. `calls`: rounds of the leader's calls. */
 type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 
-/** The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again. */
+/**
+ * The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again.
+ */
 function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
   const followers = nodes - 1;
-  // A follower with readers gets an extra message about the commit, if it is among the first majority that has the entry.
+  // A follower with readers gets an extra message about the commit, if it is among the first majority that
+  // has the entry.
   const notified = Math.min(readersAtFollowers(nodes, readers), Math.floor(nodes / 2));
   const alarms = handlers > 0 ? nodes : 0;
   const requests = appendsPerS * (1 + 2 * followers + notified + alarms);
@@ -52,8 +55,8 @@ function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rat
 }
 
 /**
- * The rates of an awake cluster. Alarms fire for heartbeats and elections, mostly with nothing to do. Setting an alarm writes a
- * row.
+ * The rates of an awake cluster. Alarms fire for heartbeats and elections, mostly with nothing to do. Setting
+ * an alarm writes a row.
  */
 function awake({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
   const followers = nodes - 1;

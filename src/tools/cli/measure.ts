@@ -34,7 +34,9 @@ export async function measure(
 /** Rounds to one decimal. */
 const rounded = (value: number): number => Math.round(value * 10) / 10;
 
-/** Begins `action` at a steady rate, whether or not earlier ones have ended. Resolves with all their results. */
+/**
+ * Begins `action` at a steady rate, whether or not earlier ones have ended. Resolves with all their results.
+ */
 export async function steadily<T>(
   {
     rate,

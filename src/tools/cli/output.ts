@@ -9,7 +9,10 @@ import { visible, visibleLines } from "../../client/wording/text.ts";
 import { globalOptions } from "./command.ts";
 import { CliError, exitCodes } from "./failure.ts";
 
-/** Tells the user something that is not the answer: on standard error, so that programs never read it. Null says nothing. */
+/**
+ * Tells the user something that is not the answer: on standard error, so that programs never read it. Null
+ * says nothing.
+ */
 export function say(message: string | null): void {
   if (message !== null) process.stderr.write(`${visibleLines(message)}\n`);
 }
@@ -20,9 +23,9 @@ export async function writeOutput(chunk: string | Uint8Array): Promise<void> {
 }
 
 /**
- * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices a closed pipe only when
- * it writes. So this starts GNU `tail` on the same pipe, because `tail` notices without writing. Without GNU `tail`, the next
- * record ends the program.
+ * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices a
+ * closed pipe only when it writes. So this starts GNU `tail` on the same pipe, because `tail` notices without
+ * writing. Without GNU `tail`, the next record ends the program.
  */
 export function endWithReader(): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return;
@@ -35,8 +38,9 @@ export function endWithReader(): void {
 }
 
 /**
- * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list. Otherwise `text`
- * formats it. Anyone may have written the strings in the value, so they pass through `visible` before `text` gets them.
+ * Prints the answer of a command. With `--json` it is one line of JSON, or one line for each value of a list.
+ * Otherwise `text` formats it. Anyone may have written the strings in the value, so they pass through
+ * `visible` before `text` gets them.
  */
 export async function printOutput<T>(value: T, text: (value: T) => string): Promise<void> {
   if (globalOptions.json)
@@ -79,15 +83,18 @@ export function pairs(facts: Readonly<Record<string, string | number | false | n
 }
 
 /**
- * Calls `handler` at the first SIGINT and at the first SIGTERM, in place of ending the program. Returns a function that undoes
- * this.
+ * Calls `handler` at the first SIGINT and at the first SIGTERM, in place of ending the program. Returns a
+ * function that undoes this.
  */
 export function onInterrupt(handler: () => void): () => void {
   process.once("SIGINT", handler).once("SIGTERM", handler);
   return () => process.off("SIGINT", handler).off("SIGTERM", handler);
 }
 
-/** Runs work that can be continued later. If an interruption ends the program meanwhile, it tells the user how. */
+/**
+ * Runs work that can be continued later. If an interruption ends the program meanwhile, it tells the user
+ * how.
+ */
 export function resumable<T>(
   body: () => Promise<T>,
   how = "Run the same command again to go on.",
@@ -113,7 +120,8 @@ export function withProgress<T>(
   unit = "records",
 ): Promise<T> {
   const format = `${verb} {bar} {percentage}% | {value}/{total} ${unit} | {eta_formatted} left`;
-  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as always.
+  // The bar changes no settings of the terminal, and handles no signals. So Ctrl-C ends the program as
+  // always.
   const terminal = { stream: process.stderr, linewrap: true, gracefulExit: false };
   const bar = new SingleBar({ format, ...terminal }, Presets.shades_classic);
   const draw: ProgressReporter = (done, total) => {

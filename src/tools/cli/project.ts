@@ -64,7 +64,9 @@ export function ownDevCommand(directory: string): string | null {
   return name === "start" ? "npm start" : `npm run ${name}`;
 }
 
-/** Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string. */
+/**
+ * Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string.
+ */
 function filled(text: string, values: Readonly<Record<string, string>>): string {
   return Object.entries(values).reduce(
     (done, [name, value]) => done.replaceAll(`{{${name}}}`, () => JSON.stringify(value).slice(1, -1)),
@@ -84,9 +86,9 @@ function workerName(directory: string): string {
 }
 
 /**
- * Packs this package into the project's directory. This is needed if it did not come from a registry. A link to the package's
- * folder would use that folder's dependencies, and a Worker with two copies of Hono does not type-check. Nothing is built,
- * because programs may be using the current build.
+ * Packs this package into the project's directory. This is needed if it did not come from a registry. A link
+ * to the package's folder would use that folder's dependencies, and a Worker with two copies of Hono does not
+ * type-check. Nothing is built, because programs may be using the current build.
  */
 export function packIfNeeded(directory: string): void {
   if (isFromRegistry()) return;

@@ -1,6 +1,7 @@
 /**
- * Simulated distance: it wraps a local Worker and its objects, delays their calls and sockets as between real regions, and lets
- * regions fail. It lies around the strict runtime, and is never deployed. See docs/guides/local.md.
+ * Simulated distance: it wraps a local Worker and its objects, delays their calls and sockets as between real
+ * regions, and lets regions fail. It lies around the strict runtime, and is never deployed. See
+ * docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
@@ -114,8 +115,8 @@ export function distantWorker(program: Program): Program {
 const ISOLATES_MAX = 24;
 
 /**
- * A Worker with the memory of several isolates. `start` evaluates the Worker's module once more. `first` serves the requests that
- * name neither a region nor an isolate.
+ * A Worker with the memory of several isolates. `start` evaluates the Worker's module once more. `first`
+ * serves the requests that name neither a region nor an isolate.
  */
 export function inIsolates(first: Program, start: () => Program): Program {
   const isolates = new Map<string, Program>();

@@ -3,7 +3,10 @@ import { roundTripMs } from "./round-trips.ts";
 
 /** One end of a call. */
 export interface Endpoint {
-  /** Empty for an object that no call has given a location hint yet. It is near everything, and no fault hits it. */
+  /**
+   * Empty for an object that no call has given a location hint yet. It is near everything, and no fault hits
+   * it.
+   */
   region: string;
   /** Faults hit only objects. */
   readonly isObject: boolean;
@@ -20,10 +23,15 @@ export const network = {
   calls: {} as Record<string, number>,
 };
 
-/** How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only for another one. */
+/**
+ * How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only
+ * for another one.
+ */
 const POLL_MS = 50;
 
-/** One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`. */
+/**
+ * One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`.
+ */
 export class Path {
   readonly #from: Endpoint;
   readonly #to: Endpoint;
@@ -82,8 +90,9 @@ const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.g
 export const DELAY_HEADER = "Local-Delay";
 
 /**
- * Carries a call and its answer. The receiver waits for the way there, and the sender for the way back. So the call is sent in the
- * caller's turn, and each output gate holds exactly what it would hold between real regions.
+ * Carries a call and its answer. The receiver waits for the way there, and the sender for the way back. So
+ * the call is sent in the caller's turn, and each output gate holds exactly what it would hold between real
+ * regions.
  */
 export async function carry(
   stub: DurableObjectStub,

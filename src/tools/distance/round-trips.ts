@@ -1,7 +1,7 @@
 /**
- * Round trips between regions, ms: medians between AWS regions, as https://www.cloudping.co measured them. Cloudflare
- * publishes none between its own. A city stands for each region: San Jose, Ashburn, São Paulo, London, Frankfurt, Tokyo,
- * Sydney, Cape Town, Dubai.
+ * Round trips between regions, ms: medians between AWS regions, as https://www.cloudping.co measured them.
+ * Cloudflare publishes none between its own. A city stands for each region: San Jose, Ashburn, São Paulo,
+ * London, Frankfurt, Tokyo, Sydney, Cape Town, Dubai.
  */
 const roundTripsMs: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   wnam: { enam: 64, sam: 175, weur: 148, eeur: 153, apac: 108, oc: 139, afr: 288, me: 254 },

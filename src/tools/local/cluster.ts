@@ -15,7 +15,9 @@ const READY_POLL_MS = 50;
 /** How often `onLate` is called, ms. */
 const LATE_MS = 10_000;
 
-/** The timeouts are shorter than in production, because on one machine only a busy processor delays a message. */
+/**
+ * The timeouts are shorter than in production, because on one machine only a busy processor delays a message.
+ */
 const nearTiming = { TIMBERLINE_ELECTION_TIMEOUT_MS: "1000", TIMBERLINE_HEARTBEAT_MS: "100" };
 
 export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
@@ -37,16 +39,16 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
   /**
-   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone may have to salvage
-   * the records.
+   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone
+   * may have to salvage the records.
    */
   readonly onLate?: (url: string) => void;
 }
 
 /**
- * Starts a cluster on this machine, and waits until a leader serves. All nodes are Durable Objects in one workerd process. Every
- * client that reaches the port may do everything, even crash a node. Throws if the data directory can't be used, or workerd
- * does not start.
+ * Starts a cluster on this machine, and waits until a leader serves. All nodes are Durable Objects in one
+ * workerd process. Every client that reaches the port may do everything, even crash a node. Throws if the
+ * data directory can't be used, or workerd does not start.
  */
 export async function startCluster(options: ClusterOptions): Promise<Runtime> {
   const data = lockDataDirectory(resolve(options.data), options.nodes, shardsAsked(options.vars));
@@ -159,7 +161,8 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<Lo
 }
 
 /**
- * Lists a log, which bootstraps the shards that do not exist yet. Returns whether that worked. It fails while a shard has no leader.
+ * Lists a log, which bootstraps the shards that do not exist yet. Returns whether that worked. It fails while
+ * a shard has no leader.
  */
 async function bootstrap(url: string, token: string | undefined, signal: AbortSignal): Promise<boolean> {
   const list = new URL(`${url}/v1/logs?limit=1`);

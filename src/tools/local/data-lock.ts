@@ -22,15 +22,17 @@ export interface DataDirectory {
   /** The nodes of each shard. */
   readonly nodes: number;
   readonly shards: number;
-  /** Records that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed. */
+  /**
+   * Records that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed.
+   */
   markServing(url: string): void;
   unlock(): void;
 }
 
 /**
- * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the lock, or if the
- * directory holds a cluster of another size. `wanted` is the number of nodes; null: the stored number, or 3 for a new directory.
- * `wantedShards` counts only for a new directory.
+ * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the
+ * lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: the
+ * stored number, or 3 for a new directory. `wantedShards` counts only for a new directory.
  */
 export function lockDataDirectory(directory: string, wanted: number | null, wantedShards = 1): DataDirectory {
   makeDirectory(directory);
@@ -73,7 +75,10 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
   };
 }
 
-/** Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no cluster. */
+/**
+ * Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no
+ * cluster.
+ */
 export function addressIn(directory: string): string | null | undefined {
   const stored = readJson<ClusterFile>(join(directory, "cluster.json"));
   if (stored === null || stored.nodes === null) return undefined;
@@ -110,7 +115,10 @@ export function readJson<T>(path: string): T | null {
   }
 }
 
-/** Replaces a JSON file in one step, because other processes may read it at any moment, and this one may crash. */
+/**
+ * Replaces a JSON file in one step, because other processes may read it at any moment, and this one may
+ * crash.
+ */
 export function replaceJson(path: string, value: object, mode?: number): void {
   const next = `${path}.${process.pid}`;
   writeFileSync(next, `${JSON.stringify(value, null, 2)}\n`, { mode });
@@ -118,8 +126,9 @@ export function replaceJson(path: string, value: object, mode?: number): void {
 }
 
 /**
- * Takes the lock at `path`, which is a file of its own; null if another process has it. It is a file lock of the operating
- * system, so it ends with the process, even after a crash. Node has no API for file locks except SQLite.
+ * Takes the lock at `path`, which is a file of its own; null if another process has it. It is a file lock of
+ * the operating system, so it ends with the process, even after a crash. Node has no API for file locks
+ * except SQLite.
  */
 export function takeFileLock(path: string): DatabaseSync | null {
   const sqlite = process.getBuiltinModule("node:sqlite") as typeof import("node:sqlite") | undefined;

@@ -8,15 +8,17 @@ type MiniflareModule = typeof import("miniflare");
 const MAJOR_MIN = 5;
 
 /**
- * Loads Miniflare, which runs Workers on this machine. It comes from the project or from the project's wrangler. Throws if it is
- * not installed. The package does not depend on it, because it is large and a client does not need it.
+ * Loads Miniflare, which runs Workers on this machine. It comes from the project or from the project's
+ * wrangler. Throws if it is not installed. The package does not depend on it, because it is large and a
+ * client does not need it.
  */
 export function loadMiniflare(): MiniflareModule {
   const projects = [import.meta.url, join(process.cwd(), "package.json")];
   const parents = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
   const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN);
   if (!found) throw new Error(`A local cluster needs wrangler: ${howToInstall("wrangler")}`);
-  // It is CommonJS. An `import` would first read all of its 4 MB twice more, to find its format and its exports.
+  // It is CommonJS. An `import` would first read all of its 4 MB twice more, to find its format and its
+  // exports.
   return createRequire(found)("miniflare");
 }
 

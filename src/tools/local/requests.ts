@@ -14,8 +14,9 @@ export function bearer(token: string | undefined): Headers {
 }
 
 /**
- * Sends a request again and again until the cluster has carried it out. The request must be safe to repeat. Returns the JSON of
- * the answer, undefined if it has no body. Throws if the cluster refuses the request, or after a minute.
+ * Sends a request again and again until the cluster has carried it out. The request must be safe to repeat.
+ * Returns the JSON of the answer, undefined if it has no body. Throws if the cluster refuses the request, or
+ * after a minute.
  */
 export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
   const deadline = performance.now() + RETRY_FOR_MS;
@@ -95,7 +96,10 @@ export async function moveLeadership(url: string, node: number, headers: Headers
   });
 }
 
-/** The client of a wrapper around a local cluster. Each of its control routes answers with the wrapper's `State`. */
+/**
+ * The client of a wrapper around a local cluster. Each of its control routes answers with the wrapper's
+ * `State`.
+ */
 abstract class Control<State> {
   protected abstract readonly path: string;
   readonly #url: string;
@@ -130,7 +134,10 @@ export class Platform extends Control<BilledUsage> {
     await this.ask("PUT", "conditions", JSON.stringify(conditions));
   }
 
-  /** Resets the objects as a deployment of new code does: one after the other, in the order of their first start. */
+  /**
+   * Resets the objects as a deployment of new code does: one after the other, in the order of their first
+   * start.
+   */
   async update(apartMs: number): Promise<void> {
     await this.ask("POST", "update", String(apartMs));
   }
@@ -162,7 +169,10 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("POST", `restart/${region}`);
   }
 
-  /** `scale` multiplies all delays. `jitter` multiplies each by a random factor from 1 up to `factor`. At most 3. */
+  /**
+   * `scale` multiplies all delays. `jitter` multiplies each by a random factor from 1 up to `factor`. At most
+   * 3.
+   */
   async set(name: "scale" | "jitter", factor: number): Promise<void> {
     await this.ask("PUT", name, String(factor));
   }

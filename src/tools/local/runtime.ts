@@ -32,7 +32,10 @@ export interface RuntimeOptions {
   readonly data: string;
   /** 0 chooses a free port. */
   readonly port: number;
-  /** The first conditions of the strict runtime; by default the paid plan. `false`: plain workerd, to measure speed. */
+  /**
+   * The first conditions of the strict runtime; by default the paid plan. `false`: plain workerd, to measure
+   * speed.
+   */
   readonly strict?: Conditions | false;
   /** Opens the inspector, on any free port. */
   readonly inspect?: boolean;
@@ -51,8 +54,8 @@ export interface Runtime {
 }
 
 /**
- * Starts workerd and waits until it accepts requests. The Worker listens on a socket of its own, so requests do not pass through
- * the development proxy. That proxy would take more time than an append.
+ * Starts workerd and waits until it accepts requests. The Worker listens on a socket of its own, so requests
+ * do not pass through the development proxy. That proxy would take more time than an append.
  */
 export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
   const { Log, LogLevel, Miniflare } = loadMiniflare();
@@ -83,8 +86,8 @@ export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
 }
 
 /**
- * On a signal, Miniflare ends the process with a failure status and without waiting for workerd. The program must decide
- * what a signal means, so Miniflare's handlers are removed again.
+ * On a signal, Miniflare ends the process with a failure status and without waiting for workerd. The program
+ * must decide what a signal means, so Miniflare's handlers are removed again.
  */
 function withoutSignalHandlers<T>(create: () => T): T {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -103,7 +106,8 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   return {
     host: HOST,
     port: 0,
-    // Miniflare's own port would serve the buckets to everyone. With this prefix, all requests there go to the Worker.
+    // Miniflare's own port would serve the buckets to everyone. With this prefix, all requests there go to
+    // the Worker.
     upstream: `http://${HOST}/miniflare/`,
     ...(options.inspect === true ? { inspectorHost: HOST, inspectorPort: 0 } : {}),
     handleStructuredLogs(log) {
@@ -141,7 +145,10 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
   };
 }
 
-/** Whether a message is workerd's long dump of an object that was crashed by request, or that found the disk full. */
+/**
+ * Whether a message is workerd's long dump of an object that was crashed by request, or that found the disk
+ * full.
+ */
 const isCrashDump = ({ message }: Logged): boolean =>
   !message.startsWith(REFUSAL_NOTICE) &&
   /^NOSENTRY|a crash was asked for|SQLITE_FULL|SQLITE_IOERR_SHMSIZE/.test(message);
@@ -155,8 +162,8 @@ function printLog({ level, message }: Logged): void {
 const GUARD = fileURLToPath(new URL(`./guard${extname(import.meta.url)}`, import.meta.url));
 
 /**
- * Finds the workerd process that Miniflare starts. Miniflare does not expose it, so this watches Node's child processes. Also
- * starts a guard that kills workerd if this process dies without stopping it (`kill -9`).
+ * Finds the workerd process that Miniflare starts. Miniflare does not expose it, so this watches Node's child
+ * processes. Also starts a guard that kills workerd if this process dies without stopping it (`kill -9`).
  */
 function guardRuntime() {
   const context = new AsyncLocalStorage<true>();
@@ -193,8 +200,8 @@ const JOURNAL_BYTES = 16_777_216;
 const QUOTA_BYTES_MIN = 1_000_000;
 
 /**
- * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a node refuses records
- * before the disk is full, unless other programs fill the disk.
+ * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a
+ * node refuses records before the disk is full, unless other programs fill the disk.
  */
 export function diskQuota(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });

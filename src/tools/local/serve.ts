@@ -91,7 +91,10 @@ function interruption(): AbortSignal {
   return interrupted.signal;
 }
 
-/** The admin token in a data directory. The first start creates it in a file that only its owner can read, and prints it. */
+/**
+ * The admin token in a data directory. The first start creates it in a file that only its owner can read, and
+ * prints it.
+ */
 function adminToken(directory: string): string {
   const file = join(directory, "admin-token");
   const kept = existsSync(file) ? readFileSync(file, "utf8").trim() : "";

@@ -5,7 +5,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Conditions } from "../strict/rules.ts";
 
-/** The Worker as one module. `entryPoint` names a Worker to use instead of Timberline's own. That needs esbuild. */
+/**
+ * The Worker as one module. `entryPoint` names a Worker to use instead of Timberline's own. That needs
+ * esbuild.
+ */
 export function workerScript(entryPoint?: string): Promise<string> {
   return entryPoint === undefined ? ownScript("worker") : bundle(entryPoint);
 }
@@ -16,8 +19,8 @@ export function trialScript(): Promise<string> {
 }
 
 /**
- * A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the strict runtime. If it
- * `isDistant`, the simulated distance lies around both.
+ * A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the
+ * strict runtime. If it `isDistant`, the simulated distance lies around both.
  */
 export async function modulesOf(
   script: string,
@@ -50,8 +53,9 @@ export async function modulesOf(
 }
 
 /**
- * Moves the body of a bundle into a function, each call of which has the memory of a new isolate. workerd itself evaluates a
- * module only once. This relies on the form of esbuild's output, because an installed package has no bundler.
+ * Moves the body of a bundle into a function, each call of which has the memory of a new isolate. workerd
+ * itself evaluates a module only once. This relies on the form of esbuild's output, because an installed
+ * package has no bundler.
  */
 function withIsolates(script: string): string {
   const imports = /^import [^;]* from "cloudflare:\w+";$/gm;
@@ -81,7 +85,10 @@ function ownScript(name: string): Promise<string> {
   return import.meta.url.endsWith(".ts") ? bundleOnce(fileOf(".ts")) : readFile(fileOf(".bundle.js"), "utf8");
 }
 
-/** The tests start many clusters from the same sources. They name a folder in `KEPT_BUNDLES`, which all their processes share. */
+/**
+ * The tests start many clusters from the same sources. They name a folder in `KEPT_BUNDLES`, which all their
+ * processes share.
+ */
 async function bundleOnce(entryPoint: string): Promise<string> {
   const folder = process.env.KEPT_BUNDLES;
   if (folder === undefined) return bundle(entryPoint);

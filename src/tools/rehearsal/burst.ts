@@ -3,7 +3,10 @@ import { TRIAL_RECORD_BYTES } from "./protocol.ts";
 
 export const BURST_APPENDS = 100;
 
-/** Without a gap all appends could arrive before the first goes to the leader. That would hide a session that waits, ms. */
+/**
+ * Without a gap all appends could arrive before the first goes to the leader. That would hide a session that
+ * waits, ms.
+ */
 const GAP_MS = 2;
 
 /** What the WebSockets of Node and of workerd have in common. */
@@ -13,7 +16,10 @@ interface Socket {
   addEventListener(type: "message" | "close", hear: (event: object) => void): void;
 }
 
-/** Sends appends over a new session without waiting for answers, and closes it. Returns the time of the slowest, ms. */
+/**
+ * Sends appends over a new session without waiting for answers, and closes it. Returns the time of the
+ * slowest, ms.
+ */
 export function slowestOfBurst(socket: Socket, log: string): Promise<number> {
   const sentAt: number[] = [];
   const tookMs: number[] = [];

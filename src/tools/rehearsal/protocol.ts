@@ -39,8 +39,8 @@ export interface Outage {
 }
 
 /**
- * A probe in `region` does one thing, and answers how long that took, ms. If `op` is a number, the probe only calls that node.
- * For a burst in a session, and for the requests during an outage, the slowest one counts.
+ * A probe in `region` does one thing, and answers how long that took, ms. If `op` is a number, the probe only
+ * calls that node. For a burst in a session, and for the requests during an outage, the slowest one counts.
  */
 export interface ProbeRequest {
   readonly region: string;

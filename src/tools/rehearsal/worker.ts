@@ -1,6 +1,6 @@
 /**
- * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset or cut off. No other
- * Worker imports this file, so no variable can turn these on in a normal deployment.
+ * The Worker of `timberline rehearse`: Timberline with probes in the regions, and nodes that can be reset or
+ * cut off. No other Worker imports this file, so no variable can turn these on in a normal deployment.
  */
 
 import { DurableObject } from "cloudflare:workers";

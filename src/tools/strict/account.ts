@@ -9,7 +9,10 @@ import {
   refusals,
 } from "./rules.ts";
 
-/** What the platform knows about an object. It outlasts the object's instances, so it must not keep their memory alive. */
+/**
+ * What the platform knows about an object. It outlasts the object's instances, so it must not keep their
+ * memory alive.
+ */
 export interface ObjectPlacement {
   name: string | undefined;
   bytes: number;
@@ -132,7 +135,10 @@ export class Activity {
   }
 }
 
-/** Wraps an object of the runtime, and replaces some of its members. The other methods still get the real object as `this`. */
+/**
+ * Wraps an object of the runtime, and replaces some of its members. The other methods still get the real
+ * object as `this`.
+ */
 export function overlay<T extends object>(real: T, replaced: { readonly [K in keyof T]?: unknown }): T {
   return new Proxy(replaced as T, {
     getPrototypeOf: () => Object.getPrototypeOf(real),

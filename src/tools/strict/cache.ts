@@ -38,7 +38,10 @@ export class SimulatedCache {
     this.#now = now;
   }
 
-  /** Answers from the cache, or with the answer of `run`. Equal requests wait for one run, and share an answer that may be stored. */
+  /**
+   * Answers from the cache, or with the answer of `run`. Equal requests wait for one run, and share an answer
+   * that may be stored.
+   */
   async fetch(request: Request, run: () => Promise<Response>): Promise<Response> {
     const { pathname, search } = new URL(request.url);
     const key = pathname + search;
@@ -97,6 +100,9 @@ async function storedOf(response: Response, now: number): Promise<Stored> {
   };
 }
 
-/** The body comes as it is read: Cloudflare's cache is outside of the isolate, so an unread answer takes no memory there. */
+/**
+ * The body comes as it is read: Cloudflare's cache is outside of the isolate, so an unread answer takes no
+ * memory there.
+ */
 const responseOf = ({ body, status, headers }: Stored): Response =>
   new Response(body.length === 0 ? null : inPieces(body), { status, headers });

@@ -12,7 +12,10 @@ const BACKOFF_MS = 500;
 
 type StubOptions = DurableObjectNamespaceGetDurableObjectOptions;
 
-/** What workerd calls an I/O context: one request of the Worker, or one instance of an object with all its events. */
+/**
+ * What workerd calls an I/O context: one request of the Worker, or one instance of an object with all its
+ * events.
+ */
 export class IoContext<E extends object = object> {
   /** The bindings, wrapped so that they enforce the rules. */
   readonly env: E;
@@ -38,7 +41,10 @@ export class IoContext<E extends object = object> {
     return withEnv(this.env, run) as T;
   }
 
-  /** The runtime calls the listeners of a request's signal without the `env`. This adds it, for their timers and fetches. */
+  /**
+   * The runtime calls the listeners of a request's signal without the `env`. This adds it, for their timers
+   * and fetches.
+   */
   adopt(signal: AbortSignal): void {
     const listen = signal.addEventListener.bind(signal);
     signal.addEventListener = (type, listener, options) =>
@@ -100,7 +106,10 @@ export class IoContext<E extends object = object> {
     return overlay(bucket, Object.fromEntries(methods));
   }
 
-  /** workerd has no jurisdictions. Here the name of an object in one has a prefix, so that it is another object: see `placed`. */
+  /**
+   * workerd has no jurisdictions. Here the name of an object in one has a prefix, so that it is another
+   * object: see `placed`.
+   */
   #namespace(objects: DurableObjectNamespace, prefix = ""): DurableObjectNamespace {
     const idFromName = (name: string) => placed(objects.idFromName(prefix + name));
     const get = (id: DurableObjectId, options?: StubOptions) => this.#stub(objects.get(id, options), options);
@@ -133,14 +142,19 @@ export class IoContext<E extends object = object> {
   }
 }
 
-/** Gives the id of an object in a jurisdiction the `name` and the `jurisdiction` that it has on Cloudflare. */
+/**
+ * Gives the id of an object in a jurisdiction the `name` and the `jurisdiction` that it has on Cloudflare.
+ */
 export function placed(id: DurableObjectId): DurableObjectId {
   const [, jurisdiction, name] = /^jurisdiction=([\w-]+)\/(.*)$/s.exec(id.name ?? "") ?? [];
   if (jurisdiction === undefined) return id;
   return Object.defineProperties(id, { jurisdiction: { value: jurisdiction }, name: { value: name } });
 }
 
-/** Carries a call to its object. Without faults the call is sent in the same turn, because the output gate needs that. */
+/**
+ * Carries a call to its object. Without faults the call is sent in the same turn, because the output gate
+ * needs that.
+ */
 async function travel(stub: DurableObjectStub, request: Request, options?: StubOptions): Promise<Response> {
   const { maxRetries = 4, timeoutMs = 10_000 } = options?.retry ?? {};
   const wait = (ms: number) => scheduler.wait(ms, { signal: request.signal });

@@ -118,8 +118,8 @@ class Instance<E extends object> {
   }
 
   /**
-   * On Cloudflare an old instance reads its own copy of the rows. Here the instances share one copy, so the old instance can read
-   * only until its successor writes.
+   * On Cloudflare an old instance reads its own copy of the rows. Here the instances share one copy, so the
+   * old instance can read only until its successor writes.
    */
   #touch(access: StorageAccess): void {
     const next = this.#successor;
@@ -152,8 +152,8 @@ class Instance<E extends object> {
 }
 
 /**
- * Constructs an object whose `ctx` behaves as `state`. The constructor of `DurableObject` accepts only an object that inherits
- * from the real state, and then assigns the real state to `this.ctx`.
+ * Constructs an object whose `ctx` behaves as `state`. The constructor of `DurableObject` accepts only an
+ * object that inherits from the real state, and then assigns the real state to `this.ctx`.
  */
 function withState<T>(
   real: DurableObjectState,

@@ -1,4 +1,7 @@
-/** The rules of Cloudflare that workerd does not enforce. docs/development/strict-runtime.md has the source of each. */
+/**
+ * The rules of Cloudflare that workerd does not enforce. docs/development/strict-runtime.md has the source of
+ * each.
+ */
 
 /** What Cloudflare bills an account for. */
 export interface Billed {

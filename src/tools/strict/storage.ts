@@ -1,7 +1,9 @@
 import { account, type ObjectPlacement, overlay } from "./account.ts";
 import { limits } from "./rules.ts";
 
-/** `select` is a statement that only reads, and `write` changes rows. `other` is any other use of the storage. */
+/**
+ * `select` is a statement that only reads, and `write` changes rows. `other` is any other use of the storage.
+ */
 export type StorageAccess = "select" | "write" | "other";
 
 /** Throws if this instance of the object may not use the storage any more. */
@@ -50,7 +52,9 @@ class Meter {
   readonly #sql: SqlStorage;
   readonly #placement: ObjectPlacement;
   readonly #touch: Touch;
-  /** A cursor reads its rows only when it is asked for them. So the cursors are billed at the end of the turn. */
+  /**
+   * A cursor reads its rows only when it is asked for them. So the cursors are billed at the end of the turn.
+   */
   readonly #cursors: { readonly rowsRead: number; readonly rowsWritten: number }[] = [];
 
   constructor(sql: SqlStorage, placement: ObjectPlacement, touch: Touch) {

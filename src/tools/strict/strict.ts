@@ -1,6 +1,6 @@
 /**
- * The strict runtime: it wraps a Worker and its objects in workerd, and enforces what Cloudflare enforces. It is never deployed.
- * See docs/development/strict-runtime.md.
+ * The strict runtime: it wraps a Worker and its objects in workerd, and enforces what Cloudflare enforces. It
+ * is never deployed. See docs/development/strict-runtime.md.
  */
 import { WorkerEntrypoint } from "cloudflare:workers";
 import { account, overlay } from "./account.ts";
@@ -18,8 +18,9 @@ interface Program<E> {
 watchGlobals();
 
 /**
- * Wraps a Worker, so that it runs under the platform's rules, and adds the control routes. Handlers other than `fetch` and
- * `scheduled` stay as they are. `program` is an object: a class that extends `WorkerEntrypoint` can't be wrapped.
+ * Wraps a Worker, so that it runs under the platform's rules, and adds the control routes. Handlers other
+ * than `fetch` and `scheduled` stay as they are. `program` is an object: a class that extends
+ * `WorkerEntrypoint` can't be wrapped.
  *
  * @example
  * ```ts

@@ -97,7 +97,10 @@ function pathBelowMount(request: Request, options?: { readonly env?: object }): 
 /** The longest path that gets a hint, characters. No route has a longer path. */
 const PATH_LENGTH_MAX = 2_000;
 
-/** The problem for an unknown path, with a similar path as a hint, or for a method that the path does not accept. */
+/**
+ * The problem for an unknown path, with a similar path as a hint, or for a method that the path does not
+ * accept.
+ */
 function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): ProblemError {
   const { path, method } = c.req;
   const prefix = prefixOf(c.env);

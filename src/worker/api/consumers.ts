@@ -74,7 +74,10 @@ const versionHeaders = z.object({
   "if-none-match": z.literal("*").optional().describe("Only if there is no such consumer."),
 });
 
-/** The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem `invalid-request`. */
+/**
+ * The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem
+ * `invalid-request`.
+ */
 function expectedVersion(headers: z.infer<typeof versionHeaders>): number | null {
   const { "if-match": version, "if-none-match": none } = headers;
   if (version !== undefined && none !== undefined)
@@ -216,7 +219,8 @@ export const deleteConsumer = route({
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
     const version = await released(ctx, name, consumer, holder, entry);
     const deletion = { kind: "metadata", name, value: null, expectedVersion: version } as const;
-    // If this request has released the lease, that change must not get its own deletion refused as `overtaken`.
+    // If this request has released the lease, that change must not get its own deletion refused as
+    // `overtaken`.
     const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
     await execute({ ...ctx, call }, { ...deletion, key: entry.key });
     return c.body(null, 204);
@@ -224,8 +228,9 @@ export const deleteConsumer = route({
 });
 
 /**
- * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells whether a lease is in
- * force, and a deletion does not check the lease. A release checks it: the leader allows a release only to the holder.
+ * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells
+ * whether a lease is in force, and a deletion does not check the lease. A release checks it: the leader
+ * allows a release only to the holder.
  */
 async function released(
   ctx: RequestContext,

@@ -14,9 +14,10 @@ const anonymous: Grant = { actions: [], prefix: ANONYMOUS, expiresAt: null };
 export const hasPublicLogs = (env: Env): boolean => env.TIMBERLINE_PUBLIC_LOGS === "on";
 
 /**
- * As `authorize` for the action `read`, but a caller who may not read the log goes on as an anonymous reader. The variable `refusal` then
- * has the problem that the caller gets unless the log is public. A token that is invalid is refused at once, so that its client
- * fetches a new one. So is a WebSocket: a node would have to serve it, also after the log stops being public.
+ * As `authorize` for the action `read`, but a caller who may not read the log goes on as an anonymous reader.
+ * The variable `refusal` then has the problem that the caller gets unless the log is public. A token that is
+ * invalid is refused at once, so that its client fetches a new one. So is a WebSocket: a node would have to
+ * serve it, also after the log stops being public.
  */
 export async function authorizeReader(
   c: Context<AppEnv>,
@@ -37,8 +38,8 @@ export async function authorizeReader(
 }
 
 /**
- * The address of a request's sender, as Cloudflare reports it; undefined on other platforms. Of an IPv6 address only the first 64
- * bits count, because a host chooses the rest itself (RFC 8981).
+ * The address of a request's sender, as Cloudflare reports it; undefined on other platforms. Of an IPv6
+ * address only the first 64 bits count, because a host chooses the rest itself (RFC 8981).
  */
 export function addressOf({ headers }: Request): string | undefined {
   const address = headers.get("CF-Connecting-IP") ?? undefined;

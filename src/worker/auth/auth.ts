@@ -34,7 +34,8 @@ export async function authorize(
 
 /**
  * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`,
- * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query or a reserved prefix, `forbidden`.
+ * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query or a reserved prefix,
+ * `forbidden`.
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
@@ -105,7 +106,8 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
 
 /** A token in a URL must expire soon, because others may find the URL later. */
 function assertShortLived({ expiresAt }: Grant): void {
-  // The tolerance counts twice: the issuer's clock may be ahead, and `expiresAt` includes the tolerance already.
+  // The tolerance counts twice: the issuer's clock may be ahead, and `expiresAt` includes the tolerance
+  // already.
   const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
   if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
   const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;

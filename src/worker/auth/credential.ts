@@ -15,18 +15,25 @@ export const ACCESS_TOKEN = "access_token";
 /** How long a token in a URL may be valid, s. URLs end up in histories and logs. */
 export const QUERY_TOKEN_S = 3_600;
 
-/** The start of a sub-protocol that carries a token. The token follows in base64url (RFC 4648 §5) without padding. */
+/**
+ * The start of a sub-protocol that carries a token. The token follows in base64url (RFC 4648 §5) without
+ * padding.
+ */
 const TOKEN_PROTOCOL = "timberline.bearer.";
 
-/** The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a token. */
+/**
+ * The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a
+ * token.
+ */
 export function credentialInHeader(c: Context<AppEnv>): Credential | null {
   return onlyOne(c, headerTokens(c), false);
 }
 
 /**
- * The token of a request that may come from a browser's `EventSource` or `WebSocket`. These can't send the header, so the
- * token may be in the query (of a `WebSocket`, or if `mayFollow`) or in a sub-protocol. Null: there is no token.
- * Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong place.
+ * The token of a request that may come from a browser's `EventSource` or `WebSocket`. These can't send the
+ * header, so the token may be in the query (of a `WebSocket`, or if `mayFollow`) or in a sub-protocol. Null:
+ * there is no token. Throws `invalid-request` if there are several tokens (RFC 6750 §2), or one in a wrong
+ * place.
  */
 export function credentialOfReader(c: Context<AppEnv>, mayFollow: boolean): Credential | null {
   const isSocket = isUpgrade(c);
@@ -74,7 +81,9 @@ function queryTokens(c: Context): readonly string[] {
   return c.req.url.includes("?") ? (c.req.queries(ACCESS_TOKEN) ?? []) : [];
 }
 
-/** Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3). */
+/**
+ * Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3).
+ */
 export function hideQueryToken(c: Context): void {
   // The answer that opens a WebSocket must not be changed.
   if (queryTokens(c).length === 0 || c.res.status === 101) return;

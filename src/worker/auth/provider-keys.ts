@@ -37,12 +37,13 @@ interface Attempt {
 }
 
 /**
- * The keys of an identity provider, as this isolate knows them. An unknown key causes a new fetch, at a bounded rate. If the
- * fetch fails, the known keys stay. A request never awaits the fetch of another request, because the platform ends a request's
- * work with that request. A waiting request polls instead.
+ * The keys of an identity provider, as this isolate knows them. An unknown key causes a new fetch, at a
+ * bounded rate. If the fetch fails, the known keys stay. A request never awaits the fetch of another request,
+ * because the platform ends a request's work with that request. A waiting request polls instead.
  *
- * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider is down, and it then
- * fetches for every request. In a Worker, concurrent requests each fetch. And it reads an answer of any size.
+ * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider
+ * is down, and it then fetches for every request. In a Worker, concurrent requests each fetch. And it reads
+ * an answer of any size.
  */
 export class ProviderKeys {
   readonly #url: string;
@@ -56,7 +57,10 @@ export class ProviderKeys {
     this.#deps = deps;
   }
 
-  /** The key of a token. Throws `JWKSNoMatchingKey`, and the problem `unavailable` if no keys were ever fetched. */
+  /**
+   * The key of a token. Throws `JWKSNoMatchingKey`, and the problem `unavailable` if no keys were ever
+   * fetched.
+   */
   readonly keyOf: JWTVerifyGetKey = async (header, token) => {
     if (this.#keys === null) await this.#renewed();
     else if (this.#deps.now() >= this.#fetchedAt + keyTimes.freshMs) await this.#renew();

@@ -6,10 +6,15 @@ import { providerKeys } from "./provider-keys.ts";
 /** How far the issuer's clock may be off, s. */
 export const CLOCK_TOLERANCE_S = 5;
 
-/** The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted. */
+/**
+ * The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted.
+ */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
-/** The claims of a signed token (JWT, RFC 7519). `keysUrl` comes from `keysUrlOf`. Throws the problems `unauthorized` and `unavailable`. */
+/**
+ * The claims of a signed token (JWT, RFC 7519). `keysUrl` comes from `keysUrlOf`. Throws the problems
+ * `unauthorized` and `unavailable`.
+ */
 export async function verified(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
   try {
     return await verify(token, env, keysUrl);

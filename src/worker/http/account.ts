@@ -1,11 +1,14 @@
 /**
- * The account of one request. Whatever it holds counts against its sender: a body or a page in its `WorkingSet`, and then the
- * answer in `UnreadBytes`. `test/accounting` checks that for every route.
+ * The account of one request. Whatever it holds counts against its sender: a body or a page in its
+ * `WorkingSet`, and then the answer in `UnreadBytes`. `test/accounting` checks that for every route.
  */
 import type { Context } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 
-/** A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an answer. */
+/**
+ * A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an
+ * answer.
+ */
 export const SMALL_BYTES = 65_536;
 
 /** The account of a request's tenant in this isolate. */
@@ -15,17 +18,23 @@ export interface MemoryAccount {
   payForAnswer(bytes: number): void;
   /** Waits until the tenant is within its quota of the time. */
   throttle(): Promise<void>;
-  /** Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may call it. */
+  /**
+   * Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may
+   * call it.
+   */
   permit(drop?: () => void): Permit;
 }
 
 /** A part of the isolate's memory that one body or one answer holds. */
 export interface Permit {
-  /** Sets the size of the permit, and postpones its expiry. False: the tenant has no room for more, or the permit is closed. */
+  /**
+   * Sets the size of the permit, and postpones its expiry. False: the tenant has no room for more, or the
+   * permit is closed.
+   */
   hold(bytes: number): boolean;
   /**
-   * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's permits with equal bytes share that copy, so
-   * nobody may change it. Null: as false for `hold`.
+   * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's permits with equal bytes
+   * share that copy, so nobody may change it. Null: as false for `hold`.
    */
   share(bytes: Uint8Array): Uint8Array | null;
   close(): void;
@@ -34,7 +43,10 @@ export interface Permit {
 /** The account of each request of a tenant. A request with a token for all logs has none. */
 export const accounts = new WeakMap<Request, MemoryAccount>();
 
-/** What a request holds until it has made its answer, or the next page of it: its body, and the pages that it has read. */
+/**
+ * What a request holds until it has made its answer, or the next page of it: its body, and the pages that it
+ * has read.
+ */
 export class WorkingSet {
   readonly #request: Request;
   readonly #permit: Permit;
@@ -99,8 +111,8 @@ export function overMemoryQuota(): ProblemError {
 }
 
 /**
- * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a permit, and go to the runtime in small pieces,
- * because bytes that the runtime has taken can't be counted or dropped any more.
+ * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a permit, and go to the
+ * runtime in small pieces, because bytes that the runtime has taken can't be counted or dropped any more.
  */
 export class UnreadBytes {
   readonly #permit: Permit | undefined;
@@ -177,7 +189,10 @@ export function readTooLate(): Error {
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-/** The body of an answer with these bytes. A tenant pays, and holds a permit until it has read them. Throws `too-many-requests`. */
+/**
+ * The body of an answer with these bytes. A tenant pays, and holds a permit until it has read them. Throws
+ * `too-many-requests`.
+ */
 export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
   const account = accounts.get(request);
   if (account !== undefined) paid.add(request);
@@ -188,8 +203,9 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 }
 
 /**
- * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and must not read ahead.
- * Later pages wait for the tenant's quota of the time. If a later page gets no permit, `whenFull` says what happens.
+ * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and
+ * must not read ahead. Later pages wait for the tenant's quota of the time. If a later page gets no permit,
+ * `whenFull` says what happens.
  */
 export async function paidPages(
   request: Request,
@@ -229,7 +245,9 @@ class PaidAnswer {
     });
   }
 
-  /** Pays for a page, and keeps it if there is room. The tenant pays in either case, because the work is done. */
+  /**
+   * Pays for a page, and keeps it if there is room. The tenant pays in either case, because the work is done.
+   */
   take(page: Uint8Array): boolean {
     this.#account.payForAnswer(page.length);
     this.#workingSet?.clear();

@@ -13,7 +13,10 @@ import type { AppEnv } from "./request-context.ts";
 /** A request that would wait longer than this is refused, ms. */
 const WAIT_MS_MAX = 5_000;
 
-/** How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight loop. */
+/**
+ * How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight
+ * loop.
+ */
 const REFUSAL_MS = 1_000;
 
 /** The part of the anonymous readers' time that one address gets. */
@@ -25,8 +28,9 @@ interface RateLimiters {
 }
 
 /**
- * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers' part between their
- * addresses. The nodes can't do that: many requests never reach them, and an answer can be much larger than its records.
+ * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers'
+ * part between their addresses. The nodes can't do that: many requests never reach them, and an answer can be
+ * much larger than its records.
  */
 export class Admission {
   readonly #api: Api;
@@ -36,7 +40,10 @@ export class Admission {
     this.#api = api;
   }
 
-  /** Waits until the request is within the quota of its sender, and opens its account. Throws the problem `too-many-requests`. */
+  /**
+   * Waits until the request is within the quota of its sender, and opens its account. Throws the problem
+   * `too-many-requests`.
+   */
   readonly admit = async (c: Context<AppEnv>, tenant: string): Promise<void> => {
     const { world } = this.#api;
     const held = heldBytesOf(this.#api);
@@ -46,8 +53,9 @@ export class Admission {
     const address = tenant === ANONYMOUS ? addressOf(raw) : undefined;
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, address);
-      // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one request beyond
-      // `WAIT_MS_MAX`. That must refuse nobody who has waited, or a crowd at one address would get nothing.
+      // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one
+      // request beyond `WAIT_MS_MAX`. That must refuse nobody who has waited, or a crowd at one address would
+      // get nothing.
       const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * ADDRESS_SHARE));
       if (limiters.addresses.waitMs(address) > WAIT_MS_MAX + requestMs) await this.#refuse();
     }
@@ -77,7 +85,9 @@ export class Admission {
     };
   }
 
-  /** Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up. */
+  /**
+   * Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up.
+   */
   async #enter(c: Context<AppEnv>, limiter: RateLimiter, account: string): Promise<void> {
     const { world } = this.#api;
     const waitMs = limiter.waitMs(account);
@@ -94,7 +104,10 @@ export class Admission {
   }
 }
 
-/** An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out all the others. */
+/**
+ * An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out
+ * all the others.
+ */
 function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
   if (address === undefined || addresses.waitMs(address) <= WAIT_MS_MAX) tenants.charge(tenant, ms);
   if (address !== undefined) addresses.charge(address, ms);

@@ -70,8 +70,8 @@ const timeoutQuery = z.strictObject(deadlineQuery);
 const noQuery = z.strictObject({});
 
 /**
- * Defines a route. Without `allows`, it is open to all. The checks before the handler may throw `invalid-request` and the
- * problems of `authorize` and `bodyOf`.
+ * Defines a route. Without `allows`, it is open to all. The checks before the handler may throw
+ * `invalid-request` and the problems of `authorize` and `bodyOf`.
  */
 export function route<
   Params extends z.ZodObject,
@@ -116,7 +116,10 @@ function grantOf(c: Context<AppEnv>, allows: Operation["allows"]): Grant | Promi
 
 const BODY_BYTES_MAX = 4_096;
 
-/** The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and `unsupported-media-type`. */
+/**
+ * The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and
+ * `unsupported-media-type`.
+ */
 async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
   const bytes = await readBody(request, BODY_BYTES_MAX);
   if (bytes.length === 0) {

@@ -12,8 +12,9 @@ export const BODY_TIMEOUT_MS = 30_000;
 const SMALL_CHUNKS_MAX = 4_096;
 
 /**
- * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`, `unsupported-media-type` (a
- * compressed body), `too-many-requests` (its tenant has no room for it), and `invalid-request` (cut off).
+ * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`,
+ * `unsupported-media-type` (a compressed body), `too-many-requests` (its tenant has no room for it), and
+ * `invalid-request` (cut off).
  */
 export async function readBody(request: Request, bytesMax: number): Promise<Uint8Array> {
   const { headers } = request;
@@ -25,12 +26,16 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
   const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();
-  // While the request waits for a node, it also has the batch that is made of the body, and the call that carries the batch.
+  // While the request waits for a node, it also has the batch that is made of the body, and the call that
+  // carries the batch.
   if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
   return body;
 }
 
-/** One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an attacker nothing. */
+/**
+ * One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an
+ * attacker nothing.
+ */
 function isReadAtOnce(request: Request): boolean {
   const declared = request.headers.get("Content-Length");
   return declared !== null && (Number(declared) <= SMALL_BYTES || !accounts.has(request));
@@ -108,8 +113,9 @@ function cutOff(cause?: unknown): ProblemError {
 const UNWANTED_BYTES_MAX = 16_777_216;
 
 /**
- * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body never
- * reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for 30 s.
+ * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body
+ * never reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for
+ * 30 s.
  */
 export async function dropRestOf(request: Request): Promise<void> {
   if (Number(request.headers.get("Content-Length")) > UNWANTED_BYTES_MAX) return;

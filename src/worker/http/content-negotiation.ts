@@ -11,7 +11,9 @@ interface MediaRange {
 
 const formats = Object.keys(mediaTypes) as ReadFormat[];
 
-/** The format that `Accept` prefers (RFC 9110 §12.5.1); JSON if it has no preference. Throws `not-acceptable`. */
+/**
+ * The format that `Accept` prefers (RFC 9110 §12.5.1); JSON if it has no preference. Throws `not-acceptable`.
+ */
 export function negotiate(c: Context): ReadFormat {
   const format = preferred(c);
   if (format !== undefined) return format;

@@ -6,7 +6,10 @@ import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
 
-/** The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are 24 MiB of JSON. */
+/**
+ * The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are
+ * 24 MiB of JSON.
+ */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
 /** How long a permit may make no progress before it expires, ms. No body takes longer. */
@@ -37,8 +40,9 @@ interface Reservation extends Sender {
 }
 
 /**
- * Shares the memory of one isolate between tenants: bodies, pages, and answers that are not read yet. A request whose client hangs
- * up may run no more code, not even a timer. So a request that finds no room closes the expired permits.
+ * Shares the memory of one isolate between tenants: bodies, pages, and answers that are not read yet. A
+ * request whose client hangs up may run no more code, not even a timer. So a request that finds no room
+ * closes the expired permits.
  */
 export class HeldBytes {
   readonly #tenants = new PermitPool(HELD_BYTES_MAX);
@@ -103,7 +107,10 @@ export class HeldBytes {
     return permit.shared.bytes;
   }
 
-  /** The rule of `PermitPool` holds for an address too: it never takes more than it leaves to the rest of its tenant. */
+  /**
+   * The rule of `PermitPool` holds for an address too: it never takes more than it leaves to the rest of its
+   * tenant.
+   */
   #fits({ tenant, address }: Sender, ofTenant: number, ofAddress: number): boolean {
     const left = address === undefined ? 0 : this.#addresses.heldBy(address) + ofAddress;
     return this.#tenants.hasRoom(tenant, ofTenant + left);

@@ -31,16 +31,19 @@ export class Routes {
 type Load = (routes: Routes) => Promise<void>;
 
 /**
- * An app that loads a module when the first request for one of its routes comes, or when somebody asks for the document.
- * So a new isolate starts fast, and a node never loads the API.
+ * An app that loads a module when the first request for one of its routes comes, or when somebody asks for
+ * the document. So a new isolate starts fast, and a node never loads the API.
  */
 export class LazyApp extends Hono<AppEnv> {
   readonly #modules: (() => Promise<Routes>)[] = [];
 
-  /** Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`. */
+  /**
+   * Adds a module. `served` has the method and the path of each of its routes, such as `get /v1/logs/{log}`.
+   */
   load(served: readonly string[], load: Load): void {
     let loaded: Routes | undefined;
-    // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may never settle.
+    // Keeps the result, not the promise: if the request that began the loading is cancelled, the promise may
+    // never settle.
     const routes = async (): Promise<Routes> => {
       if (loaded !== undefined) return loaded;
       const added = new Routes();
@@ -68,8 +71,8 @@ export class LazyApp extends Hono<AppEnv> {
 }
 
 /**
- * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given these, it would
- * refuse all routes. So it gets only the other routes.
+ * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given
+ * these, it would refuse all routes. So it gets only the other routes.
  */
 export class ApiRouter<T> implements Router<T> {
   readonly name = "ApiRouter";
@@ -89,8 +92,8 @@ export class ApiRouter<T> implements Router<T> {
 type Method = RouteConfig["method"];
 
 /**
- * Adds routes to an app, which imports their module at the first request. Each route has the name under which the module exports
- * it, which is its `operationId`.
+ * Adds routes to an app, which imports their module at the first request. Each route has the name under which
+ * the module exports it, which is its `operationId`.
  */
 export function routesIn<Name extends string>(
   load: () => Promise<Record<NoInfer<Name>, Route>>,
@@ -112,7 +115,10 @@ export function routesIn<Name extends string>(
   };
 }
 
-/** A path of the OpenAPI document, converted to the router's syntax: `{name}` is one segment, `{path}` the rest. */
+/**
+ * A path of the OpenAPI document, converted to the router's syntax: `{name}` is one segment, `{path}` the
+ * rest.
+ */
 function routingPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, (_, name) => (name === "path" ? ":path{.+}" : `:${name}`));
 }
@@ -124,7 +130,10 @@ export function isStreamPath(path: string): boolean {
   return streamPath.test(path);
 }
 
-/** A route of either API. It adds itself to the app, with the method and path that its table gives it: see `routesIn`. */
+/**
+ * A route of either API. It adds itself to the app, with the method and path that its table gives it: see
+ * `routesIn`.
+ */
 export type Route = (
   routes: Routes,
   api: Api,

@@ -5,11 +5,11 @@ import { isOpen } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "./request-context.ts";
 
 /**
- * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use the cluster, because
- * a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this machine and of
- * `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The host name is checked
- * too: a page can point its own host name at this machine (DNS rebinding), and then has the same origin. A
- * preflight changes nothing, and passes. Throws the problem `origin-refused`.
+ * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use
+ * the cluster, because a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this
+ * machine and of `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The host
+ * name is checked too: a page can point its own host name at this machine (DNS rebinding), and then has the
+ * same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
 export function refuseForeignPages(c: Context<AppEnv>): void {
   if (!isOpen(c.env)) return;
@@ -17,7 +17,8 @@ export function refuseForeignPages(c: Context<AppEnv>): void {
   const { method, url } = c.req;
   const page = c.req.header("Origin");
   if (method !== "OPTIONS") {
-    // Other host names can't be allowed one by one: if the project has a custom domain, wrangler puts it into every request.
+    // Other host names can't be allowed one by one: if the project has a custom domain, wrangler puts it into
+    // every request.
     if (!isLoopback(url) && allowed !== "*")
       throw refused(`does not serve ${new URL(url).host}. To use that name,`);
     if (page !== undefined && !isLoopback(page) && !includesOrigin(allowed, page))
@@ -37,8 +38,8 @@ function refused(what: string): ProblemError {
 }
 
 /**
- * The request for the site's own `authorize`: without cookies if it comes from another origin. A page of another origin can't
- * read the answers, but it could use the cookie to write, or to open a socket.
+ * The request for the site's own `authorize`: without cookies if it comes from another origin. A page of
+ * another origin can't read the answers, but it could use the cookie to write, or to open a socket.
  */
 export function withoutForeignCookie(request: Request): Request {
   const { url, method } = request;
@@ -50,9 +51,9 @@ export function withoutForeignCookie(request: Request): Request {
 }
 
 /**
- * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to the requests of any
- * page, so pages of other origins are refused, unless they are in `TIMBERLINE_CORS_ORIGINS`. Throws the
- * problem `origin-refused`.
+ * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to
+ * the requests of any page, so pages of other origins are refused, unless they are in
+ * `TIMBERLINE_CORS_ORIGINS`. Throws the problem `origin-refused`.
  */
 export function guardSiteLogin(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize === undefined) return;
@@ -84,7 +85,10 @@ function keepPrivate(c: Context): void {
   sandbox(c);
 }
 
-/** Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API without a token. */
+/**
+ * Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API
+ * without a token.
+ */
 function sandbox(c: Context): void {
   const { status, headers } = c.res;
   // `c.header` would copy the answer, and turn its body into a stream.

@@ -16,7 +16,9 @@ export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): 
   return validated(schema, "header", given);
 }
 
-/** The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ. */
+/**
+ * The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ.
+ */
 export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
   if (!c.req.url.includes("?")) return {};
   const twice = Object.entries(c.req.queries()).filter(([, values = []]) => values.length > 1);
@@ -32,7 +34,10 @@ export const accessTokenQuery = {
   }),
 };
 
-/** The query of a list of `things`. Its cursor is decoded to the last name of the page before, which `name` must accept. */
+/**
+ * The query of a list of `things`. Its cursor is decoded to the last name of the page before, which `name`
+ * must accept.
+ */
 export const listQuery = (things: string, name: z.ZodType<string>) => ({
   limit: naturalParameter(1, 1_000)
     .default(100)

@@ -45,7 +45,8 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     env: c.env,
     nodes: world.nodes(c.env),
     deadline: now + timeoutMs,
-    // A request that waited for its tenant's quota began before the wait: its client may have sent it again meanwhile.
+    // A request that waited for its tenant's quota began before the wait: its client may have sent it again
+    // meanwhile.
     beganAt: c.get("heldSince") ?? now,
     location: locationOf(c.req.raw),
     workingSet: workingSets.get(c.req.raw),

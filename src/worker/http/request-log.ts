@@ -38,7 +38,10 @@ interface TraceContext {
 /** Version 00 has exactly these parts; later ones may have more, and there is no version ff. */
 const form = /^(?!ff|00.{53}-)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}(?:-.*)?$/;
 
-/** The context of a request: in the trace of its `traceparent`, or in a new trace if the header is absent or invalid. */
+/**
+ * The context of a request: in the trace of its `traceparent`, or in a new trace if the header is absent or
+ * invalid.
+ */
 export function traceContextOf(traceparent: string | undefined): TraceContext {
   const [, traceId = randomHex(16)] = form.exec(traceparent ?? "") ?? [];
   return { traceId, requestId: randomHex(8) };
@@ -48,7 +51,10 @@ export function traceContextOf(traceparent: string | undefined): TraceContext {
 export const traceparentOf = ({ traceId, requestId }: TraceContext): string =>
   `00-${traceId}-${requestId}-01`;
 
-/** Whether a trace is in the sampled `share` of all traces. It depends only on the trace's id, so all isolates agree. */
+/**
+ * Whether a trace is in the sampled `share` of all traces. It depends only on the trace's id, so all isolates
+ * agree.
+ */
 export function isSampled({ traceId }: TraceContext, share: number): boolean {
   // The last digits are random, also in the ids of older tracers.
   return Number.parseInt(traceId.slice(-13), 16) < share * 2 ** 52;

@@ -32,7 +32,10 @@ type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> 
 /** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
 const CALLS_MAX = 28;
 
-/** What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at most eight. */
+/**
+ * What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at
+ * most eight.
+ */
 const anonymous = {
   /** No page begins after this many calls. */
   callsMax: 6,
@@ -44,7 +47,9 @@ const anonymous = {
   waitMs: 20_000,
 };
 
-/** A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms. */
+/**
+ * A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms.
+ */
 const [permitPollMs, permitWaitMsMax] = [50, 5_000];
 
 /** The room that arriving pages leave for the answers that are made of them, bytes. */
@@ -55,13 +60,19 @@ interface UnreadPage extends PageMetadata {
   readonly response: Response;
 }
 
-/** Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the cache joins them. */
+/**
+ * Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the
+ * cache joins them.
+ */
 const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
 
 /** The problems that would tell an anonymous reader which names exist. */
 const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
 
-/** Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads the same way. */
+/**
+ * Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads
+ * the same way.
+ */
 export class CachedReader implements Pages {
   readonly #c: Context<AppEnv>;
   readonly #api: Api;
@@ -87,7 +98,8 @@ export class CachedReader implements Pages {
     const { limit, max_bytes, allowMissing, until = Infinity } = this.#options;
     const now = world.now();
     const latest = now + waitMs;
-    // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if clocks differ.
+    // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if
+    // clocks differ.
     const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
     const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
     // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
@@ -119,7 +131,10 @@ export class CachedReader implements Pages {
 
   close(): void {}
 
-  /** Throws the problems of a read. An anonymous reader gets the refusal of its token for each log that is not public. */
+  /**
+   * Throws the problems of a read. An anonymous reader gets the refusal of its token for each log that is not
+   * public.
+   */
   async #read(key: CacheKey): Promise<FoundPage> {
     const cache = cacheOf(this.#c);
     try {
@@ -131,15 +146,16 @@ export class CachedReader implements Pages {
       });
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error;
-      // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not help it.
+      // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not
+      // help it.
       if (error.kind === "trimmed") this.#earliest = Number(error.options.members?.earliest);
       throw (absences.includes(error.kind) && this.#c.get("refusal")) || error;
     }
   }
 
   /**
-   * Compares an immutable page with the log's head: the empty page at its tail, which is kept only briefly. The page's bytes are read
-   * last, so no request holds them while it waits.
+   * Compares an immutable page with the log's head: the empty page at its tail, which is kept only briefly.
+   * The page's bytes are read last, so no request holds them while it waits.
    */
   async #readCached(cache: PageCache, key: CacheKey): Promise<FoundPage> {
     let kept = await this.#open(cache, { ...key, afterTrim: this.#earliest });
@@ -176,7 +192,9 @@ export class CachedReader implements Pages {
     throw await this.#inTime(problemOfResponse(response));
   }
 
-  /** Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free. */
+  /**
+   * Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free.
+   */
   async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
     const workingSet = workingSets.get(this.#c.req.raw);
     // The runtime has the chunks of a body until it has joined them.

@@ -33,8 +33,8 @@ export function upgradeRequired(detail: string): ProblemError {
 }
 
 /**
- * A WebSocket to the nearest node of the context's shard that accepts it. Throws the problems `no-leader`, `account-limit` and
- * `too-many-requests`.
+ * A WebSocket to the nearest node of the context's shard that accepts it. Throws the problems `no-leader`,
+ * `account-limit` and `too-many-requests`.
  */
 export async function openNearestSocket(
   { api, call, shard }: RequestContext,
@@ -46,8 +46,8 @@ export async function openNearestSocket(
 }
 
 /**
- * Opens a watch, in the Worker: a live reader that brings no records, and only tells that the log has changed after a page. Its socket
- * hibernates, so the node is not billed while it waits. Null: no node accepts it.
+ * Opens a watch, in the Worker: a live reader that brings no records, and only tells that the log has changed
+ * after a page. Its socket hibernates, so the node is not billed while it waits. Null: no node accepts it.
  */
 export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
@@ -71,8 +71,9 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
 const MISSED_MAX = 2;
 
 /**
- * Pings a node on a socket that the Worker holds, once in `everyMs`. A region that hangs closes no socket, so only
- * this tells a reader to go elsewhere. The runtime answers without waking the node. Returns a function that ends the pings.
+ * Pings a node on a socket that the Worker holds, once in `everyMs`. A region that hangs closes no socket, so
+ * only this tells a reader to go elsewhere. The runtime answers without waking the node. Returns a function
+ * that ends the pings.
  */
 export function keepAlive(
   socket: Pick<WebSocket, "addEventListener" | "send">,

@@ -1,6 +1,7 @@
 /**
- * The side of the page cache that talks to the nodes. Cloudflare keeps and joins the answers of the entrypoint `TimberlineCache`,
- * and this module makes them. `cached-reader.ts` asks for them. See decision 26.
+ * The side of the page cache that talks to the nodes. Cloudflare keeps and joins the answers of the
+ * entrypoint `TimberlineCache`, and this module makes them. `cached-reader.ts` asks for them. See decision
+ * 26.
  */
 import { Context } from "hono";
 import { pack } from "../../core/log/packed.ts";
@@ -20,7 +21,10 @@ import { type OpenWatch, PageReader, type ReadOptions } from "./page-reader.ts";
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
 export const FRESH_S = 2;
 
-/** How long the cache keeps an immutable page, s. After a lost purge, deleted records stay this long, but nobody gets them. */
+/**
+ * How long the cache keeps an immutable page, s. After a lost purge, deleted records stay this long, but
+ * nobody gets them.
+ */
 export const IMMUTABLE_S = 3_600;
 
 /** What a reader asks the cache for. All of it is in the URL. The reader's token is checked before. */
@@ -40,7 +44,10 @@ export interface CacheKey {
   readonly isRenewed?: true | undefined;
   /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
   readonly endsAt?: number | undefined;
-  /** Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is immutable under that key. */
+  /**
+   * Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is
+   * immutable under that key.
+   */
   readonly incarnation?: string;
   /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
   readonly afterTrim?: number | undefined;
@@ -53,7 +60,10 @@ export const METADATA_HEADER = "Timberline-Page";
 export interface PageMetadata extends Pick<FoundPage, "index"> {
   /** The length of the packed page. */
   readonly bytes: number;
-  /** Pages with the same `incarnation` agree on each record. It changes with a deletion, a restore and a split. */
+  /**
+   * Pages with the same `incarnation` agree on each record. It changes with a deletion, a restore and a
+   * split.
+   */
   readonly incarnation: string;
   /** Whether it is kept for `IMMUTABLE_S`. Then its records may be gone by now. */
   readonly isImmutable: boolean;
@@ -68,7 +78,10 @@ export interface PageCache {
 export const cacheRequestOf = (key: CacheKey): Request =>
   new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`);
 
-/** The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay in a jurisdiction. */
+/**
+ * The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay
+ * in a jurisdiction.
+ */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
   if (c.env.TIMBERLINE_JURISDICTION) return null;
   return Reflect.get(executionOf(c)?.exports ?? {}, "TimberlineCache") ?? null;
@@ -83,11 +96,16 @@ export function purgeCachedPages(c: Context<AppEnv>, log: string): void {
   if (purged !== undefined) c.executionCtx.waitUntil(purged.catch(() => undefined));
 }
 
-/** How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one allows no cache. */
+/**
+ * How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one
+ * allows no cache.
+ */
 export const freshS = ({ state }: PageResult): number =>
   (state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
 
-/** Answers a request of `cacheRequestOf` with a packed `PageResult`, or with a problem, which no cache keeps. */
+/**
+ * Answers a request of `cacheRequestOf` with a packed `PageResult`, or with a problem, which no cache keeps.
+ */
 export async function answerMiss(
   request: Request,
   env: Env,
@@ -120,7 +138,10 @@ export async function answerMiss(
   }
 }
 
-/** Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits meaningless. */
+/**
+ * Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits
+ * meaningless.
+ */
 export async function readUncached(
   key: CacheKey,
   c: Context<AppEnv>,
@@ -140,6 +161,9 @@ export async function readUncached(
   return { page, index, incarnation };
 }
 
-/** Whether a page always has the same records: it begins at a sequence number, and no append can make it longer. */
+/**
+ * Whether a page always has the same records: it begins at a sequence number, and no append can make it
+ * longer.
+ */
 export const isImmutablePage = (from: PageStart, page: PageResult): boolean =>
   from.at === "seq" && !isEmptyPage(page) && (page.next < page.tail || page.state.closed);

@@ -35,7 +35,10 @@ export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 
 /** Tells a reader that a log has changed. */
 export interface Watch {
-  /** Aborts when the log changes, or when the watch is lost. Its reason is `"moved"` if a split has moved the log, and `"silent"` if its node hangs. */
+  /**
+   * Aborts when the log changes, or when the watch is lost. Its reason is `"moved"` if a split has moved the
+   * log, and `"silent"` if its node hangs.
+   */
   readonly fired: AbortSignal;
   close(): void;
 }
@@ -44,20 +47,23 @@ export interface Watch {
 export type OpenWatch = (ctx: RequestContext, log: string, after: FoundPage) => Promise<Watch | null>;
 
 /**
- * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy log needs no watch.
+ * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy
+ * log needs no watch.
  */
 const BRIEF_MS = 1_000;
 
 /**
- * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a quiet log waits for
- * a watch.
+ * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a
+ * quiet log waits for a watch.
  */
 export class PageReader {
   readonly #c: Context<AppEnv>;
   readonly #ctx: RequestContext;
   readonly #log: string;
   readonly #options: ReadOptions;
-  /** The committed index of the last page. A later page is never older, even if it comes from another node. */
+  /**
+   * The committed index of the last page. A later page is never older, even if it comes from another node.
+   */
   #seenIndex: number;
   /** Whether the log need not exist. That ends with its first page. */
   #allowMissing: boolean;
@@ -89,22 +95,25 @@ export class PageReader {
     this.#shard = ctx.shard;
   }
 
-  /** The shard of the last page. A socket must open there: the page's index and its id of the log mean nothing in other shards. */
+  /**
+   * The shard of the last page. A socket must open there: the page's index and its id of the log mean nothing
+   * in other shards.
+   */
   get shard(): Shard {
     return this.#shard;
   }
 
   /**
-   * Reads a page, and waits only if it is empty. The first read shows whether more can come, and how long the log lives.
-   * Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
+   * Reads a page, and waits only if it is empty. The first read shows whether more can come, and how long the
+   * log lives. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `beyond-tail`.
    */
   page(from: PageStart, waitMs: number): Promise<FoundPage> {
     return this.#read(from, waitMs, null).finally(() => this.close());
   }
 
   /**
-   * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the caller must `close`
-   * the reader. Throws as `page`, and as `Renewals.assertLeft`.
+   * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the
+   * caller must `close` the reader. Throws as `page`, and as `Renewals.assertLeft`.
    */
   async follow(seq: number, waitMs: number): Promise<PageResult> {
     // A long read never waits, and must not end before its last record.
@@ -114,8 +123,8 @@ export class PageReader {
   }
 
   /**
-   * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut off from the
-   * shard, and would then hear of no new records.
+   * Makes a call try the node of the last page first. A nearer node that failed to serve that page may be cut
+   * off from the shard, and would then hear of no new records.
    */
   atSameNode(call: Call): Call {
     return { ...call, preferred: this.#node };
@@ -134,7 +143,8 @@ export class PageReader {
     assertInRange(from, first.page, this.#log);
     await this.#renew(call, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
-    // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire meanwhile.
+    // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire
+    // meanwhile.
     const ms = waitWithin(first.page.state, waitMs);
     const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
@@ -150,7 +160,9 @@ export class PageReader {
     return renew(this.#context(call), this.#log, page.state, !isCovered);
   }
 
-  /** Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older. */
+  /**
+   * Waits for what follows an empty page. That page was as fresh as asked for, and the next one is not older.
+   */
   async #wait(call: Call, empty: FoundPage, waitMs: number): Promise<FoundPage> {
     const { world } = this.#ctx.api;
     const { from: seq, timestamp } = empty.page;
@@ -170,7 +182,8 @@ export class PageReader {
     if (fired?.aborted === false) return empty;
     this.close();
     if (fired?.reason === "moved" || fired?.reason === "silent") {
-      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each reader opens a new watch.
+      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each
+      // reader opens a new watch.
       const { name } = this.#shard;
       const there = await inNode(0);
       if (isChanged(there)) return there;
@@ -185,7 +198,10 @@ export class PageReader {
     return { ...this.#ctx, call: this.atSameNode(call) };
   }
 
-  /** Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`, or earlier. */
+  /**
+   * Asks for a page. However many nodes are asked, the wait ends `timeout_ms` before the deadline of `call`,
+   * or earlier.
+   */
   async #ask(
     call: Call,
     from: PageStart,

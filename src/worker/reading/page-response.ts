@@ -11,7 +11,10 @@ import { isEnd, withoutRecords } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { accounts, paidBody, paidPages } from "../http/account.ts";
 
-/** A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as `paidBody`. */
+/**
+ * A page as a response in one of its formats. `index` is the committed index at which it was read. Throws as
+ * `paidBody`.
+ */
 export function pageResponse(request: Request, asked: AskedPage, page: PageResult, index: number): Response {
   const headers = headersOf(asked, page, index);
   if (asked.format === "raw") return rawRecord(request, page, headers);
@@ -63,9 +66,9 @@ function rawRecord(request: Request, page: PageResult, headers: HeaderValues): R
 }
 
 /**
- * A long read in one response: `first`, and the pages that `follow` gives for a sequence number. `follow` is called only
- * after the reader has taken the previous page, so that a slow reader costs no memory. If a page can't be read, the response
- * breaks off. Throws as `paidPages`.
+ * A long read in one response: `first`, and the pages that `follow` gives for a sequence number. `follow` is
+ * called only after the reader has taken the previous page, so that a slow reader costs no memory. If a page
+ * can't be read, the response breaks off. Throws as `paidPages`.
  */
 export async function longResponse(
   request: Request,
@@ -76,7 +79,8 @@ export async function longResponse(
   const whole = wholePage(asked, first);
   const { before } = envelope(asked.format, first);
   const { between, after } = envelope(asked.format, whole);
-  // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would pay for it.
+  // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would
+  // pay for it.
   const ready = [pageBytes(first, asked.format, before)];
   let { next } = first;
   const add = (page: PageResult): void => {
@@ -118,8 +122,9 @@ function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
 }
 
 /**
- * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't check tokens. `no-cache`,
- * because the page must not outlive its records. `Vary` separates formats and tokens.
+ * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't
+ * check tokens. `no-cache`, because the page must not outlive its records. `Vary` separates formats and
+ * tokens.
  */
 export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
   return {
@@ -129,7 +134,10 @@ export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
   };
 }
 
-/** The incarnation of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null: no tag fits. */
+/**
+ * The incarnation of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null:
+ * no tag fits.
+ */
 export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
   const end = `.${question(asked)}"`;
   const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
@@ -137,8 +145,9 @@ export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string
 }
 
 /**
- * A tag contains all parameters of `asked`, and the incarnation of the log, because another incarnation has other records. The tag is weak for
- * JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In the other formats no byte of the body ever changes.
+ * A tag contains all parameters of `asked`, and the incarnation of the log, because another incarnation has
+ * other records. The tag is weak for JSON, whose body also has the log's current tail (RFC 9110 §8.8.1). In
+ * the other formats no byte of the body ever changes.
  */
 function tagOf(asked: AskedPage, log: LogId): string {
   const tag = `"${log}.${question(asked)}"`;
@@ -151,8 +160,8 @@ function question({ from, limit, max_bytes, until, format }: AskedPage): string 
 }
 
 /**
- * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If `chunks` throws,
- * the body breaks off.
+ * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If
+ * `chunks` throws, the body breaks off.
  */
 export function streamOf(
   chunks: AsyncGenerator<Uint8Array, void, undefined>,
@@ -173,7 +182,9 @@ export function streamOf(
   );
 }
 
-/** The tags in `If-None-Match` (RFC 9110 §13.1.2), without the prefix `W/`, because the comparison is weak. */
+/**
+ * The tags in `If-None-Match` (RFC 9110 §13.1.2), without the prefix `W/`, because the comparison is weak.
+ */
 export function entityTags(header: string): readonly string[] {
   return header.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
 }

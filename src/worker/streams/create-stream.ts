@@ -138,8 +138,8 @@ interface ForkRequest {
 }
 
 /**
- * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the problem
- * `invalid-request`.
+ * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the
+ * problem `invalid-request`.
  */
 export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkRequest | null {
   const {
@@ -154,12 +154,16 @@ export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => 
   throw invalidParameter("header", path, "needs Stream-Forked-From");
 }
 
-/** A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in one order. */
+/**
+ * A position beyond the end of any source. The leader refuses it, so all refusals come from one place and in
+ * one order.
+ */
 const NOWHERE = Number.MAX_SAFE_INTEGER;
 
 /**
- * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has the source's records
- * up to there. For bytes, the sub-offset lies within a record, and the bytes before it become the fork's own first record.
+ * The beginning of a fork (§4.2). For JSON, the sub-offset counts messages, which are records: the fork has
+ * the source's records up to there. For bytes, the sub-offset lies within a record, and the bytes before it
+ * become the fork's own first record.
  */
 async function forked(ctx: RequestContext, contentType: string | null, { byte, ...asked }: ForkRequest) {
   const { sourceName, anchor } = asked;
@@ -190,7 +194,9 @@ async function recordAt(ctx: RequestContext, name: string, seq: number): Promise
   return sequenced?.record.value ?? null;
 }
 
-/** Throws why a stream was not created. If it exists with other settings, the problem says which ones differ. */
+/**
+ * Throws why a stream was not created. If it exists with other settings, the problem says which ones differ.
+ */
 async function explainExisting(ctx: RequestContext, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof ProblemError) || error.kind !== "log-exists") throw error;
   // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.

@@ -42,7 +42,10 @@ export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number
   return c.body(paidBody(c.req.raw, body), 200, headers);
 }
 
-/** The first page with records. The page is empty if the stream is closed, the poll times out, or the token expires. */
+/**
+ * The first page with records. The page is empty if the stream is closed, the poll times out, or the token
+ * expires.
+ */
 async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<PageResult> {
   const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
   let page = first;
@@ -54,7 +57,10 @@ async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: nu
   return page;
 }
 
-/** When a live request ends: after `ms`, or earlier if the stream has a short time to live or the token expires. */
+/**
+ * When a live request ends: after `ms`, or earlier if the stream has a short time to live or the token
+ * expires.
+ */
 function deadlineOf({ state }: PageResult, now: number, ms: number, expiresAt: number | null): number {
   return Math.min(now + lastsWithin(state, ms), expiresAt ?? Number.POSITIVE_INFINITY);
 }
@@ -88,7 +94,10 @@ export const STREAM_MS = 60_000;
 /** How long an event stream is silent before it sends a keep-alive, ms. */
 const QUIET_MS = 15_000;
 
-/** The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the free plan. */
+/**
+ * The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the
+ * free plan.
+ */
 const PAGES_MAX = 250;
 
 /** What an event stream reads from. */
@@ -97,7 +106,9 @@ export interface EventSource {
   readonly expiresAt: number | null;
   /** The current time, ms. */
   now(): number;
-  /** Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early. */
+  /**
+   * Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early.
+   */
   follow(seq: number, waitMs: number): Promise<PageResult>;
   eventsOf(page: PageResult): string;
   /** No more pages are needed. */
@@ -107,9 +118,10 @@ export interface EventSource {
 const utf8 = new TextEncoder();
 
 /**
- * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the last one, so that a
- * slow reader costs no memory. The events end at the end of a closed stream, when their time or their pages are used up, when the
- * token expires, when another incarnation of the stream begins, and when a page can't be read: a new request then learns why.
+ * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the
+ * last one, so that a slow reader costs no memory. The events end at the end of a closed stream, when their
+ * time or their pages are used up, when the token expires, when another incarnation of the stream begins, and
+ * when a page can't be read: a new request then learns why.
  */
 export function pageEvents(first: PageResult, source: EventSource): ReadableStream<Uint8Array> {
   const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
@@ -133,14 +145,17 @@ export function pageEvents(first: PageResult, source: EventSource): ReadableStre
         source.close();
         controller.close();
       },
-      // Closes only after the read. A close during a wait would look like a lost node, and the wait would move to another node.
+      // Closes only after the read. A close during a wait would look like a lost node, and the wait would
+      // move to another node.
       cancel: () => void reading.finally(() => source.close()).catch(() => {}),
     },
     { highWaterMark: 0 },
   );
 }
 
-/** The next page; null if there is none, or if the deadline passed before the reader took the previous page. */
+/**
+ * The next page; null if there is none, or if the deadline passed before the reader took the previous page.
+ */
 async function nextPage(
   source: EventSource,
   log: LogId,
@@ -153,7 +168,10 @@ async function nextPage(
   return page?.log === log ? page : null;
 }
 
-/** The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a cached answer. */
+/**
+ * The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a
+ * cached answer.
+ */
 const INTERVAL_MS = 20_000;
 /** 9 October 2024, where the protocol's count begins. */
 const EPOCH_MS = Date.UTC(2024, 9, 9);
@@ -164,8 +182,8 @@ const JITTER_SMAX = 3_600;
 export const CURSOR_MAX = 1_000_000_000_000;
 
 /**
- * The cursor of a live answer (§10.1): the number of the interval, or a higher one for a reader that has this number
- * already. `now` is in ms since the epoch, `random` uniform in [0, 1).
+ * The cursor of a live answer (§10.1): the number of the interval, or a higher one for a reader that has this
+ * number already. `now` is in ms since the epoch, `random` uniform in [0, 1).
  */
 export function nextCursor(given: number | null, now: number, random: number): number {
   const interval = Math.max(0, Math.floor((now - EPOCH_MS) / INTERVAL_MS));

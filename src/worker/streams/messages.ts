@@ -22,7 +22,9 @@ import { bytesRecord, invalidRecord } from "../../protocol/records/record-input.
 import { binary } from "../http/api-route.ts";
 import { readBody } from "../http/body.ts";
 
-/** The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry. */
+/**
+ * The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry.
+ */
 export const MESSAGES_MAX = 50_000;
 
 /** Reads the body, within the limit of its type. Throws the problems of `readBody`. */
@@ -32,8 +34,8 @@ export function readMessages(request: Request): Promise<Uint8Array> {
 }
 
 /**
- * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is a record, and any
- * other value is one record. Throws the problems `invalid-body` and `too-large`.
+ * The records of a body. A body that is not JSON is one record. For JSON (§9.1), each element of an array is
+ * a record, and any other value is one record. Throws the problems `invalid-body` and `too-large`.
  */
 export function toRecords(body: Uint8Array, contentType: string | null): readonly RawRecord[] {
   if (body.length === 0) return [];

@@ -11,8 +11,8 @@ import type { ContentKind } from "./messages.ts";
 export const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /**
- * The records of a page for a reader: for JSON one array (§9.1.5), else the bytes one after the other, without the
- * first `skip` bytes.
+ * The records of a page for a reader: for JSON one array (§9.1.5), else the bytes one after the other,
+ * without the first `skip` bytes.
  */
 export function pageBody(page: PageResult, kind: ContentKind, skip = 0): Uint8Array<ArrayBuffer> {
   const out = new ByteWriter(page.batches.reduce((sum, { records }) => sum + records.length, 0));
@@ -55,9 +55,9 @@ interface Piece extends StreamPosition {
 const CARRIAGE_RETURN = 0x0d;
 
 /**
- * The pages of a stream as text. A writer may end a record in the middle of a character, so a page may end there too. An
- * incomplete character is held back, and the position to continue is before it, so a reader that resumes there gets each byte once.
- * At the end of a closed stream nothing is held back.
+ * The pages of a stream as text. A writer may end a record in the middle of a character, so a page may end
+ * there too. An incomplete character is held back, and the position to continue is before it, so a reader
+ * that resumes there gets each byte once. At the end of a closed stream nothing is held back.
  */
 export class TextFlow {
   #held: readonly Piece[] = [];
@@ -88,8 +88,8 @@ export class TextFlow {
 }
 
 /**
- * How many bytes can be sent before the next ones are known: all but an incomplete character (RFC 3629 §3), or a
- * carriage return, which may be half of a line end.
+ * How many bytes can be sent before the next ones are known: all but an incomplete character (RFC 3629 §3),
+ * or a carriage return, which may be half of a line end.
  */
 export function sendableLength(bytes: Uint8Array): number {
   if (bytes.at(-1) === CARRIAGE_RETURN) return bytes.length - 1;

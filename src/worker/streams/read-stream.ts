@@ -51,14 +51,17 @@ const readQuery = z.object({
 
 const position = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
 
-/** A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches. */
+/**
+ * A read sees every acknowledged write. A page has at most these records and encoded bytes, in whole batches.
+ */
 const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_048_576 };
 
 /** `GET`: reads current or new messages (§5.6 to §5.8). */
 export const readStream = route({
   summary: "Read a stream, or follow it",
   description: "A public log needs no token.",
-  // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of the same URL.
+  // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of
+  // the same URL.
   allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfReader(c, true)),
   security: [{ bearer: ["read"] }],
   params: streamParams,
@@ -112,7 +115,8 @@ export const readStream = route({
     }
     const first = await firstPage(reader, start);
     if (live === "sse") {
-      // Events through the cache end after a few pages, so only anonymous readers and those of a crowded log get them.
+      // Events through the cache end after a few pages, so only anonymous readers and those of a crowded log
+      // get them.
       const isCrowd = isAnonymous || (first.isCrowded === true && cacheOf(c) !== null);
       return serverSentEvents(c, {
         ...request,
@@ -120,7 +124,8 @@ export const readStream = route({
         reader: isCrowd === isCached ? reader : isCrowd ? cached() : await direct(),
       });
     }
-    // The last page of a read says that there are no more messages. For a reader with a token, that must be true now.
+    // The last page of a read says that there are no more messages. For a reader with a token, that must be
+    // true now.
     const isStale = isCached && !isAnonymous && !isImmutablePage(start.from, first);
     const page = isStale ? await firstPage(await direct(), start) : first;
     return catchUp(c, page, start, nextCursor(null, world.now(), 0));

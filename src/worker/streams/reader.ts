@@ -17,8 +17,9 @@ export interface StreamStart {
 }
 
 /**
- * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a record at a byte where
- * no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed` and `invalid-request`.
+ * The first page of a read. An offset is invalid if the stream has not reached it, or if it lies within a
+ * record at a byte where no event can have ended. Throws the problems `log-not-found`, `log-gone`, `trimmed`
+ * and `invalid-request`.
  */
 export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): Promise<PageResult> {
   const { page } = await reader.page(start.from, waitMs).catch((error: unknown) => {
@@ -29,7 +30,10 @@ export async function firstPage(reader: Pages, start: StreamStart, waitMs = 0): 
   throw invalidParameter("query", "offset", "must be -1, now, or an offset of this server");
 }
 
-/** Whether text events can have ended at this byte of the first record, in this stream or in the source of a fork. */
+/**
+ * Whether text events can have ended at this byte of the first record, in this stream or in the source of a
+ * fork.
+ */
 function isPositionOfEvents(page: PageResult, byte: number): boolean {
   if (kindOf(page.state.contentType) !== "text") return false;
   const [first] = recordsOf(page);
@@ -47,8 +51,8 @@ export function streamHeaders(page: PageResult): Record<string, string> {
 }
 
 /**
- * The tag of a page (§10.1). A reader's own cache may keep the page, but must revalidate it, so that it never outlives its messages.
- * A page for the offset `now` differs each time.
+ * The tag of a page (§10.1). A reader's own cache may keep the page, but must revalidate it, so that it never
+ * outlives its messages. A page for the offset `now` differs each time.
  */
 export function cacheHeaders(page: PageResult, { from, byte }: StreamStart): Record<string, string> {
   if (from.at === "tail") return { "Cache-Control": "no-store" };
@@ -56,8 +60,9 @@ export function cacheHeaders(page: PageResult, { from, byte }: StreamStart): Rec
 }
 
 /**
- * The entity tag of a page (§10.1): the incarnation of the stream, the records, the byte in the first one, and whether the page reaches
- * the tail or the end of a closed stream, because the page's headers report this too.
+ * The entity tag of a page (§10.1): the incarnation of the stream, the records, the byte in the first one,
+ * and whether the page reaches the tail or the end of a closed stream, because the page's headers report this
+ * too.
  */
 export function etagOf(page: PageResult, byte = 0): string {
   const from = byte === 0 ? page.from : `${page.from}.${byte}`;

@@ -80,8 +80,8 @@ export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): P
         "Producer-Received-Seq": String(refusal.receivedSeq),
       });
     case "overtaken":
-      // The protocol's client sends a batch again once those from the expected one on are answered. Without the header it waits for
-      // batch 0, and for good if it no longer remembers that answer.
+      // The protocol's client sends a batch again once those from the expected one on are answered. Without
+      // the header it waits for batch 0, and for good if it no longer remembers that answer.
       if (producerSeq === 0) return problem;
       return withHeaders({ "Producer-Expected-Seq": String(producerSeq - 1) });
     default:

@@ -23,7 +23,10 @@ const modules = [
   routesIn(() => import("./request.ts"), "streams", { preflightStream: `options ${STREAM}` }),
 ];
 
-/** Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run as this origin. */
+/**
+ * Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run
+ * as this origin.
+ */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
   // `c.header` copies the answer. One copy is enough.

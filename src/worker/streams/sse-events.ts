@@ -33,8 +33,8 @@ export class PageEvents {
   }
 
   /**
-   * A page as events: a `data` event if there is any data, and then always a `control` event, which says where to continue. They
-   * are sent together, so that no reader gets half of the pair.
+   * A page as events: a `data` event if there is any data, and then always a `control` event, which says
+   * where to continue. They are sent together, so that no reader gets half of the pair.
    */
   of(page: PageResult, cursor: number): string {
     const { text, next } = this.#textOf(page);
@@ -56,7 +56,10 @@ function base64(bytes: Uint8Array): Uint8Array {
   return out.finish();
 }
 
-/** The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not come back. */
+/**
+ * The data of a `control` event. At the end of a closed stream it has no cursor, because the reader does not
+ * come back.
+ */
 function control(page: PageResult, next: StreamPosition, cursor: number): string {
   const data: z.infer<typeof controlOutput> = {
     streamNextOffset: formatOffset(next.seq, next.byte),
@@ -67,15 +70,19 @@ function control(page: PageResult, next: StreamPosition, cursor: number): string
 }
 
 /**
- * One event (HTML Standard §9.2.5). Every kind of line end in `data` begins a new `data:` line, so that no text can end the
- * event. A reader drops one space after the colon, so a line that begins with a space gets another one.
+ * One event (HTML Standard §9.2.5). Every kind of line end in `data` begins a new `data:` line, so that no
+ * text can end the event. A reader drops one space after the colon, so a line that begins with a space gets
+ * another one.
  */
 export function event(name: string, data: string): string {
   const lines = /[\r\n]/.test(data) ? withFieldNames(data) : data;
   return `event: ${name}\ndata:${data.startsWith(" ") ? " " : ""}${lines}\n\n`;
 }
 
-/** The text with `data:` before each line but the first. It works on bytes: an array of a million lines would take 60 MB. */
+/**
+ * The text with `data:` before each line but the first. It works on bytes: an array of a million lines would
+ * take 60 MB.
+ */
 function withFieldNames(text: string): string {
   const bytes = encoder.encode(text);
   const out = new ByteWriter(2 * bytes.length);

@@ -116,7 +116,10 @@ async function printResult(path: string, shards: readonly WholeShard[], salvage?
   await printOutput(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
-/** Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may show it. */
+/**
+ * Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may
+ * show it.
+ */
 async function reasonOf(error: unknown, target: ClusterAddress, isSalvage: boolean): Promise<string> {
   const status = await tryStatus(target);
   if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
@@ -138,7 +141,10 @@ export class BackupFile implements Destination {
     this.position = new BackupPosition(earlier);
   }
 
-  /** Opens a file to go on after its last whole section, or begins a new one. Throws `CliError` if the file is not a backup. */
+  /**
+   * Opens a file to go on after its last whole section, or begins a new one. Throws `CliError` if the file is
+   * not a backup.
+   */
   static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
@@ -169,11 +175,13 @@ export class BackupFile implements Destination {
         }
         if (!position.isNext(section)) break;
         if (section.kind === "head" && !position.continuesEarlier(section)) throw new CliError(OTHER_CLUSTER);
-        // An end at the end of the file is asked for again, so that its shard confirms that this is the same cluster.
+        // An end at the end of the file is asked for again, so that its shard confirms that this is the same
+        // cluster.
         end = section.kind === "end" ? section : null;
         if (end === null) position.pass(section);
         read += frame(payload).length;
-        // Archived sections belong to the rows that follow them. If those rows are missing, the server sends the sections again.
+        // Archived sections belong to the rows that follow them. If those rows are missing, the server sends
+        // the sections again.
         if (section.kind === "head" || section.kind === "rows") length = read;
       }
     } catch (error) {

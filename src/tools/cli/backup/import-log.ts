@@ -88,14 +88,15 @@ export async function* importSteps(path: string, target: ImportTarget): AsyncGen
 }
 
 /**
- * The batches of a file. Records share a batch if their producer sent them together. Records without a producer share a batch if
- * they have the same time.
+ * The batches of a file. Records share a batch if their producer sent them together. Records without a
+ * producer share a batch if they have the same time.
  */
 async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<BatchStep> {
   let batch: Imported[] = [];
   let bytes = 0;
   let next: number | null = null;
-  // A log's times never decrease. If a message without a time got the present, all later messages would get it too.
+  // A log's times never decrease. If a message without a time got the present, all later messages would get
+  // it too.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
   for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX)) {
     for (const line of jsonLines(lines)) {

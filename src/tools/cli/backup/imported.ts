@@ -82,7 +82,10 @@ function fromRecord(line: Line): Imported {
   return { ...past, record };
 }
 
-/** The record of a Kafka message. Offsets may have gaps, so the record gets a new position. Its offset becomes a header. */
+/**
+ * The record of a Kafka message. Offsets may have gaps, so the record gets a new position. Its offset becomes
+ * a header.
+ */
 function fromKafka(line: Line): Imported {
   const message = checked(line, kafkaLine);
   const { key, value = message.payload, timestamp = message.ts, offset } = message;

@@ -62,7 +62,10 @@ function survivingNames({ targets }: Selection, keepsAll: boolean): readonly str
   return lasting.map(({ name }) => name);
 }
 
-/** Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds the log's name. */
+/**
+ * Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds
+ * the log's name.
+ */
 function nameOf({ cluster, shards }: Contents, { index, time: last }: RestorePoint): string {
   const moment = [index, last].filter(Number.isFinite).join("");
   const entries = shards.reduce((sum, { end }) => sum + end.index, 0);

@@ -5,8 +5,8 @@ import { BackupPosition, type Section, sectionsOf, type WholeShard } from "../..
 import { CliError } from "../failure.ts";
 
 /**
- * The sections of a backup, which may be in several files: in each file, each shard continues where it ends in the previous file. All
- * files must be complete. Throws `CliError`, which names the file.
+ * The sections of a backup, which may be in several files: in each file, each shard continues where it ends
+ * in the previous file. All files must be complete. Throws `CliError`, which names the file.
  */
 export async function* sectionsIn(paths: readonly string[]): AsyncGenerator<Section> {
   let earlier: readonly WholeShard[] = [];
@@ -36,7 +36,10 @@ export function momentOf(shards: readonly WholeShard[]) {
   return shards.length === 1 ? { index, at } : { shards: shards.length, at };
 }
 
-/** The time of a backup as a text: from its first shard to its last, and not after `until`, ms since the epoch. */
+/**
+ * The time of a backup as a text: from its first shard to its last, and not after `until`, ms since the
+ * epoch.
+ */
 export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_INFINITY): string {
   const times = shards.map(({ end }) => formatTime(Math.min(end.at, until)));
   return [...new Set([times[0], times.at(-1)])].join(" to ");

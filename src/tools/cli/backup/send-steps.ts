@@ -99,9 +99,10 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
 }
 
 /**
- * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to restore. `only` is the
- * single log to restore; null: the whole cluster. Throws `CliError` if a log with a wanted name exists, but was not restored from
- * the file that `from` names. The first run for a whole cluster throws if the cluster has any log.
+ * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to
+ * restore. `only` is the single log to restore; null: the whole cluster. Throws `CliError` if a log with a
+ * wanted name exists, but was not restored from the file that `from` names. The first run for a whole cluster
+ * throws if the cluster has any log.
  */
 export async function tailsOf(
   timberline: Timberline,
@@ -123,7 +124,10 @@ export async function tailsOf(
   throw new CliError(`Nothing was done: ${reason}`, exitCodes.refused);
 }
 
-/** Throws `CliError` if a restored log does not exist. `only` is the single log that was restored; null: the whole cluster. */
+/**
+ * Throws `CliError` if a restored log does not exist. `only` is the single log that was restored; null: the
+ * whole cluster.
+ */
 export async function assertRestored(
   timberline: Timberline,
   names: readonly string[],

@@ -49,7 +49,8 @@ export const append = command({
     const onCreated = (): void => say(`Created the log ${log}.`);
     const isMixed = format === "records";
     const target = { connection, log, id: id ?? randomId(), ...terms, onCreated, isMixed };
-    // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of the input.
+    // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of
+    // the input.
     const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;
     const isLive = id === undefined && !closesOnCondition && inputs.some(({ isFile }) => !isFile);
     const startedAt = performance.now();
@@ -72,7 +73,9 @@ export const append = command({
   },
 });
 
-/** Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one. */
+/**
+ * Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one.
+ */
 async function appendFiles(
   inputs: readonly Input[],
   format: InputFormat,
@@ -116,7 +119,8 @@ async function appendLive(
     return total;
   } catch (error) {
     const appended = total === emptyTotal ? "Appended nothing" : `Appended ${rangeOf(total)}`;
-    // Batches go one after the other, so none is in flight when the input ends. But the last batch may have failed.
+    // Batches go one after the other, so none is in flight when the input ends. But the last batch may have
+    // failed.
     if (error === stop.signal.reason) throw new CliError(`Interrupted. ${appended}.`, exitCodes.interrupted);
     if (total !== emptyTotal) say(`${appended}. The rest failed:`);
     throw error;

@@ -76,7 +76,9 @@ function regionList(text: string): readonly Region[] {
   throw new InvalidArgumentError("It is 3, 5 or 7 regions, by commas.");
 }
 
-/** Reads the time of a rehearsal. It is limited, because all records stay in memory until they are compared. */
+/**
+ * Reads the time of a rehearsal. It is limited, because all records stay in memory until they are compared.
+ */
 function time(text: string): number {
   const ms = duration(text);
   if (ms <= duration("12h")) return ms;

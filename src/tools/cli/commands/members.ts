@@ -77,14 +77,20 @@ export const members = commandSet("Add, remove and replace nodes while the clust
   }),
 });
 
-/** The status of a cluster. Throws `CliError` at a limit of the account: it may last for hours, and each poll uses up more. */
+/**
+ * The status of a cluster. Throws `CliError` at a limit of the account: it may last for hours, and each poll
+ * uses up more.
+ */
 export async function fetchClusterStatus(cluster: Cluster, shard?: string): Promise<ClusterStatus> {
   const status = await cluster.status({ shard });
   if (status.accountLimit !== undefined) throw new CliError(healthOf(status).text);
   return status;
 }
 
-/** Throws if the status is that of several shards. Each shard has its own nodes, so a command must not guess which one is meant. */
+/**
+ * Throws if the status is that of several shards. Each shard has its own nodes, so a command must not guess
+ * which one is meant.
+ */
 function assertOneShard({ name, shards }: ClusterStatus): void {
   if (shards === undefined) return;
   throw misuse(
@@ -196,7 +202,10 @@ async function afterEarlierChange(
 const about = (shard: string | undefined, text: string): string =>
   shard === undefined ? text : `Shard ${shard}: ${text}`;
 
-/** Changes the members of a shard if it still has the configuration `seen`, and waits until the change is complete. */
+/**
+ * Changes the members of a shard if it still has the configuration `seen`, and waits until the change is
+ * complete.
+ */
 async function applyChange(
   cluster: Cluster,
   shard: string | undefined,
@@ -250,7 +259,8 @@ export const transfer = command({
   },
   async run({ node, shard }) {
     const cluster = connect().timberline.cluster();
-    // Appends wait during a transfer, so don't try one that must fail. The token may not be allowed to read the status.
+    // Appends wait during a transfer, so don't try one that must fail. The token may not be allowed to read
+    // the status.
     const status = await cluster.status({ shard }).catch(() => null);
     if (status !== null) assertOneShard(status);
     if (status?.members.some(({ id, state }) => id === node && state !== "started"))

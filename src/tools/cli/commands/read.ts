@@ -94,7 +94,10 @@ export const tail = command({
 /** Each page waits this long for the next record, ms. */
 const WAIT_MS = 30_000;
 
-/** The records from a position on, and then each new one, until the log is closed. It waits through an outage of any length. */
+/**
+ * The records from a position on, and then each new one, until the log is closed. It waits through an outage
+ * of any length.
+ */
 export async function* followLines(
   connection: Connection,
   path: string,

@@ -79,7 +79,9 @@ function widest(shards: readonly ShardSummary[]): string {
   return shards[widths.indexOf(Math.max(...widths))]?.id ?? "0";
 }
 
-/** Tells how a split goes on, until it is complete or cancelled. Returns the shards that the cluster has then. */
+/**
+ * Tells how a split goes on, until it is complete or cancelled. Returns the shards that the cluster has then.
+ */
 async function untilOver(cluster: Cluster, shard: string, into: string): Promise<readonly ShardSummary[]> {
   for (let told = ""; ; await setTimeout(STATUS_POLL_MS)) {
     const status = await fetchClusterStatus(cluster);

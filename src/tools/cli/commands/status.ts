@@ -192,7 +192,10 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
   yield* clusterChecks(client);
 }
 
-/** Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless Timberline answers. */
+/**
+ * Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless
+ * Timberline answers.
+ */
 async function serviceAt({ target: { url } }: Client) {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
   const response = await fetch(health, { signal: AbortSignal.timeout(ANSWER_MS) }).catch((error: unknown) => {
@@ -210,7 +213,10 @@ function versionCheck(theirs: string, own: string): Health {
   return warning(`It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`);
 }
 
-/** Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only whole seconds. */
+/**
+ * Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only
+ * whole seconds.
+ */
 function clockCheck(aheadMs: number): Health {
   if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return well("This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
@@ -218,7 +224,10 @@ function clockCheck(aheadMs: number): Health {
   return warning(text);
 }
 
-/** Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs end. */
+/**
+ * Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs
+ * end.
+ */
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
   const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
   if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;

@@ -9,8 +9,9 @@ import { say } from "../output.ts";
 import { bytesIn, type Outgoing } from "./records.ts";
 
 /**
- * Where batches go, and with which options. `expectedSeq` is the position of the first record, and no other writer may come between
- * the batches. `close` is sent with the last batch. The other options are sent with every batch.
+ * Where batches go, and with which options. `expectedSeq` is the position of the first record, and no other
+ * writer may come between the batches. `close` is sent with the last batch. The other options are sent with
+ * every batch.
  */
 export interface AppendTarget extends AppendTerms {
   readonly connection: Connection;
@@ -45,8 +46,8 @@ interface Batch {
 }
 
 /**
- * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run gives them the same
- * numbers. Throws as `appendBatch` does.
+ * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run
+ * gives them the same numbers. Throws as `appendBatch` does.
  */
 export async function* appendBatches(
   batches: AsyncIterable<Batch>,
@@ -80,7 +81,10 @@ export async function* appendBatches(
   }
 }
 
-/** Throws unless the log is still the one that stored a batch at `storedAt`, ms since the epoch on the log's clock. */
+/**
+ * Throws unless the log is still the one that stored a batch at `storedAt`, ms since the epoch on the log's
+ * clock.
+ */
 async function assertSameLog({ connection, log }: AppendTarget, storedAt: number): Promise<void> {
   const { createdAt } = await connection.ask<LogDescription>("GET", logPath(log));
   if (createdAt > storedAt)
@@ -118,7 +122,10 @@ async function appendOnce(
   }
 }
 
-/** Whether the log has these records from `start` on. Also true if they can't be compared: not readable, or trimmed. */
+/**
+ * Whether the log has these records from `start` on. Also true if they can't be compared: not readable, or
+ * trimmed.
+ */
 async function wasAppended(
   records: readonly string[],
   start: number,
@@ -137,8 +144,8 @@ async function wasAppended(
 }
 
 /**
- * Gathers records into full batches. The same records always give the same batches, so another run can send them again. With
- * `isLive`, no record waits for others that have not come yet.
+ * Gathers records into full batches. The same records always give the same batches, so another run can send
+ * them again. With `isLive`, no record waits for others that have not come yet.
  */
 export async function* batchesOf(
   chunks: AsyncIterable<readonly Outgoing[]>,

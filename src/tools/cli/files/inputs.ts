@@ -60,8 +60,9 @@ export async function countRecords(files: readonly Input[], format: InputFormat)
 }
 
 /**
- * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe, and that end can
- * arrive before the signal. It must not look like the end of a complete input, which would close the log.
+ * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe,
+ * and that end can arrive before the signal. It must not look like the end of a complete input, which would
+ * close the log.
  */
 const END_DELAY_MS = 100;
 

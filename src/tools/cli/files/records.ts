@@ -11,11 +11,17 @@ import {
 } from "../../../protocol/http/json-scanner.ts";
 import { CliError } from "../failure.ts";
 
-/** What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a whole file. */
+/**
+ * What becomes a record: each line, each line as a JSON value, each line as `read --json` gives it, or a
+ * whole file.
+ */
 export const inputFormats = ["lines", "json", "records", "file"] as const;
 export type InputFormat = (typeof inputFormats)[number];
 
-/** `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and time. */
+/**
+ * `records`: lines of `export`, or of `read --json`. `kafka`: messages with their key, value, headers and
+ * time.
+ */
 export const importFormats = ["records", "kafka"] as const;
 export type ImportFormat = (typeof importFormats)[number];
 
@@ -39,14 +45,19 @@ export interface RecordLine {
   readonly base64?: string;
 }
 
-/** The header of a record whose input did not end with a newline. `read` adds no newline after such a record. */
+/**
+ * The header of a record whose input did not end with a newline. `read` adds no newline after such a record.
+ */
 const lineEnd = { name: "line-end", none: "none" };
 const LINE_END_BYTES = lineEnd.name.length + lineEnd.none.length;
 const newline = Buffer.from("\n");
 
 const AS_LINES = " With --format lines each line is stored as it is.";
 
-/** The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has headers too. */
+/**
+ * The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has
+ * headers too.
+ */
 export const WRITTEN_BYTES_MAX = 8 * RECORD_BYTES_MAX;
 
 /** The records of an input, chunk by chunk. Throws `CliError` for input that can't be a record. */
@@ -63,7 +74,10 @@ export async function* inputRecords(
     yield (format === "lines" ? lines : jsonLines(lines)).map(encode);
 }
 
-/** The original bytes of a record, with its newline if it had one. `line` is the record in the form of the API. */
+/**
+ * The original bytes of a record, with its newline if it had one. `line` is the record in the form of the
+ * API.
+ */
 export function bytesIn(line: string): Buffer {
   const { headers, data, base64 } = JSON.parse(line) as RecordLine;
   const bytes = base64 === undefined ? Buffer.from(data ?? jsonIn(line)) : Buffer.from(base64, "base64");
@@ -115,14 +129,20 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
   return value;
 }
 
-/** The JSON value of a line that is a record. Throws `CliError`, also for a repeated name, because one value would be lost. */
+/**
+ * The JSON value of a line that is a record. Throws `CliError`, also for a repeated name, because one value
+ * would be lost.
+ */
 export function parsedRecord(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
   scanned(line);
   return value;
 }
 
-/** A member of a record as it is written, because a parsed number may lose digits. Null: there is no such member. */
+/**
+ * A member of a record as it is written, because a parsed number may lose digits. Null: there is no such
+ * member.
+ */
 export function memberText(line: Line, name: string): string | null {
   const value = scanned(line).member(name);
   return value && Buffer.from(value).toString();
@@ -143,7 +163,10 @@ function scanned({ bytes, number }: Line): ScannedObject {
 
 const byteOrderMark = Buffer.from("\ufeff");
 
-/** The lines that have JSON, without byte order marks (RFC 8259 §8.1). Files that `cat` has joined have several marks. */
+/**
+ * The lines that have JSON, without byte order marks (RFC 8259 §8.1). Files that `cat` has joined have
+ * several marks.
+ */
 export function jsonLines(lines: readonly Line[]): readonly Line[] {
   const { length } = byteOrderMark;
   const unmarked = (line: Line): Line =>
@@ -180,8 +203,9 @@ export interface Line {
 }
 
 /**
- * Splits bytes into lines, and gives the lines that each chunk completes. It needs memory only for a chunk and the longest line.
- * Throws `CliError` for a line of more than `bytesMax` bytes, before all of it has been read.
+ * Splits bytes into lines, and gives the lines that each chunk completes. It needs memory only for a chunk
+ * and the longest line. Throws `CliError` for a line of more than `bytesMax` bytes, before all of it has been
+ * read.
  */
 export async function* linesOf(
   chunks: AsyncIterable<Buffer>,

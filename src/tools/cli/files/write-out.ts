@@ -9,7 +9,10 @@ import { CliError } from "../failure.ts";
 import { styled } from "../output.ts";
 import { bytesIn, type RecordLine } from "./records.ts";
 
-/** Writes to a file, or to the standard output. A file is created or replaced only when all chunks are written. */
+/**
+ * Writes to a file, or to the standard output. A file is created or replaced only when all chunks are
+ * written.
+ */
 export async function writeOut(
   chunks: AsyncIterable<string | Buffer>,
   path: string | undefined,
@@ -27,7 +30,8 @@ export async function writeOut(
 
 async function replace(path: string, source: Readable, mode: number | undefined): Promise<void> {
   const partial = `${path}.partial`;
-  // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted run is removed first.
+  // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted
+  // run is removed first.
   await rm(partial, { force: true });
   try {
     await pipeline(source, createWriteStream(partial, { flush: true, mode }));
@@ -42,7 +46,10 @@ async function replace(path: string, source: Readable, mode: number | undefined)
 export const outputFormats = ["text", "full", "json"] as const;
 export type OutputFormat = (typeof outputFormats)[number];
 
-/** The output for records that come as lines of NDJSON. Control characters are made visible only on a terminal. */
+/**
+ * The output for records that come as lines of NDJSON. Control characters are made visible only on a
+ * terminal.
+ */
 export function shown(lines: readonly string[], format: OutputFormat, isOnTerminal: boolean): Buffer {
   if (format === "full") return Buffer.concat(lines.flatMap((line) => withPosition(line, isOnTerminal)));
   const bytes = Buffer.concat(

@@ -10,7 +10,8 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const NAMESPACES_OF_PAGE = 1_000;
 
 /**
- * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when they are complete.
+ * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when
+ * they are complete.
  */
 const STABLE_MS = 75_000;
 const ANALYTICS_TIMEOUT_MS = 450_000;
@@ -33,7 +34,10 @@ interface Analytics {
   readonly viewer: { readonly accounts: readonly { readonly invocations: Sums; readonly periodic: Sums }[] };
 }
 
-/** Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the sources. */
+/**
+ * Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the
+ * sources.
+ */
 export class CloudflareApi {
   readonly #id: string;
   readonly #headers: Readonly<Record<string, string>>;
@@ -53,7 +57,10 @@ export class CloudflareApi {
     return (await this.#get(`services/${name}`)) !== null;
   }
 
-  /** The billed work of a Worker's nodes in the last 24 hours. Waits until the analytics show at least `requests`. */
+  /**
+   * The billed work of a Worker's nodes in the last 24 hours. Waits until the analytics show at least
+   * `requests`.
+   */
   async billed(worker: string, requests: number, signal: AbortSignal): Promise<Work> {
     const namespace = await this.#nodesOf(worker);
     let before: Work | null = null;

@@ -7,7 +7,10 @@ const STALE_MS = 2_500;
 /** A slow append outlasts the cached page, so one miss proves nothing. */
 const ATTEMPTS_MAX = 5;
 
-/** Checks that the cache keeps a page, and not for too long. A read that lacks an acknowledged record came from the cache. */
+/**
+ * Checks that the cache keeps a page, and not for too long. A read that lacks an acknowledged record came
+ * from the cache.
+ */
 export async function cache({ client, signal }: Trial): Promise<readonly Finding[]> {
   const log = client.log("cache");
   await log.create({}, { signal });

@@ -89,7 +89,8 @@ export class CloudflareDeployment implements Deployment {
   async close(): Promise<void> {
     for (let attempt = 1; this.#mayExist; attempt += 1) {
       try {
-        // Without `--force` wrangler asks for confirmation. The objects and their storage are deleted with the Worker.
+        // Without `--force` wrangler asks for confirmation. The objects and their storage are deleted with
+        // the Worker.
         await this.#wrangler("delete", "--name", this.name, "--force");
         this.#mayExist = false;
       } catch (error) {
@@ -115,8 +116,8 @@ export class CloudflareDeployment implements Deployment {
   }
 
   /**
-   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not end wrangler: an
-   * upload that is cut off could arrive after the removal.
+   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not
+   * end wrangler: an upload that is cut off could arrive after the removal.
    */
   async #wrangler(...args: readonly string[]): Promise<string> {
     const tool = findTool("wrangler");
@@ -162,7 +163,10 @@ function credentialsIn(printed: string): {
   }
 }
 
-/** The settings of a new project, but without the Worker's log, which would remain after the Worker is removed. */
+/**
+ * The settings of a new project, but without the Worker's log, which would remain after the Worker is
+ * removed.
+ */
 const trialConfig = {
   main: "worker.js",
   compatibility_date: COMPATIBILITY_DATE,

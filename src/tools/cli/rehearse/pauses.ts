@@ -4,7 +4,10 @@ import { type Outage, timed } from "../../rehearsal/protocol.ts";
 import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
 import { type Finding, measured, notRun, type Trial } from "./trial.ts";
 
-/** How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without events. */
+/**
+ * How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without
+ * events.
+ */
 const OUTAGE_MS = 5_000;
 
 /** Each with the longest pause that it should cause. */

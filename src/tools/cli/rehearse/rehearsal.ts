@@ -38,7 +38,10 @@ interface Context {
 
 type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
-/** Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No finding has a secret. */
+/**
+ * Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No
+ * finding has a secret.
+ */
 export async function runTrial(plan: RehearsalPlan, context: Context): Promise<readonly Finding[]> {
   const { deployment, secrets, signal } = context;
   const findings: Finding[] = [];
@@ -65,8 +68,8 @@ export async function runTrial(plan: RehearsalPlan, context: Context): Promise<r
 }
 
 /**
- * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest step is last,
- * because it may use up a free plan.
+ * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest
+ * step is last, because it may use up a free plan.
  */
 function stepsOf({ deployment, directory }: Context): Readonly<Record<string, Step>> {
   return {

@@ -34,7 +34,8 @@ interface RehearseOptions extends RehearsalPlan {
 export async function runRehearsal(options: RehearseOptions): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "timberline-rehearsal-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
-  // Once there is something to remove, an interruption only aborts this. So does a second one: `npx` passes Ctrl-C on again.
+  // Once there is something to remove, an interruption only aborts this. So does a second one: `npx` passes
+  // Ctrl-C on again.
   let stop: AbortController | null = null;
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"])
     process.on(name, () => {
@@ -79,7 +80,10 @@ const tableOf = (findings: readonly Finding[]): string =>
     findings.map(({ what, verdict, result }) => [what, verdict, result]),
   );
 
-/** The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of production. */
+/**
+ * The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of
+ * production.
+ */
 export class LocalDeployment implements Deployment {
   readonly title = "On one machine, under the strict runtime";
   readonly #directory: string;

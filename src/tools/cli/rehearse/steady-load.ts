@@ -19,7 +19,10 @@ export type WrittenRecord = Pick<LogRecord, "seq" | "data">;
 
 export const steadyAppends = ({ time }: RehearsalPlan): number => Math.ceil((APPENDS_PER_S * time) / 1_000);
 
-/** Appends at a steady rate while live readers follow. Then each of them, and a read, must have exactly what was acknowledged. */
+/**
+ * Appends at a steady rate while live readers follow. Then each of them, and a read, must have exactly what
+ * was acknowledged.
+ */
 export async function steadyLoad({ client, time, signal }: Trial): Promise<readonly Finding[]> {
   // The later split does not move this name, so nobody pays for a copy of these records.
   const log = client.log("steady-load");
@@ -62,7 +65,10 @@ export async function collect(
   return seen;
 }
 
-/** The first difference between all acknowledged appends of a log and what a reader saw; null if there is none. */
+/**
+ * The first difference between all acknowledged appends of a log and what a reader saw; null if there is
+ * none.
+ */
 export function differenceOf(
   acknowledged: readonly WrittenRecord[],
   seen: readonly WrittenRecord[],

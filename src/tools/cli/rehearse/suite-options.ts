@@ -2,8 +2,9 @@
 const LONG_POLL_TIMEOUT_MS = 25_000;
 
 /**
- * Returns the public suite's options for the server at `CONFORMANCE_URL`. Call it in the process that runs the suite. The suite
- * sends no tokens. So from now on `fetch` adds `CONFORMANCE_TOKEN` to the requests to that server.
+ * Returns the public suite's options for the server at `CONFORMANCE_URL`. Call it in the process that runs
+ * the suite. The suite sends no tokens. So from now on `fetch` adds `CONFORMANCE_TOKEN` to the requests to
+ * that server.
  */
 export function prepareSuite() {
   const { CONFORMANCE_URL: baseUrl = "", CONFORMANCE_TOKEN: token } = process.env;

@@ -20,10 +20,16 @@ const SAMPLES = 9;
 export const POLL_MS = 250;
 /** An object leaves memory about 10 s after its last event. This is twice that, ms. */
 const HIBERNATED_MS = 20_000;
-/** How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all the time. */
+/**
+ * How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all
+ * the time.
+ */
 const SLEEP_TIMEOUT_MS = 60_000;
 const RESETS_MAX = 5;
-/** The appends of each writer at each level of load. A count is used, not a duration, so that the price is known in advance. */
+/**
+ * The appends of each writer at each level of load. A count is used, not a duration, so that the price is
+ * known in advance.
+ */
 const APPENDS_OF_WRITER = 10;
 /** The leader counts as full if doubling the writers raises the rate by less than this factor. */
 const GROWTH_MIN = 1.2;
@@ -73,7 +79,10 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
   return findings;
 }
 
-/** To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region` are a majority. */
+/**
+ * To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region`
+ * are a majority.
+ */
 async function shortestPathMs(trial: Trial, region: string, leader: ClusterMember): Promise<number> {
   const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, op: leader.id }));
   const leaderMs = await tripMs(region);
@@ -93,8 +102,8 @@ export async function fallsAsleep(trial: Trial): Promise<boolean> {
 }
 
 /**
- * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does not include a new
- * connection from this machine.
+ * Waits until the cluster is asleep, and measures a wake. A probe wakes the cluster, so that the time does
+ * not include a new connection from this machine.
  */
 export async function measureWake(trial: Trial): Promise<readonly Finding[]> {
   const what = "wake from sleep";
@@ -117,7 +126,8 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const data = String(acknowledged.length);
     acknowledged.push({ seq: (await log.append({ data }, { signal })).start, data });
   };
-  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very slow.
+  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very
+  // slow.
   for (let resets = 0; resets < RESETS_MAX; resets += 1) {
     const old = await leaderOf(trial);
     await append();

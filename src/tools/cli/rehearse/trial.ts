@@ -35,7 +35,10 @@ export interface Deployment {
   readonly title: string;
   /** Starts the Worker, and returns its address. */
   open(worker: TrialWorker, signal: AbortSignal): Promise<string>;
-  /** What the platform has counted for the nodes so far. The nodes are known to have served at least `requests`. */
+  /**
+   * What the platform has counted for the nodes so far. The nodes are known to have served at least
+   * `requests`.
+   */
   billed(requests: number, signal: AbortSignal): Promise<Work>;
   /** Removes all that `open` made, even if `open` failed. Throws if something may be left. */
   close(): Promise<void>;
@@ -96,7 +99,10 @@ export function reportText(title: string, findings: readonly Finding[]): string 
   ].join("\n");
 }
 
-/** The `package.json` of a tool in the project, or beside this package. Timberline does not depend on tools, which are large. */
+/**
+ * The `package.json` of a tool in the project, or beside this package. Timberline does not depend on tools,
+ * which are large.
+ */
 export function findTool(name: string): string | null {
   const file = `${name}/package.json`;
   return resolveFrom(join(process.cwd(), "package.json"), file) ?? resolveFrom(import.meta.url, file);

@@ -15,8 +15,8 @@ import {
 export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
 
 /**
- * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was begun is still read
- * to its end.
+ * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was
+ * begun is still read to its end.
  */
 const QUERIES_MAX = 900;
 
@@ -24,17 +24,17 @@ const QUERIES_MAX = 900;
 export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
 
 /**
- * Reads the sections of one shard from its nodes. A page has the rows as they are at that moment, without rows that a committed entry
- * has replaced. The shard is complete once a page reaches its node's commit index. No page may come from a node that is behind
- * the node of the previous page.
+ * Reads the sections of one shard from its nodes. A page has the rows as they are at that moment, without
+ * rows that a committed entry has replaced. The shard is complete once a page reaches its node's commit
+ * index. No page may come from a node that is behind the node of the previous page.
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
   protected readonly context: () => RequestContext;
   protected queries = 0;
   /**
-   * The backup must reach this index. An entry up to here may have trimmed archived records before they were read. Then the
-   * backup lacks those records, so it must contain that entry.
+   * The backup must reach this index. An entry up to here may have trimmed archived records before they were
+   * read. Then the backup lacks those records, so it must contain that entry.
    */
   protected endMin = 0;
 
@@ -80,8 +80,8 @@ export class BackupSource {
   }
 
   /**
-   * A page of rows. The records of a segment come just before its row. So a backup with the row always has the records too, and a
-   * fork's records come after the rows of its source.
+   * A page of rows. The records of a segment come just before its row. So a backup with the row always has
+   * the records too, and a fork's records come after the rows of its source.
    */
   protected async *sectionsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Section, void> {
     const { entries, upTo, isArchived } = result;

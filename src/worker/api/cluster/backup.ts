@@ -66,10 +66,11 @@ export const backupCluster = route({
 });
 
 /**
- * The time of the shard's first backup. It tells apart the backups of two clusters with the same name. No ordinary row can
- * give this time, because compaction may remove it. So the first backup creates a log that is never deleted, and all replicas
- * keep the time of that log's creation. Each shard has this log, so that no backup of a shard needs another shard.
- * Returns 0 if even the reserve has no room for that log: it must be possible to back up a full cluster before trimming it.
+ * The time of the shard's first backup. It tells apart the backups of two clusters with the same name. No
+ * ordinary row can give this time, because compaction may remove it. So the first backup creates a log that
+ * is never deleted, and all replicas keep the time of that log's creation. Each shard has this log, so that
+ * no backup of a shard needs another shard. Returns 0 if even the reserve has no room for that log: it must
+ * be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, shard }: RequestContext): Promise<number> {
   try {

@@ -14,7 +14,10 @@ export interface ShardReport {
   readonly status: ShardStatus;
 }
 
-/** How often a status check asks again while nodes of a new shard are not initialized, and the pause before each time, ms. */
+/**
+ * How often a status check asks again while nodes of a new shard are not initialized, and the pause before
+ * each time, ms.
+ */
 const retry = { asksMax: 4, pauseMs: 200 };
 /** A status check asks again only if the nodes then have this long to answer, ms. */
 const ANSWER_MS = 1_000;
@@ -24,7 +27,10 @@ export function withGrace(ctx: RequestContext): RequestContext {
   return { ...ctx, call: { ...ctx.call, graceMs: 1.5 * hedgeMsOf(ctx.call.env) } };
 }
 
-/** Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls `heard`. */
+/**
+ * Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls
+ * `heard`.
+ */
 function askMembers(
   { api, call, shard }: RequestContext,
   timeoutMs: number,
@@ -37,9 +43,10 @@ function askMembers(
 }
 
 /**
- * Asks the members of the context's shard for their status until the call's time is over. It begins with the members that this
- * isolate knows. If a majority sleeps and its leader does not answer, one member is woken. Otherwise the status and the metrics
- * would say "no leader" until the next append. `heard` is called after each answer.
+ * Asks the members of the context's shard for their status until the call's time is over. It begins with the
+ * members that this isolate knows. If a majority sleeps and its leader does not answer, one member is woken.
+ * Otherwise the status and the metrics would say "no leader" until the next append. `heard` is called after
+ * each answer.
  */
 export async function statusOfShard(ctx: RequestContext, heard?: () => void): Promise<ShardStatus> {
   const { api, call, shard } = ctx;
@@ -57,8 +64,8 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
 }
 
 /**
- * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work: a member to replace, or
- * the clearing of a new shard, whose alarm may be lost.
+ * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work:
+ * a member to replace, or the clearing of a new shard, whose alarm may be lost.
  */
 function toWake(status: ShardStatus, shard: Shard): NodeAddress | undefined {
   const { leader, statuses, found } = status;
@@ -74,7 +81,10 @@ function toWake(status: ShardStatus, shard: Shard): NodeAddress | undefined {
   return sleepers.length > members.length / 2 ? sleepers[0] : undefined;
 }
 
-/** Whether the leader counts the storage as full although all nodes have room. Its peers free rows in their sleep, and report that only when it wakes. */
+/**
+ * Whether the leader counts the storage as full although all nodes have room. Its peers free rows in their
+ * sleep, and report that only when it wakes.
+ */
 function isStaleFull({ leader, statuses }: ShardStatus): boolean {
   const hasRoom = ({ measures }: Status): boolean =>
     measures?.storageIsExhausted === false &&
@@ -115,8 +125,9 @@ export async function statusOfCluster(
 }
 
 /**
- * A context for the shard with this id. It needs no leader to find a shard that exists. A shard that was split off needs one node of
- * each ancestor, and a configured shard needs no node of another shard. Throws the problems `shard-not-found` and `no-leader`.
+ * A context for the shard with this id. It needs no leader to find a shard that exists. A shard that was
+ * split off needs one node of each ancestor, and a configured shard needs no node of another shard. Throws
+ * the problems `shard-not-found` and `no-leader`.
  */
 export async function reachShard(ctx: RequestContext, id: string): Promise<RequestContext> {
   if (id === "0") return ctx;
@@ -138,16 +149,25 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
   throw new ProblemError("shard-not-found", detail);
 }
 
-/** The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong, so it is not stored. */
+/**
+ * The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong,
+ * so it is not stored.
+ */
 export const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
   api.membership.shards(shard) ?? shardsOf(shard);
 
-/** Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the time. */
+/**
+ * Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the
+ * time.
+ */
 export async function countShards(ctx: RequestContext): Promise<void> {
   if (ctx.api.membership.shards(ctx.shard) === null) await askUntil(ctx, () => true);
 }
 
-/** Asks the members of the context's shard, for at most half of the time. The wait ends as soon as `isEnough` holds after an answer. */
+/**
+ * Asks the members of the context's shard, for at most half of the time. The wait ends as soon as `isEnough`
+ * holds after an answer.
+ */
 function askUntil(ctx: RequestContext, isEnough: () => boolean): Promise<unknown> {
   return new Promise((resolve, reject) => {
     askMembers(ctx, leftMs(ctx) / 2, () => isEnough() && resolve(null)).then(resolve, reject);

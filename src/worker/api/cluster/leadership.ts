@@ -47,9 +47,9 @@ export const transferLeadership = route({
 });
 
 /**
- * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again. There are few
- * attempts, because a member that takes over and fails costs an election each time. Throws the problem `transfer-failed`,
- * and the problems of `Router.toLeader`.
+ * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again.
+ * There are few attempts, because a member that takes over and fails costs an election each time. Throws the
+ * problem `transfer-failed`, and the problems of `Router.toLeader`.
  */
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
   const { api, call, shard } = ctx;
@@ -82,9 +82,10 @@ async function termLed(
 }
 
 /**
- * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this route, and
- * the document leaves it out. With `?erase=true` the node also loses its storage.
- * The id `leader` is for people who want to see the others take over: the answer and the Worker's log then name the next leader.
+ * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this
+ * route, and the document leaves it out. With `?erase=true` the node also loses its storage. The id `leader`
+ * is for people who want to see the others take over: the answer and the Worker's log then name the next
+ * leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
@@ -112,7 +113,10 @@ export const abortNode: Route = (routes, api, { method, path }) => {
   });
 };
 
-/** A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a while. */
+/**
+ * A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a
+ * while.
+ */
 async function keepAwake(ctx: RequestContext): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
   for (let asked = 0; asked < 2; asked += 1) await askShard(ctx, query, newest);

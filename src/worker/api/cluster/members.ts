@@ -103,9 +103,10 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
 }
 
 /**
- * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their shard, are not members of it, and
- * stay silent. Then the leader is asked for the change, on the condition that the configuration is still the one that the new
- * nodes were set up with. If the change never happens, such a node does no harm, and the next change finds it again.
+ * An attempt has two steps, like the bootstrap. First, new nodes are set up: they know their shard, are not
+ * members of it, and stay silent. Then the leader is asked for the change, on the condition that the
+ * configuration is still the one that the new nodes were set up with. If the change never happens, such a
+ * node does no harm, and the next change finds it again.
  */
 async function attempt(
   ctx: RequestContext,
@@ -146,7 +147,8 @@ function assertSize({ voters, learners }: Configuration, { add, remove }: AskedC
 }
 
 /**
- * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in another region.
+ * Sets up the new nodes. A number is skipped if an abandoned change has left a node with that number in
+ * another region.
  */
 async function setUpEach(
   { call: { nodes }, shard: { name: shard, regions, shards } }: RequestContext,

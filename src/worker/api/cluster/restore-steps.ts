@@ -9,14 +9,16 @@ import { refusalProblem } from "../../../routing/refusal.ts";
 const [roundsMax, callsMax] = [32, 16];
 
 /**
- * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else at least one. Some
- * later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
+ * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else
+ * at least one. Some later steps may be done too. Throws the problems of `Router.toLeader`, and those of
+ * refusals.
  */
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralShards()) return inRounds(ctx, steps);
-  // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were done can be done again.
+  // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were
+  // done can be done again.
   try {
     if ((await sendToShard(ctx, steps)).length === 0) return steps.length;
   } catch (error) {
@@ -26,9 +28,9 @@ export async function takeSteps(ctx: RequestContext, steps: readonly RestoreComm
 }
 
 /**
- * Takes the steps in all shards at once, up to the next one that may need an alias. Then it takes that step alone, and so on. So a
- * fork begins after all earlier steps of its source, and before all later ones. No round begins in the second half of the time,
- * unless no step is done.
+ * Takes the steps in all shards at once, up to the next one that may need an alias. Then it takes that step
+ * alone, and so on. So a fork begins after all earlier steps of its source, and before all later ones. No
+ * round begins in the second half of the time, unless no step is done.
  */
 async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const halfMs = leftMs(ctx) / 2;
@@ -36,7 +38,8 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
   let tried: RestoreCommand | undefined;
   for (let round = 1; left[0] !== undefined; round += 1) {
     const alone = left.findIndex(needsAlias);
-    // A step that the last round left undone goes as any other command. So it gets its answer even if an alias is stale.
+    // A step that the last round left undone goes as any other command. So it gets its answer even if an
+    // alias is stale.
     if (alone === 0 || left[0] === tried) {
       await execute(ctx, left[0]);
       left = left.slice(1);
@@ -54,8 +57,9 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
 const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" && step.fork !== null;
 
 /**
- * Sends each step to the shard that holds its log, as far as this isolate knows. Returns the steps that are not done, in order. A
- * call carries one slot, which must be true of all its logs: the shard checks only that slot, and may create the logs there.
+ * Sends each step to the shard that holds its log, as far as this isolate knows. Returns the steps that are
+ * not done, in order. A call carries one slot, which must be true of all its logs: the shard checks only that
+ * slot, and may create the logs there.
  */
 async function sendToHolders(
   ctx: RequestContext,
@@ -81,8 +85,8 @@ async function sendToHolders(
 }
 
 /**
- * Sends steps to the leader of the context's shard, which stops at the first refusal. Returns the steps from there on, if another
- * shard may have that log: its name has an alias.
+ * Sends steps to the leader of the context's shard, which stops at the first refusal. Returns the steps from
+ * there on, if another shard may have that log: its name has an alias.
  */
 async function sendToShard(
   { api, call, shard }: RequestContext,

@@ -99,7 +99,8 @@ const batch = z
   .strictObject({
     kind: z.literal("batch"),
     start: seq,
-    // The Durable Streams API takes more records at once than the native API. Each record has at least one byte.
+    // The Durable Streams API takes more records at once than the native API. Each record has at least one
+    // byte.
     count: z.int().min(1).max(ENTRY_BYTES_MAX),
     timestamp: timeSchema,
     records: z.instanceof(Uint8Array),

@@ -13,10 +13,12 @@ import { BackupSource, type RowsPage, sectionLimits } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
- * Reads the sections of one shard for a salvage (decision 16): as usual if it has a leader, else from its survivor with the newest log.
+ * Reads the sections of one shard for a salvage (decision 16): as usual if it has a leader, else from its
+ * survivor with the newest log.
  *
- * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation could spoil the rows that
- * were read. A truncation changes the log's last term, so each page must have the last term of the first one.
+ * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation
+ * could spoil the rows that were read. A truncation changes the log's last term, so each page must have the
+ * last term of the first one.
  */
 export class SalvageSource extends BackupSource {
   #survivors: Survivors = { nodes: [], silent: [] };
@@ -72,7 +74,10 @@ export class SalvageSource extends BackupSource {
     return { result, index, node: this.#node };
   }
 
-  /** A page whose damaged row is read from another survivor, if one is sure to have the same entry (Log Matching, paper §5.3). */
+  /**
+   * A page whose damaged row is read from another survivor, if one is sure to have the same entry (Log
+   * Matching, paper §5.3).
+   */
   async #completed(page: Salvaged): Promise<Salvaged> {
     if (page.damaged === null) return page;
     const { index } = page.damaged;
@@ -109,7 +114,10 @@ export class SalvageSource extends BackupSource {
     yield* super.sectionsOf(page, after);
   }
 
-  /** A segment may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless the trim follows. */
+  /**
+   * A segment may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless
+   * the trim follows.
+   */
   protected override async *archived(
     { log, segment }: ArchiveEntry,
     index: Index,
@@ -138,7 +146,10 @@ export class SalvageSource extends BackupSource {
     yield* super.ending({ ...page, result: { ...page.result, slots: { ...slots, until } } });
   }
 
-  /** The slots of a split come back if the new shard is lost before the release. The node of the last page knows all earlier steps. */
+  /**
+   * The slots of a split come back if the new shard is lost before the release. The node of the last page
+   * knows all earlier steps.
+   */
   async #endWithLeader({ index, result: { slots } }: RowsPage): Promise<number> {
     if (slots.until === this.#firstSlots.until) return slots.until;
     const { splits } = await this.#ask({ kind: "salvage", after: index, bytesMax: 0, countMax: 1 });

@@ -67,7 +67,10 @@ async function send(
   throw new ProblemError("split-refused", refusals[answer.reason]);
 }
 
-/** The fields of a shard's status that tell of its splits. A shard that neither splits nor needs to has none of them. */
+/**
+ * The fields of a shard's status that tell of its splits. A shard that neither splits nor needs to has none
+ * of them.
+ */
 export const growthOutput = z.object({
   split: z
     .object({

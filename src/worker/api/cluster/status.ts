@@ -18,8 +18,8 @@ import { growthOf, growthOutput } from "./splits.ts";
 type StatusOutput = z.infer<typeof statusOutput>;
 
 /**
- * Asks all members of the shard with this id, or else of all shards. Throws the problems `shard-not-found` and
- * `cluster-not-found`.
+ * Asks all members of the shard with this id, or else of all shards. Throws the problems `shard-not-found`
+ * and `cluster-not-found`.
  */
 async function statusOf(given: RequestContext, id: string | undefined): Promise<StatusOutput> {
   const ctx = withGrace(given);
@@ -94,7 +94,10 @@ function summaryOf(report: ShardReport): ShardOutput {
   return { id: shardIdOf(report.shard.name), ...others, members: brief };
 }
 
-/** Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never did. */
+/**
+ * Throws the problem `cluster-not-found` if all nodes answered that they belong to no cluster, and they never
+ * did.
+ */
 export function assertBootstrapped(reports: readonly [ShardReport, ...ShardReport[]]): void {
   if (reports.every(({ status }) => status.emptiness === "new"))
     throw new ProblemError(
@@ -125,7 +128,10 @@ function memberOf(
   return { id, region, suffrage, ...state, ...Object.fromEntries(facts) };
 }
 
-/** Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one without storage. */
+/**
+ * Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one
+ * without storage.
+ */
 const isAbandoned = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
 /** The reports about one member: its own, and the leader's view of it. Either may be missing. */
@@ -143,13 +149,17 @@ function fact<S extends z.ZodType>(
   return { schema: type.optional().describe(help), help, read };
 }
 
-/** A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered yet. */
+/**
+ * A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered
+ * yet.
+ */
 const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
   peer?.matchIndex === 0 && peer.mode === "probe" && peer.suffrage !== "learner" ? undefined : peer;
 
 /**
- * What is reported of a member: the type, the meaning and the source of each field. This table gives the JSON, its
- * schema and its documentation, and the help of the metrics. A test keeps the client's `ClusterMember` equal to it.
+ * What is reported of a member: the type, the meaning and the source of each field. This table gives the
+ * JSON, its schema and its documentation, and the help of the metrics. A test keeps the client's
+ * `ClusterMember` equal to it.
  */
 export const memberFacts = {
   role: fact(

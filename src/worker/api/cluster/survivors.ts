@@ -9,8 +9,8 @@ import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { countShards, shardsKnown } from "./cluster-status.ts";
 
 /**
- * The shard with this id, found without the shard that it was split from: that one may be lost. The end of the previous shard has
- * named it, so its objects are placed already.
+ * The shard with this id, found without the shard that it was split from: that one may be lost. The end of
+ * the previous shard has named it, so its objects are placed already.
  */
 export async function shardWith(ctx: RequestContext, id: string): Promise<Shard> {
   const { api, shard } = ctx;
@@ -33,8 +33,8 @@ export interface Survivors {
 }
 
 /**
- * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the problem `no-leader` if only a silent
- * node may have a log, because silence is no loss.
+ * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the
+ * problem `no-leader` if only a silent node may have a log, because silence is no loss.
  */
 export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
   const { statuses, found } = await shardStatusOf(ctx);
@@ -53,7 +53,9 @@ type Candidate = Omit<NonNullable<Salvaged["splits"]>[number], "isSplit">;
 /** How many slots in a row may begin a shard. A split that was cancelled moves the next one by a slot. */
 const ATTEMPTS_MAX = 4;
 
-/** All splits that a shard can have made. A survivor may know none of them: it may have been removed long ago. */
+/**
+ * All splits that a shard can have made. A survivor may know none of them: it may have been removed long ago.
+ */
 export function possibleSplits(regions: readonly string[]): readonly Candidate[] {
   return Array.from({ length: SHARDS_MAX * ATTEMPTS_MAX }, (_, nth) => {
     const at = (Math.floor(nth / ATTEMPTS_MAX) * SLOTS) / SHARDS_MAX + (nth % ATTEMPTS_MAX);
@@ -62,9 +64,10 @@ export function possibleSplits(regions: readonly string[]): readonly Candidate[]
 }
 
 /**
- * Where a shard's slots end: at the first of these splits whose new shard has them. The newer shard wins as soon as one of its nodes
- * is initialized, because it may have acknowledged records. Otherwise the old shard keeps the slots, unless it has released the split, and so
- * deletes the logs. Throws the problem `no-leader` if no node of such a shard answers.
+ * Where a shard's slots end: at the first of these splits whose new shard has them. The newer shard wins as
+ * soon as one of its nodes is initialized, because it may have acknowledged records. Otherwise the old shard
+ * keeps the slots, unless it has released the split, and so deletes the logs. Throws the problem `no-leader`
+ * if no node of such a shard answers.
  */
 export async function endOfSlots(
   ctx: RequestContext,

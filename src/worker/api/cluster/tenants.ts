@@ -169,7 +169,9 @@ async function storeIn(there: RequestContext, key: string, value: Uint8Array): P
   }
 }
 
-/** The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true. */
+/**
+ * The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true.
+ */
 async function storedIn(there: RequestContext, prefix: string, fresh: Freshness) {
   const first = { kind: "metadata-list", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
   const { result, index } = await ask(there, first, fresh);
@@ -198,12 +200,16 @@ function tenantOf(usage: TenantUsage, measures: readonly TenantMeasures[]): Tena
   return { ...usage, activity: own.length === 0 ? null : activity };
 }
 
-/** What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this prefix. */
+/**
+ * What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this
+ * prefix.
+ */
 export type TenantUsage = Omit<TenantOutput, "activity">;
 
 /**
- * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the free plan. It is enough
- * for one call for each tenant of a page in each of 16 shards. Only the first call to a shard is made even beyond this number.
+ * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the
+ * free plan. It is enough for one call for each tenant of a page in each of 16 shards. Only the first call to
+ * a shard is made even beyond this number.
  */
 const CALLS_MAX = 400;
 
@@ -245,7 +251,10 @@ async function counted(
   return { prefix, limits, logs: sum("logs"), bytes: sum("bytes"), complete };
 }
 
-/** What the logs with a prefix hold in one shard, and the splits that came before. All shards share the `calls` that are left. */
+/**
+ * What the logs with a prefix hold in one shard, and the splits that came before. All shards share the
+ * `calls` that are left.
+ */
 async function usedIn(there: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
   let [logs, bytes, fresh] = [0, 0, first];
   let after: string | null = "";

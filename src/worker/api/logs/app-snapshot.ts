@@ -36,7 +36,10 @@ const savedOutput = z
   })
   .meta({ ...z.named("SnapshotSaved"), example: { before: 1, stored: true } });
 
-/** `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the records before it. */
+/**
+ * `PUT …/logs/{log}/snapshot`. It needs `admin`, as a trim does: a snapshot may be all that is left of the
+ * records before it.
+ */
 export const putSnapshot = route({
   summary: "Store a snapshot",
   description:
@@ -59,7 +62,8 @@ export const putSnapshot = route({
     const ctx = await context();
     const before = toSeq(query.before);
     const saved = await execute(ctx, { kind: "snapshot", name, before, value });
-    // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing happened.
+    // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing
+    // happened.
     const call = { ...ctx.call, mayHaveHappened: true } as const;
     if (query.trim === "true") {
       await execute({ ...ctx, call }, { kind: "trim", name, before });
@@ -120,7 +124,8 @@ export const getSnapshot = route({
     const answer = await ask(ctx, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
     const { snapshot = null, state, from } = found(answer, name);
     await renew(ctx, name, state, false);
-    // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed records silently.
+    // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed
+    // records silently.
     const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshot && snapshotJson(snapshot, false)}}`;
     const body = new TextEncoder().encode(text);
     const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };

@@ -60,8 +60,9 @@ function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
 }
 
 /**
- * `POST …/logs/{log}/records`. It checks the batch, and gives it to `execute`. From there, `routing/shards.ts` finds the log's
- * shard, and `routing/to-leader.ts` finds that shard's leader and retries.
+ * `POST …/logs/{log}/records`. It checks the batch, and gives it to `execute`. From there,
+ * `routing/shards.ts` finds the log's shard, and `routing/to-leader.ts` finds that shard's leader and
+ * retries.
  */
 export const appendRecords = route({
   summary: "Append records, all or none",

@@ -26,7 +26,10 @@ import type { ReadQuery } from "../../reading/read-parameters.ts";
 /** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
 const TIMER_MS_MAX = 86_400_000;
 
-/** The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no tenant pays for. */
+/**
+ * The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no
+ * tenant pays for.
+ */
 const IDLE_MS_MIN = 1_000;
 
 /** A log to follow. */
@@ -48,8 +51,8 @@ export async function followBySocket(followed: Followed): Promise<Response> {
 }
 
 /**
- * Follows a log by server-sent events. A reader that comes back to the end of a closed log gets 204, which ends the
- * reconnects (HTML Standard §9.2.3). Throws the problems of a read.
+ * Follows a log by server-sent events. A reader that comes back to the end of a closed log gets 204, which
+ * ends the reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
 export function followByEvents(followed: Followed): Promise<Response> {
   return eventsResponse(followed, async (first, idleMs, firstId) => {
@@ -70,13 +73,17 @@ export function followByEvents(followed: Followed): Promise<Response> {
 /** A log whose pages come from the nodes or from the cache. */
 type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
 
-/** As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then learns why. */
+/**
+ * As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then
+ * learns why.
+ */
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
   return eventsResponse(followed, ({ page: first }, idleMs, firstId) => {
     let { log } = first;
     let catchUpTo: number | undefined = first.tail;
-    // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their reader.
+    // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their
+    // reader.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
     /** Makes the events of a page. Returns where the next page begins; null: the events end. */
     const add = (page: PageResult | null): number | null => {
@@ -123,14 +130,19 @@ async function eventsResponse(
     return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
-  // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time to live.
+  // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time
+  // to live.
   const idleMs = waitWithin(page.state, Math.max(IDLE_MS_MIN, followed.query.wait || IDLE_MS));
-  // Without an id, a reader that reconnects before its first record would look for the tail again, and skip records.
+  // Without an id, a reader that reconnects before its first record would look for the tail again, and skip
+  // records.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
   return new Response(await events(first, idleMs, firstId), { headers });
 }
 
-/** The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the newer snapshot. */
+/**
+ * The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the
+ * newer snapshot.
+ */
 async function firstPage(
   { reader, query: { from } }: Paged,
   lastEvent: PageStart | null,
@@ -140,15 +152,17 @@ async function firstPage(
   } catch (error) {
     const isPassed = lastEvent !== null && error instanceof ProblemError && error.kind === "trimmed";
     const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
-    // Without a snapshot, these are the records of the name's next incarnation. They don't continue the reader's state.
+    // Without a snapshot, these are the records of the name's next incarnation. They don't continue the
+    // reader's state.
     if (!again?.page.snapshot) throw error;
     return again;
   }
 }
 
 /**
- * How long an event stream may last; null: without end. It ends when the token expires, because the node then sends nothing
- * more. It also ends when it has used up its renewals of the log's time to live. Its reader then connects again.
+ * How long an event stream may last; null: without end. It ends when the token expires, because the node then
+ * sends nothing more. It also ends when it has used up its renewals of the log's time to live. Its reader
+ * then connects again.
  */
 function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
@@ -175,7 +189,8 @@ async function open(
   // The socket may only read this log.
   const grant = { actions: [], prefix: log, expiresAt };
   const position = positionAt(log, first, READER_CREDIT);
-  // If the client's location is unknown, the leader has served the page. Live readers should spread over the other nodes.
+  // If the client's location is unknown, the leader has served the page. Live readers should spread over the
+  // other nodes.
   const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
   return openNearestSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
 }
@@ -219,9 +234,10 @@ interface EventOptions {
 }
 
 /**
- * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader takes them. The bytes
- * that wait here are at most the live reader's credit plus one batch. The stream ends when the live reader ends, after `lastsMs` (null: never),
- * or when `account` has no room left. A new request then learns the reason, or continues at another node.
+ * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader
+ * takes them. The bytes that wait here are at most the live reader's credit plus one batch. The stream ends
+ * when the live reader ends, after `lastsMs` (null: never), or when `account` has no room left. A new request
+ * then learns the reason, or continues at another node.
  */
 export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>(new EventRelay(socket, options), { highWaterMark: 0 });

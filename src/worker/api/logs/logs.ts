@@ -183,8 +183,8 @@ type Listing = Omit<LogsQuery, "limit">;
 type Listed = Pick<LogsResult, "logs" | "next">;
 
 /**
- * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may have more logs right
- * there. Each shard is asked for a little more than its share.
+ * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may
+ * have more logs right there. Each shard is asked for a little more than its share.
  */
 async function listed(
   ctx: RequestContext,
@@ -203,8 +203,8 @@ async function listed(
 }
 
 /**
- * Lists up to `limit` + 1 logs of a shard: the extra one shows that a next page exists. A node looks at a few logs at a time, and
- * serves other requests in between.
+ * Lists up to `limit` + 1 logs of a shard: the extra one shows that a next page exists. A node looks at a few
+ * logs at a time, and serves other requests in between.
  */
 async function listedIn(
   ctx: RequestContext,

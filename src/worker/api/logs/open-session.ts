@@ -46,7 +46,10 @@ export const openSession = route({
   },
 });
 
-/** The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet, and finds out the members. */
+/**
+ * The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet,
+ * and finds out the members.
+ */
 async function locate(ctx: RequestContext, log: string | null): Promise<LogLocation> {
   if (log === null) {
     await askShard(ctx, { kind: "names", prefix: "", after: null, limit: 1 }, notOlderThan(0));
@@ -55,7 +58,8 @@ async function locate(ctx: RequestContext, log: string | null): Promise<LogLocat
   const query = { kind: "describe", name: log } as const;
   const found = await ask(ctx, query, notOlderThan(0));
   if (found.result.kind !== "log-not-found" || !ctx.api.membership.hasSeveral(found.shard)) return found;
-  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same shard.
+  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same
+  // shard.
   return ask(ctx, query, newest);
 }
 

@@ -141,7 +141,10 @@ export const readRecords = route({
   },
 });
 
-/** The consistency of a read. What the cache can't serve is linearizable. An anonymous reader gets its refusal for such a read. */
+/**
+ * The consistency of a read. What the cache can't serve is linearizable. An anonymous reader gets its refusal
+ * for such a read.
+ */
 function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }: ReadQuery) {
   const refusal = c.get("refusal");
   const chosen = consistency ?? (refusal === undefined ? "linearizable" : "cached");
@@ -158,7 +161,10 @@ function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPag
   return response;
 }
 
-/** The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by themselves. */
+/**
+ * The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by
+ * themselves.
+ */
 const foreign = {
   page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
   events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
@@ -169,7 +175,10 @@ const foreign = {
   },
 };
 
-/** The form in which a request asks for records. Throws the problem `invalid-request` for parameters that this form does not use. */
+/**
+ * The form in which a request asks for records. Throws the problem `invalid-request` for parameters that this
+ * form does not use.
+ */
 function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
   const format = negotiate(c);
   const form = isUpgrade(c) ? "socket" : format;
@@ -190,8 +199,9 @@ function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
 }
 
 /**
- * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it belongs to the
- * log's present incarnation, and its records are not trimmed. Null if the page must be read. Throws as a read does.
+ * Checks that the page in `If-None-Match` is still valid (304, RFC 9110 §15.4.5), without reading it: it
+ * belongs to the log's present incarnation, and its records are not trimmed. Null if the page must be read.
+ * Throws as a read does.
  */
 async function revalidated(
   ctx: RequestContext,

@@ -20,8 +20,9 @@ const decoder = new TextDecoder();
 const isBlank = ([, json]: Member): boolean => json === "null" || json === '""';
 
 /**
- * The arguments of the tool call in `message`, which is valid JSON, without the blank ones. `records` stays a text: parsed, it
- * would lose the digits of large numbers, and take much more memory. Throws the problem `invalid-body`.
+ * The arguments of the tool call in `message`, which is valid JSON, without the blank ones. `records` stays a
+ * text: parsed, it would lose the digits of large numbers, and take much more memory. Throws the problem
+ * `invalid-body`.
  */
 export function argumentsIn(message: string): Readonly<Record<string, unknown>> {
   const params = filledIn(message).get("params") ?? "{}";
@@ -40,7 +41,10 @@ function filledIn(json: string): ReadonlyMap<string, string> {
 const membersOf = (object: ScannedObject): readonly Member[] =>
   Array.from(object.starts.keys(), (name) => [name, decoder.decode(object.member(name) ?? undefined)]);
 
-/** A list of records without their blank members. Anything else stays as it is: the native API says what is wrong with it. */
+/**
+ * A list of records without their blank members. Anything else stays as it is: the native API says what is
+ * wrong with it.
+ */
 function withoutBlanks(json: string): string {
   const bytes = encoder.encode(json);
   if (bytes[0] !== OPEN_ARRAY) return json;

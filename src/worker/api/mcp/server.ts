@@ -1,6 +1,6 @@
 /**
- * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message in each POST, and one
- * answer in JSON. Decision 29 says why no library does this.
+ * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message
+ * in each POST, and one answer in JSON. Decision 29 says why no library does this.
  */
 
 import type { Context, Hono } from "hono";
@@ -64,7 +64,10 @@ class JsonRpcError extends Error {
   }
 }
 
-/** `POST /mcp`. Its tools ask `app`. Throws problems until the body is read; after that, errors are those of the protocol. */
+/**
+ * `POST /mcp`. Its tools ask `app`. Throws problems until the body is read; after that, errors are those of
+ * the protocol.
+ */
 export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<Response> {
   assertServed(c);
   const grant = await authenticate(c, credentialInHeader(c));
@@ -125,7 +128,10 @@ function messageIn(text: string): Message {
   return data;
 }
 
-/** Whether a request has the current version, and not an earlier one. Throws for other versions, and for wrong headers. */
+/**
+ * Whether a request has the current version, and not an earlier one. Throws for other versions, and for wrong
+ * headers.
+ */
 function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message): boolean {
   const named = params._meta?.[VERSION_KEY];
   const header = req.header("MCP-Protocol-Version");
@@ -178,7 +184,10 @@ async function called(
   return { content: [{ type: "text", text: await response.text() }], isError: !response.ok };
 }
 
-/** Sends requests to the app within this isolate. They have the caller's permissions, tenant, location and trace. */
+/**
+ * Sends requests to the app within this isolate. They have the caller's permissions, tenant, location and
+ * trace.
+ */
 function asker(c: Context<AppEnv>, app: Hono<AppEnv>, grant: Grant): Ask {
   const { url, signal, cf } = c.req.raw;
   const env = { ...c.env, mount: { prefix: prefixOf(c.env), authorize: async () => grant } };

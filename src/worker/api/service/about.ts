@@ -47,7 +47,8 @@ export const readyz = route({
     const now = api.world.now();
     let last = readiness.get(api);
     if (last === undefined || now >= last.until) {
-      // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks again.
+      // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks
+      // again.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
       const reports = await statusOfCluster(await context(READY_TIMEOUT_MS));
       const isReady = reports.every(({ status }) => hasLeader(status));
@@ -60,7 +61,8 @@ export const readyz = route({
 });
 
 /**
- * Whether a majority follows the leader. A leader that has lost its majority reports itself as leader for an election timeout.
+ * Whether a majority follows the leader. A leader that has lost its majority reports itself as leader for an
+ * election timeout.
  */
 function hasLeader({ leader, configuration, found }: ShardStatus): boolean {
   if (leader === null || configuration === null) return false;

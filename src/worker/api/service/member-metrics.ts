@@ -4,7 +4,9 @@ import { type MemberOutput, memberFacts } from "../cluster/status.ts";
 /** A node's state as a member, and what the node has counted. It has no measures if it does not answer. */
 type Measured = Measures & { readonly member: MemberOutput };
 
-/** The metrics of each node, in the order of the answer. docs/reference/metrics.md says what to do about each. */
+/**
+ * The metrics of each node, in the order of the answer. docs/reference/metrics.md says what to do about each.
+ */
 export const nodeMetrics: readonly Metric<Measured>[] = [
   gauge("up", "Whether the member answers and takes part.", ({ member }) => member.state === "started"),
   gauge(
@@ -164,7 +166,10 @@ function durationSamples(durations: Durations | undefined): readonly Sample[] {
   return [...buckets, { suffix: "_sum", value: durations.sumMs / 1000 }, { suffix: "_count", value: count }];
 }
 
-/** The text of these metrics for these things; null: they are not known. `labelsOf` tells one thing from another. */
+/**
+ * The text of these metrics for these things; null: they are not known. `labelsOf` tells one thing from
+ * another.
+ */
 export function exposition<T>(
   prefix: string,
   metrics: readonly Metric<T>[],

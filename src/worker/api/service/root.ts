@@ -75,7 +75,9 @@ export const root = route({
   },
 });
 
-/** `GET /dashboard/NAME`: the scripts and the style of the dashboard at `/`. Open to all. Ignores `Accept`. */
+/**
+ * `GET /dashboard/NAME`: the scripts and the style of the dashboard at `/`. Open to all. Ignores `Accept`.
+ */
 export const dashboardFile = route({
   summary: "A file of the dashboard at /",
   params: z.object({ file: z.string() }),
