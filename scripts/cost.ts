@@ -1,6 +1,6 @@
 import { isRegion } from "../src/protocol/platform/regions.ts";
 import { workOf } from "../src/tools/cli/cost.ts";
-import type { Load } from "../src/tools/cli/cost-rows.ts";
+import type { Workload } from "../src/tools/cli/cost-rows.ts";
 import { countWork } from "./cost/count.ts";
 import { compare, nodesIn, TOLERANCE, tellMonth } from "./cost/month.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
@@ -48,7 +48,7 @@ await runProgram(USAGE, async () => {
   const bytes = integerOption("record-bytes", values["record-bytes"], 1, 1_000_000);
   const days = values["retention-days"];
   const keptDays = days === undefined ? null : integerOption("retention-days", days, 1, 3_650);
-  const load: Load = {
+  const load: Workload = {
     ...nodesIn(regions),
     appendsPerS: rate(values["appends-per-s"]),
     readers: integerOption("readers", values.readers, 0, 1_000),
@@ -64,7 +64,7 @@ await runProgram(USAGE, async () => {
   else await check(load, regions, integerOption("check", values.check, 1, 3_600));
 });
 
-async function check(load: Load, regions: readonly string[], seconds: number): Promise<void> {
+async function check(load: Workload, regions: readonly string[], seconds: number): Promise<void> {
   const { text, off } = compare(workOf(load), await countWork(load, regions, seconds), load);
   console.log(text);
   const told = `The model is ${(off * 100).toFixed(1)} % off`;

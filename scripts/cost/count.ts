@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import type { Work } from "../../src/tools/cli/cost.ts";
-import type { Load } from "../../src/tools/cli/cost-rows.ts";
+import type { Workload } from "../../src/tools/cli/cost-rows.ts";
 import { steadily } from "../../src/tools/cli/measure.ts";
 import { Platform } from "../../src/tools/local/requests.ts";
 import { Client } from "../bench/regions/client.ts";
@@ -41,7 +41,7 @@ export async function billOfEach(
 }
 
 /** The work of one second of a load, on a new cluster. The first region leads. */
-export async function countWork(load: Load, regions: readonly string[], seconds: number): Promise<Work> {
+export async function countWork(load: Workload, regions: readonly string[], seconds: number): Promise<Work> {
   const vars = { HANDLERS: String(load.handlers ?? 0), EMITS: String(load.emits) };
   const setup = { title: "Cost", regions, shards: 1, worker: { entryPoint, strict: {}, vars } };
   const work = Promise.withResolvers<Work>();
@@ -52,7 +52,7 @@ export async function countWork(load: Load, regions: readonly string[], seconds:
   return work.promise;
 }
 
-async function countAt({ url, regions }: DistantCluster, load: Load, seconds: number): Promise<Work> {
+async function countAt({ url, regions }: DistantCluster, load: Workload, seconds: number): Promise<Work> {
   const { appendsPerS: rate, logs: length = 1, hasRetention } = load;
   const clientAt = (node: number) => new Client(url, regions[node % regions.length] ?? "").library;
   const writer = clientAt(load.isNearFollower ? 1 : 0);

@@ -1,12 +1,12 @@
 import { fullPriceOf, priceOf, prices, type Work, workOf } from "../../src/tools/cli/cost.ts";
-import { deferredRowsOf, type Load } from "../../src/tools/cli/cost-rows.ts";
+import { deferredRowsOf, type Workload } from "../../src/tools/cli/cost-rows.ts";
 import { roundTripMs } from "../../src/tools/distance/round-trips.ts";
 
 /** How far the model's price may be from that of the strict runtime's bill. */
 export const TOLERANCE = 0.1;
 
 /** The nodes of a load, with their distances. The first region leads. */
-export function nodesIn(regions: readonly string[]): Pick<Load, "nodes" | "roundTripMs" | "commitMs"> {
+export function nodesIn(regions: readonly string[]): Pick<Workload, "nodes" | "roundTripMs" | "commitMs"> {
   const trips = regions.map((region) => roundTripMs(regions[0] ?? region, region)).sort((a, b) => a - b);
   const nodes = regions.length;
   return { nodes, roundTripMs: Math.max(...trips), commitMs: trips[Math.floor(nodes / 2)] ?? 0 };
@@ -32,7 +32,7 @@ const monthOf = ({ requests, rows, activeS }: Work): Work => ({
 });
 
 /** The bill of a month as lines of text. */
-export function tellMonth(load: Load, { bytes, keptDays }: Records): string {
+export function tellMonth(load: Workload, { bytes, keptDays }: Records): string {
   const { appendsPerS, nodes, handlers = 0 } = load;
   const second = workOf(load);
   const work = monthOf({ ...second, rows: second.rows + deferredRowsOf(load) });
@@ -56,7 +56,7 @@ export function tellMonth(load: Load, { bytes, keptDays }: Records): string {
 export function compare(
   model: Work,
   counted: Work,
-  { appendsPerS }: Load,
+  { appendsPerS }: Workload,
 ): { readonly text: string; readonly off: number } {
   const row = (name: string, work: Work): string => {
     const amounts = [work.requests, work.rows, work.activeS].map((each) => (each / appendsPerS).toFixed(2));

@@ -1,7 +1,7 @@
 /** The part of the cost model that counts the entries of a load, and the rows that they write at one node. */
 
 /** A steady load: appends at equal intervals. */
-export interface Load {
+export interface Workload {
   readonly appendsPerS: number;
   /** Clients that follow a log over WebSockets, spread over the nodes. */
   readonly readers: number;
@@ -52,7 +52,7 @@ export interface Entries {
   readonly trims: number;
 }
 
-export function entriesOf(load: Load): Entries {
+export function entriesOf(load: Workload): Entries {
   const { appendsPerS, logs = 1, handlers = 0, commitMs = load.roundTripMs } = load;
   // A handler gets one batch of a log for each commit.
   const invocations = handlers * Math.min(appendsPerS, (logs * 1_000) / commitMs);
@@ -68,7 +68,7 @@ export function entriesOf(load: Load): Entries {
 }
 
 /** The rows that one node writes in a second for the entries of a load. `sleeps`: between any two appends. */
-export function entryRowsOf(load: Load, sleeps: boolean): number {
+export function entryRowsOf(load: Workload, sleeps: boolean): number {
   const { appendsPerS, logs = 1, handlers = 0, commitMs = load.roundTripMs } = load;
   const { invocations, outputs, clearings, trims } = entriesOf(load);
   const cursors = invocations + clearings;
@@ -101,7 +101,7 @@ export function entryRowsOf(load: Load, sleeps: boolean): number {
  * The rows a second for the deletion of replaced cursors, at all nodes. Without retention they are deleted in
  * bulk, after hundreds of entries. So the bill of a month has them, and that of a short run does not.
  */
-export function deferredRowsOf(load: Load): number {
+export function deferredRowsOf(load: Workload): number {
   const { invocations, clearings } = entriesOf(load);
   return load.hasRetention ? 0 : load.nodes * (invocations + clearings);
 }

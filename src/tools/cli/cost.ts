@@ -1,6 +1,6 @@
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
-import { entriesOf, entryRowsOf, type Load } from "./cost-rows.ts";
+import { entriesOf, entryRowsOf, type Workload } from "./cost-rows.ts";
 
 /** How long an object works on a request, apart from the calls that it waits for, s. */
 const HANDLED_S = 0.002;
@@ -14,7 +14,7 @@ const LINGER_S = 0.1;
 const SETS_OF_ELECTION_ALARM = 2.5;
 
 /** What a cluster with the settings of production does in a second, without `deferredRowsOf`. */
-export function workOf(load: Load): Work {
+export function workOf(load: Workload): Work {
   const { appendsPerS, nodes, roundTripMs } = load;
   const sleeps = 1_000 / appendsPerS > sleepAfterMs;
   const base = sleeps ? asleepBetween(load) : awake(load);
@@ -44,7 +44,7 @@ type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 /**
  * The rates if each append wakes the cluster. Each node writes its sleep state when it falls asleep again.
  */
-function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
+function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const followers = nodes - 1;
   // A follower with readers gets an extra message about the commit, if it is among the first majority that
   // has the entry.
@@ -58,7 +58,7 @@ function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rat
  * The rates of an awake cluster. Alarms fire for heartbeats and elections, mostly with nothing to do. Setting
  * an alarm writes a row.
  */
-function awake({ appendsPerS, nodes, readers, handlers = 0 }: Load): Rates {
+function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const followers = nodes - 1;
   // A single node has alarms for its sleep, its sweeper and its handlers, which move each other.
   if (followers === 0) return { requests: appendsPerS + 2, rows: handlers > 0 ? 5 : 3, calls: 0 };

@@ -16,7 +16,7 @@ import { ANONYMOUS } from "../auth/anonymous.ts";
 import { WorkingSet, workingSets } from "../http/account.ts";
 import { heldBytesOf } from "../http/held-bytes.ts";
 import { type AppEnv, callOf, executionOf } from "../http/request-context.ts";
-import { type OpenWatch, PageReader, type ReadOptions } from "./page-reader.ts";
+import { type OpenWatch, PageReader, type PageReadOptions } from "./page-reader.ts";
 
 /** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
 export const FRESH_S = 2;
@@ -147,7 +147,7 @@ export async function readUncached(
   c: Context<AppEnv>,
   api: Api,
   openWatch: OpenWatch,
-  terms: Pick<ReadOptions, "timeout_ms" | "isRenewedElsewhere">,
+  terms: Pick<PageReadOptions, "timeout_ms" | "isRenewedElsewhere">,
 ): Promise<FoundPage & Pick<PageMetadata, "incarnation">> {
   const { world } = api;
   const { log, from, tenant, endsAt = 0 } = key;

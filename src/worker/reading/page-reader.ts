@@ -17,7 +17,7 @@ import { type AppEnv, callOf } from "../http/request-context.ts";
 import { Renewals } from "./renewals.ts";
 
 /** How all pages of one request are read. */
-export interface ReadOptions extends Consistency {
+export interface PageReadOptions extends Consistency {
   /** The most records of a page. */
   readonly limit: number;
   readonly max_bytes: number;
@@ -60,7 +60,7 @@ export class PageReader {
   readonly #c: Context<AppEnv>;
   readonly #ctx: RequestContext;
   readonly #log: string;
-  readonly #options: ReadOptions;
+  readonly #options: PageReadOptions;
   /**
    * The committed index of the last page. A later page is never older, even if it comes from another node.
    */
@@ -82,7 +82,7 @@ export class PageReader {
     c: Context<AppEnv>,
     ctx: RequestContext,
     log: string,
-    options: ReadOptions,
+    options: PageReadOptions,
     openWatch: OpenWatch,
   ) {
     this.#openWatch = openWatch;
