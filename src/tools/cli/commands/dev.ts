@@ -86,7 +86,8 @@ function variable(text: string, others: Vars = {}): Vars {
   const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
   if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
   if (given !== undefined && /^(TIMBERLINE_ADMIN_TOKEN|TIMBERLINE_JWT_SECRET)/.test(name))
-    throw new InvalidArgumentError(
+    // Commander would print the secret with an `InvalidArgumentError`.
+    throw misuse(
       `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,
     );
   const value = given ?? process.env[name];

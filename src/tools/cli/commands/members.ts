@@ -20,10 +20,11 @@ import {
   regionList,
   shardOption,
   whole,
+  yes,
 } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, misuse, sentenceOf } from "../failure.ts";
-import { printOutput, say } from "../output.ts";
+import { askToConfirm, printOutput, say } from "../output.ts";
 
 /** The pause between two requests for the status while a command waits for a change, ms. */
 export const STATUS_POLL_MS = 500;
@@ -72,8 +73,8 @@ export const members = commandSet("Add, remove and replace nodes while the clust
     about: "Give every shard one node in each of these regions, such as to grow from one region to three.",
     notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${REGION_HELP}`,
     example: "weur,eeur,enam",
-    takes: { regions: argument("<regions>", "an odd number of regions, separated by commas", regionList) },
-    run: ({ regions }) => setRegions(regions),
+    takes: { regions: argument("<regions>", "an odd number of regions, separated by commas", regionList), yes },
+    run: ({ regions, yes }) => setRegions(regions, yes),
   }),
 });
 
@@ -122,7 +123,11 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
 }
 
 /** A shard gets all its new nodes in one change. Two voters would stop when either of them fails. */
-async function setRegions(regions: readonly Region[]): Promise<void> {
+async function setRegions(regions: readonly Region[], yes: true | undefined): Promise<void> {
+  const status = await fetchClusterStatus(connect().timberline.cluster());
+  const before = Math.max(...shardsIn(status).map(({ configuration }) => configuration?.voters.length ?? 0));
+  if (regions.length < before)
+    await askToConfirm(`This reduces the copies of each record from ${before} to ${regions.length}.`, yes);
   await changeAllShards(regions, "may have other regions", (members) => {
     const missing = [...regions];
     const remove: number[] = [];
