@@ -115,7 +115,7 @@ export default defineConfig(({ mode }) => ({
         },
       },
       {
-        // The examples import the package by its name; their tsconfig.json says where that is here.
+        // The examples import the package by its name, which tsconfig.node.json points at the source.
         resolve: { tsconfigPaths: true },
         test: {
           name: "examples",

@@ -8,7 +8,7 @@ import { startRuntime } from "../src/tools/local/runtime.ts";
 import { median } from "./bench/statistics.ts";
 import { runProgram } from "./options.ts";
 
-const USAGE = `Usage: npm run bench:bundle
+const USAGE = `Usage: npx node scripts/bench-bundle.ts
 
 Bundles Workers from dist/ with wrangler. Prints the gzipped size of each, and the processor time that
 workerd's main thread needs to start the minified one. It needs Linux.`;

@@ -4,7 +4,7 @@ import { growthLine } from "./bench/memory.ts";
 import { printTable } from "./bench/table.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
-const USAGE = `Usage: npm run bench:client -- [options]
+const USAGE = `Usage: npx node scripts/bench-client.ts [options]
 
 Compares the client's producer with the least that a program can do with a session, in turns, on a local cluster.
 

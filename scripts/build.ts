@@ -17,32 +17,42 @@ process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 const { npm_command: command, npm_lifecycle_event: event } = process.env;
 if (command === "exec" && event === "prepare" && existsSync("dist/worker.bundle.js")) process.exit();
 
-/**
- * Each part of `src/` has the types of the runtimes that it is for. A part may also contain files of later
- * ones.
- */
-const projects = [
-  "tsconfig.json",
-  "src/tools/local/tsconfig.json",
-  "src/tools/cli/tsconfig.json",
-  "src/client/tsconfig.json",
-];
+const nodeSources = ["src/tools/cli", "src/tools/local", "src/tools/testing.ts"];
 
 /** `npm run typecheck` checks the types. To do that here too would take most of the build's time. */
 const quickly = ["--noCheck", "--checkers", "1"];
 
-const emit = ["--noEmit", "false", "--declaration", "--rootDir", "src", "--outDir", "dist"];
-
 await rm("dist", { recursive: true, force: true });
 buildDashboard();
-for (const project of projects) compile(project);
+// Later projects overwrite the files that they share with earlier ones, so the client gets a browser's types.
+await compile("workers", ["src"], ["src/dashboard", "src/client", ...nodeSources]);
+await compile("node", nodeSources);
+await compile("browser", ["src/client"]);
 // `npx timberline` runs it in this folder.
 await chmod("dist/tools/cli/cli.js", 0o755);
 for (const name of ["tools/strict/strict", "tools/distance/distance", "tools/rehearsal/worker", "worker"])
   await writeFile(`dist/${name}.bundle.js`, await bundleWorker(`src/${name}.ts`));
 
-function compile(project: string): void {
-  execFileSync("tsc", ["-p", project, ...quickly, ...emit, "--rewriteRelativeImportExtensions"], {
-    stdio: "inherit",
-  });
+/** Compiles a part of `src/` with the options of its runtime. Their tsconfig also lists tests and scripts. */
+async function compile(
+  runtime: string,
+  include: readonly string[],
+  exclude: readonly string[] = [],
+): Promise<void> {
+  const project = "dist/tsconfig.json";
+  const config = {
+    extends: `../tsconfig.${runtime}.json`,
+    compilerOptions: {
+      noEmit: false,
+      declaration: true,
+      rewriteRelativeImportExtensions: true,
+      rootDir: "../src",
+      outDir: ".",
+    },
+    include: include.map((path) => `../${path}`),
+    exclude: exclude.map((path) => `../${path}`),
+  };
+  await writeFile(project, JSON.stringify(config));
+  execFileSync("tsc", ["-p", project, ...quickly], { stdio: "inherit" });
+  await rm(project);
 }

@@ -11,7 +11,7 @@ import { Victim } from "./monitoring/victim.ts";
 
 /**
  * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster:
- * `npm run check:alerts`. Each panel must show something under load, and each alert must fire when its fault
+ * `npx node scripts/check-alerts.ts`. Each panel must show something under load, and each alert must fire when its fault
  * is made. Takes some minutes, and needs `prometheus`, from the package of the same name of Debian.
  */
 

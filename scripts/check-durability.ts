@@ -17,7 +17,7 @@ const LINES = 100_000;
 const LOG = "durability";
 const CRASHES_MIN = "5";
 
-const USAGE = `Usage: npm run check:durability -- [FILE] [options]
+const USAGE = `Usage: npx node scripts/check-durability.ts [FILE] [options]
 
 Appends a file to a new local cluster while its leader is crashed again and again, reads it back, stops
 and starts the cluster, reads it again, and compares checksums and counts. Without a FILE, ${LINES}

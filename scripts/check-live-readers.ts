@@ -19,7 +19,7 @@ const RATE = "100";
 const READERS = fileURLToPath(new URL("./live-readers/readers.ts", import.meta.url));
 const ANSWER_TIMEOUT_MS = 90_000;
 
-const USAGE = `Usage: npm run check:live-readers -- [options]
+const USAGE = `Usage: npx node scripts/check-live-readers.ts [options]
 
 Starts a new local cluster of three nodes. Many readers in another process follow one log, each over its own
 connection, while records are appended at a steady rate. Every reader must see every record once and in order.

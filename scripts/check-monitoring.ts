@@ -8,7 +8,7 @@ import { Victim } from "./monitoring/victim.ts";
 
 /**
  * Checks the metrics of a real cluster, the alert rules with their tests, and the queries of the Grafana
- * dashboard with Prometheus' own tool: `npm run check:monitoring`. Needs `promtool`, from the package
+ * dashboard with Prometheus' own tool: `npx node scripts/check-monitoring.ts`. Needs `promtool`, from the package
  * `prometheus` of Debian.
  */
 

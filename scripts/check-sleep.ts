@@ -19,7 +19,7 @@ const SETTLE_MS = 2_500;
 /** An object without requests for some 10 s loses its memory, and with it the counters. */
 const LOOK_MS = 5_000;
 
-const USAGE = `Usage: npm run check:sleep -- [options]
+const USAGE = `Usage: npx node scripts/check-sleep.ts [options]
 
 Starts a new local cluster, lets it fall asleep, and counts what its members do while the only requests are
 for its status: every alarm, call to a peer and row written. Then it appends, which must need no election.

@@ -15,7 +15,7 @@ const PAUSE_MS = 50;
 /** Slower than this by the neighbour fails. */
 const FACTOR_MAX = 2;
 
-const USAGE = `Usage: npm run neighbour -- [options]
+const USAGE = `Usage: npx node scripts/neighbour.ts [options]
 
 Starts a new local cluster with tokens. Tenant b appends and reads, first alone, and then while tenant a does all at once what
 could slow it down or lock it out: long polls that hang up, lists, large and malformed bodies, consumers and

@@ -1,61 +1,27 @@
-import { execFileSync, spawn } from "node:child_process";
+/** Checks the types of all code, once for each runtime. `test/package/` checks the shop and the template. */
+
+import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { globSync, mkdirSync, writeFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { dirname, resolve } from "node:path";
 import { buildDashboard } from "./build-dashboard.ts";
 
-/**
- * Checks the types of each folder that has a `tsconfig.json`: each is for the runtimes that its files run in.
- * Folders with the same options are checked together, because each check repeats all of the source that it
- * imports.
- */
-// The Worker imports it.
+// The Worker imports the built dashboard.
 buildDashboard();
 
-const projects = [
-  "tsconfig.json",
-  ...globSync("{site,site/simulation,{src,scripts,examples,test}/**}/tsconfig.json", {
-    // test/package/shop.test.ts checks the shop, against the packed package.
-    exclude: ["**/node_modules", "examples/shop"],
-  }).sort(),
-].map((path) => {
-  const shown = execFileSync("tsc", ["-p", path, "--showConfig"], { encoding: "utf8" });
-  const { compilerOptions, files }: { compilerOptions: object; files: string[] } = JSON.parse(shown);
-  return {
-    path,
-    options: JSON.stringify(compilerOptions),
-    files: files.map((file) => resolve(dirname(path), file)),
-  };
-});
+const waiting = [...globSync("tsconfig.*.json"), "test/workerd", "examples/projects"].values();
 
-/** The checks that have not begun. */
-const waiting = [...Map.groupBy(projects, ({ options }) => options).values()].values();
-
-/**
- * Runs checks until none is left. Each has one thread: several threads repeat each other's work, and take
- * twice the processor time.
- */
-async function work(joined: string): Promise<void> {
-  for (const group of waiting) {
-    const paths = group.map(({ path }) => path);
-    const files = group.flatMap((project) => project.files);
-    writeFileSync(
-      joined,
-      JSON.stringify({ extends: paths.map((path) => resolve(path)), files, include: [] }),
-    );
+/** Each check gets one thread. Several threads repeat each other's work, and take twice the processor time. */
+async function checkUntilDone(): Promise<void> {
+  for (const project of waiting) {
     const [status] = await once(
-      spawn("tsc", ["-p", joined, "--singleThreaded"], { stdio: "inherit" }),
+      spawn("tsc", ["-p", project, "--singleThreaded"], { stdio: "inherit" }),
       "close",
     );
     if (status === 0) continue;
-    console.error(`Wrong types with the options of ${paths.join(", ")}`);
+    console.error(`${project} has type errors.`);
     process.exitCode = 1;
   }
 }
 
-const folder = "node_modules/.cache";
-mkdirSync(folder, { recursive: true });
-await Promise.all(
-  Array.from({ length: availableParallelism() }, (_, nth) => work(`${folder}/tsconfig-${nth}.json`)),
-);
+await Promise.all(Array.from({ length: availableParallelism() }, checkUntilDone));

@@ -31,7 +31,8 @@ export default defineConfig({
         // without being bundled first.
         name: "packages-of-the-site",
         configResolved({ optimizeDeps }) {
-          optimizeDeps.include = optimizeDeps.include?.filter((name) => !name.startsWith("vitepress >"));
+          optimizeDeps.include =
+            optimizeDeps.include?.filter((name) => !name.startsWith("vitepress >")) ?? [];
         },
       },
     ],

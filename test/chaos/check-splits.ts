@@ -16,7 +16,7 @@ import { Scene } from "./world/scene.ts";
 import { shardsNow, widestOf } from "./world/shards.ts";
 import { plainWriter, splitByHand, underLoad, untilSplit } from "./world/splits.ts";
 
-const USAGE = `Usage: npm run check:splits -- [options]
+const USAGE = `Usage: npx node test/chaos/check-splits.ts [options]
 
 Lets 40 clients of all kinds use a local cluster of the production Worker, while it splits four times by hand and twice
 by load. Nodes crash between the splits. The oracle of \`npm run chaos\` accounts for each record. Prints how long moved

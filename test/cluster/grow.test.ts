@@ -60,6 +60,8 @@ test("one region grows to three under load, and then survives the loss of the fi
   interrupted.child.kill("SIGKILL");
   expect(await program.run(...grow)).toMatchObject({ code: 0 });
   expect(await program.run(...grow)).toMatchObject({ code: 0, stdout: "" });
+  const shrunk = await program.run("members", "set", "wnam");
+  expect(shrunk).toMatchObject({ code: 2, stderr: expect.stringContaining("from 3 to 1") });
 
   // The Worker's variable still names only this region.
   for (const fault of ["hang", "fail"] as const) {

@@ -1,7 +1,7 @@
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
 import { readsOfCrowd } from "./crowd.ts";
 
-const USAGE = `Usage: npm run check:crowd -- [options]
+const USAGE = `Usage: npx node test/routing/check-crowd.ts [options]
 
 Simulated live readers poll one log through the real Worker, first without the cache and then with its stand-in.
 Prints how many requests reach the nodes. The default size takes about ten minutes.

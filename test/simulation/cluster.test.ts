@@ -1,3 +1,4 @@
+import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { replayCommand, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";

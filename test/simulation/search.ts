@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { URL } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { Run, Task } from "./summary.ts";
 

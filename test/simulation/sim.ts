@@ -1,4 +1,5 @@
 import { availableParallelism } from "node:os";
+import { URL } from "node:url";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
 import { defaultEvents, replayCommand, simulations, splitEvents } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { replayCommand } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";

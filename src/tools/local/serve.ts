@@ -44,7 +44,8 @@ export async function serveLocally(options: ServeOptions): Promise<void> {
       );
     const port = await choosePort(options.port);
     const each = data.shards === 1 ? "" : `${data.shards} shards of `;
-    const which = data.isNew ? `a new cluster of ${each}${data.nodes} nodes` : "the cluster";
+    const nodes = data.nodes === 1 ? "1 node" : `${data.nodes} nodes`;
+    const which = data.isNew ? `a new cluster of ${each}${nodes}` : "the cluster";
     console.log(`Starting ${which} in ${options.data}`);
     const vars = {
       ...options.vars,

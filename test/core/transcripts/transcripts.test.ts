@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { URL } from "node:url";
 import { describe, expect, test } from "vitest";
 import { play } from "./play.ts";
 

@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
 import { clusterMutants } from "./cluster-mutants.ts";

@@ -1,7 +1,8 @@
 import { spawnSync } from "node:child_process";
+import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, URL } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
 import { hasHandlers } from "../cluster/plan.ts";
 import { simulations } from "../replay-command.ts";
@@ -74,7 +75,7 @@ async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
 function failsTests(mutant: TestedMutant): boolean {
   const copy = new MutatedCopy([
     "package.json",
-    "tsconfig.json",
+    ...globSync("tsconfig*.json", { cwd: root }),
     "vitest.config.ts",
     "wrangler.toml",
     "docs",

@@ -73,7 +73,10 @@ export const members = commandSet("Add, remove and replace nodes while the clust
     about: "Give every shard one node in each of these regions, such as to grow from one region to three.",
     notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${REGION_HELP}`,
     example: "weur,eeur,enam",
-    takes: { regions: argument("<regions>", "an odd number of regions, separated by commas", regionList), yes },
+    takes: {
+      regions: argument("<regions>", "an odd number of regions, separated by commas", regionList),
+      yes,
+    },
     run: ({ regions, yes }) => setRegions(regions, yes),
   }),
 });
