@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { Alarm } from "../../src/protocol/platform/alarm.ts";
-import { create, options } from "./leader.ts";
-import { once, Trio } from "./trio.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { create, once, options } from "./leader.ts";
 
 const lostAfterMs = 2_000;
 
@@ -46,52 +46,51 @@ describe("an alarm", () => {
 describe("while no alarm fires", () => {
   const appended = [{ outcome: { kind: "appended" } }];
 
-  function ledByOne(): Trio {
-    const trio = new Trio();
-    trio.elect(1);
-    trio.ask(1, create);
-    trio.run();
-    return trio;
+  function ledByOne(): ScriptedCluster {
+    const cluster = new ScriptedCluster({ manual: true });
+    cluster.elect(1);
+    cluster.ask(1, create);
+    return cluster;
   }
 
-  function appendAt(trio: Trio, id: number) {
-    const answers = trio.ask(id, once);
-    trio.run();
+  function appendAt(cluster: ScriptedCluster, id: number) {
+    const answers = cluster.send(id, once);
+    cluster.deliver();
     return answers;
   }
 
   it("a request starts the election that is due, and not sooner", () => {
-    const trio = ledByOne();
-    trio.kill(1);
-    appendAt(trio, 2);
-    expect(trio.node(2).status()).toMatchObject({ role: "follower", leader: 1 });
-    trio.pass(2 * options.electionTimeoutMs);
-    expect(appendAt(trio, 2)).toMatchObject([{ reason: "not-leader" }]);
-    expect(trio.leader).toBe(2);
-    expect(appendAt(trio, 2)).toMatchObject(appended);
+    const cluster = ledByOne();
+    cluster.isolate(1);
+    appendAt(cluster, 2);
+    expect(cluster.node(2).status()).toMatchObject({ role: "follower", leader: 1 });
+    cluster.pass(2 * options.electionTimeoutMs);
+    expect(appendAt(cluster, 2)).toMatchObject([{ reason: "not-leader" }]);
+    expect(cluster.leader()).toBe(2);
+    expect(appendAt(cluster, 2)).toMatchObject(appended);
   });
 
   it("a request ends a transfer that did not succeed", () => {
-    const trio = ledByOne();
-    trio.kill(2);
-    trio.ask(1, { kind: "transfer", to: 2 });
-    trio.pass(options.electionTimeoutMs - 1);
-    expect(appendAt(trio, 1)).toMatchObject([{ kind: "failure" }]);
-    trio.pass(1);
-    expect(appendAt(trio, 1)).toMatchObject(appended);
+    const cluster = ledByOne();
+    cluster.stop(2);
+    cluster.send(1, { kind: "transfer", to: 2 });
+    cluster.pass(options.electionTimeoutMs - 1);
+    expect(appendAt(cluster, 1)).toMatchObject([{ kind: "failure" }]);
+    cluster.pass(1);
+    expect(appendAt(cluster, 1)).toMatchObject(appended);
   });
 
   it("a leader still leads after such a transfer, although it has sent no heartbeat", () => {
-    const trio = ledByOne();
-    trio.kill(2);
-    trio.ask(1, { kind: "transfer", to: 2 });
-    trio.pass(60_000);
-    expect(appendAt(trio, 1)).toMatchObject(appended);
+    const cluster = ledByOne();
+    cluster.stop(2);
+    cluster.send(1, { kind: "transfer", to: 2 });
+    cluster.pass(60_000);
+    expect(appendAt(cluster, 1)).toMatchObject(appended);
   });
 
   it("a leader that has sent no heartbeat still serves", () => {
-    const trio = ledByOne();
-    trio.pass(60_000);
-    expect(appendAt(trio, 1)).toMatchObject(appended);
+    const cluster = ledByOne();
+    cluster.pass(60_000);
+    expect(appendAt(cluster, 1)).toMatchObject(appended);
   });
 });

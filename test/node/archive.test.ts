@@ -7,11 +7,11 @@ import type { LogView } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
-import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
+import type { Answer, Page, PageQuery, PageStart } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
@@ -287,29 +287,22 @@ describe("an object that no entry is about", () => {
 });
 
 it("segments of a log that was deleted while a member was absent go when it is back, also after a sleep", () => {
-  const trio = new Trio({ ...plainOptions, sleepAfterMs: 1, archive: { ...archive, orphanScanMs: 1e9 } });
   const bucket = new MemoryBucket();
   // No orphan scan comes to help.
-  Object.assign(trio.host(1), { archive: bucket, random: () => 0.5 });
+  const options = { sleepAfterMs: 1, archive: { ...archive, orphanScanMs: 1e9 } };
+  const cluster = new ScriptedCluster({ manual: true, options, archive: bucket });
   const work = (...commands: readonly Command[]): void => {
-    for (const command of commands) {
-      trio.ask(1, { kind: "command", command });
-      trio.run();
-    }
-    for (let beats = 0; beats < 100; beats++) {
-      bucket.settle();
-      trio.heartbeat(1);
-    }
-    expect(trio.node(1).status()?.asleep).toBe(true);
+    for (const command of commands) cluster.ask(1, { kind: "command", command });
+    for (let beats = 0; beats < 100; beats++) cluster.heartbeat(1);
+    expect(cluster.node(1).status()?.asleep).toBe(true);
   };
-  trio.restart(1);
-  trio.elect(1);
+  cluster.elect(1);
   work(createCommand("a"), ...batches("a", 20));
-  trio.kill(3);
+  cluster.stop(3);
   work({ kind: "delete", name: "a" });
   expect(bucket.objects.size).toBeGreaterThan(0);
-  trio.kill(1);
-  for (const id of [1, 3]) trio.restart(id);
+  cluster.stop(1);
+  for (const id of [1, 3]) cluster.restart(id);
   work();
   expect(bucket.objects.size).toBe(0);
 });

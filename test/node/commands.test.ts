@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { type RestoreCommand, type RestoreStep, toSeq } from "../../src/core/log/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, Leader } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 /** Appends to the log "a", each only where its tail is the number given. */
 const appends = (...expected: readonly number[]): Request => ({
@@ -36,14 +36,13 @@ describe("commands that are asked for together", () => {
   });
 
   it("go to the leader in one call, and keep their order", () => {
-    const trio = new Trio();
-    trio.elect(1);
-    trio.ask(1, create);
-    trio.run();
+    const cluster = new ScriptedCluster({ manual: true });
+    cluster.elect(1);
+    cluster.ask(1, create);
     let calls = 0;
-    const answers = trio.ask(2, appends(0, 1, 2));
-    trio.run(({ from, messages }) => {
-      if (from === 2 && messages.length === 0) calls += 1;
+    const answers = cluster.send(2, appends(0, 1, 2));
+    cluster.deliver((from, _, messages) => {
+      if (from === "main/2" && messages.length === 0) calls += 1;
       return true;
     });
     expect(calls).toBe(1);
@@ -66,13 +65,12 @@ describe("commands that are asked for together", () => {
   });
 
   it("may all have happened where the call to the leader is lost", () => {
-    const trio = new Trio();
-    trio.elect(1);
-    trio.ask(1, create);
-    trio.run();
-    const answers = trio.ask(2, appends(0, 1));
-    trio.run(({ to }) => to !== 2);
-    trio.pass(60_000);
+    const cluster = new ScriptedCluster({ manual: true });
+    cluster.elect(1);
+    cluster.ask(1, create);
+    const answers = cluster.send(2, appends(0, 1));
+    cluster.deliver((_, to) => to !== "main/2");
+    cluster.pass(60_000);
     expect(answers).toMatchObject([{ kind: "failure", reason: "outcome-unknown" }]);
   });
 });

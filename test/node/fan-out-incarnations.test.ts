@@ -4,12 +4,12 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import type { PageResult } from "../../src/protocol/transport/requests.ts";
+import type { Page } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 /** A node that lags behind soon gets a snapshot, and obsolete rows are removed bit by bit. */
 const compacting = {
@@ -84,7 +84,7 @@ class Reader extends Listener {
 /** Logs that are created, changed and deleted, and their live readers. */
 class Scene {
   readonly readers: Reader[] = [];
-  readonly #trio = new Trio(compacting);
+  readonly #cluster = new ScriptedCluster({ manual: true, options: compacting });
   readonly #clock = new FakeHost();
   #fanOut = this.#opened();
   #appends = 0;
@@ -92,17 +92,17 @@ class Scene {
   readonly #shown = new Map<string, number | undefined>();
 
   constructor() {
-    this.#trio.elect(1);
+    this.#cluster.elect(1);
     for (const log of ["a", "b"]) this.#ask(1, createCommand(log));
-    this.#trio.heartbeat(1);
+    this.#cluster.heartbeat(1);
   }
 
   take(step: Step): void {
     if ("ask" in step) this.#ask(step.ask, step.command);
-    else if ("deliver" in step) this.#trio.run(() => this.#look());
+    else if ("deliver" in step) this.#cluster.deliver(() => this.#look());
     else if ("beat" in step) this.#beat();
     else if ("elect" in step)
-      this.#trio.elect(step.elect, ({ from, to }) => ![from, to].some((it) => it === step.without));
+      this.#cluster.elect(step.elect, (from, to) => ![from, to].includes(`main/${step.without}`));
     else if ("restart" in step) this.#restart(step.restart);
     else if ("forget" in step) this.#fanOut = this.#opened();
     else if ("grant" in step) this.#grant(this.readers[step.grant], step.bytes);
@@ -113,7 +113,7 @@ class Scene {
 
   /** A leader serves and all nodes know what is committed; then the live readers get all that they want. */
   end(): void {
-    while (!this.#isServed()) for (const candidate of everyNode) this.#trio.elect(candidate);
+    while (!this.#isServed()) for (const candidate of everyNode) this.#cluster.elect(candidate);
     this.#look();
     for (let round = 0; round < 100; round += 1) {
       // A live reader with credit must have got everything by itself.
@@ -137,7 +137,7 @@ class Scene {
     this.#appends += 1;
     const fill = this.#appends % 250;
     const own = command.kind === "append" ? appendTo(command.name, { count: command.count, fill }) : command;
-    this.#trio.ask(at, { kind: "command", command: own });
+    this.#cluster.send(at, { kind: "command", command: own });
   }
 
   /** All that a node shows is what others show, and showed, of the same incarnation. */
@@ -153,8 +153,8 @@ class Scene {
     return true;
   }
 
-  #page(node: NodeId, log: string): PageResult | null {
-    const { replica } = this.#trio.node(node);
+  #page(node: NodeId, log: string): Page | null {
+    const { replica } = this.#cluster.node(node);
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return null;
     const all = { until: null, recordsMax: 10_000, bytesMax: 1_000_000 };
@@ -166,7 +166,7 @@ class Scene {
     const page = this.#page(here, log);
     if (page === null || this.readers.length > 11) return;
     const next = toSeq(page.earliest + Math.floor((page.tail - page.earliest) * share));
-    const minIndex = toIndex(this.#trio.node(here).status()?.commitIndex ?? 0);
+    const minIndex = toIndex(this.#cluster.node(here).status()?.commitIndex ?? 0);
     const reader = new Reader(page.log, { name: log, next, credit, minIndex });
     this.readers.push(reader);
     this.#fanOut.join(reader);
@@ -177,25 +177,24 @@ class Scene {
   }
 
   #beat(): void {
-    const { leader } = this.#trio;
-    if (leader !== null) this.#trio.heartbeat(leader);
+    const leader = this.#cluster.leader();
+    if (leader !== null) this.#cluster.heartbeat(leader);
   }
 
   #pass(ms: number): void {
     this.#clock.pass(ms);
-    this.#trio.pass(ms);
+    this.#cluster.pass(ms);
   }
 
   #restart(node: NodeId): void {
-    this.#trio.kill(node);
-    this.#trio.restart(node);
+    this.#cluster.restart(node);
     if (node === here) this.#fanOut = this.#opened();
   }
 
   /** Only the positions of the live readers are left. */
   #opened(): FanOut {
     this.#clock.forget();
-    const fanOut = new FanOut(() => this.#trio.node(here).replica, this.#clock, fanOutOptions);
+    const fanOut = new FanOut(() => this.#cluster.node(here).replica, this.#clock, fanOutOptions);
     for (const reader of this.readers.filter(({ ended }) => ended === null)) {
       reader.position = structuredClone(reader.position);
       fanOut.join(reader);
@@ -205,10 +204,10 @@ class Scene {
 
   /** Whether a node leads, and all have heard of it. */
   #isServed(): boolean {
-    const leader = this.#trio.leader ?? 1;
-    const answers = this.#trio.ask(leader, { kind: "command", command: createCommand("z") });
-    for (let round = 0; round < 3; round += 1) this.#trio.heartbeat(leader);
-    const commits = everyNode.map((node) => this.#trio.node(node).status()?.commitIndex);
+    const leader = this.#cluster.leader() ?? 1;
+    const answers = this.#cluster.send(leader, { kind: "command", command: createCommand("z") });
+    for (let round = 0; round < 3; round += 1) this.#cluster.heartbeat(leader);
+    const commits = everyNode.map((node) => this.#cluster.node(node).status()?.commitIndex);
     return answers[0]?.kind === "outcome" && new Set(commits).size === 1;
   }
 }

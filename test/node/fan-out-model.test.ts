@@ -4,10 +4,10 @@ import { createCommand } from "../../src/core/log/state.ts";
 import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn } from "./follower.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 const options = {
   pageRecords: 3,
@@ -33,18 +33,18 @@ type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 
 /** Three live readers of the log "a" at a node that may lead, lag behind, and lose its memory. */
 class Scene {
-  readonly trio = new Trio();
+  readonly cluster = new ScriptedCluster({ manual: true });
   readonly listeners: readonly Listener[];
   readonly #clock = new FakeHost();
   #fanOut: FanOut;
   #appends = 0;
 
   constructor() {
-    this.trio.elect(1);
-    this.trio.ask(1, { kind: "command", command: createCommand("a") });
-    this.trio.run();
-    this.trio.heartbeat(1);
-    const log: LogId = toIndex(this.trio.node(here).status()?.commitIndex ?? 0);
+    this.cluster.elect(1);
+    this.cluster.send(1, { kind: "command", command: createCommand("a") });
+    this.cluster.deliver();
+    this.cluster.heartbeat(1);
+    const log: LogId = toIndex(this.cluster.node(here).status()?.commitIndex ?? 0);
     const minIndex = log;
     this.listeners = [
       new Listener(log, { minIndex }),
@@ -59,7 +59,7 @@ class Scene {
     else if ("deliver" in step) this.#deliver(() => step.deliver);
     else if ("forget" in step) this.#forget(step.forget === "object");
     else if ("elect" in step)
-      this.trio.elect(step.elect, ({ from, to }) => ![from, to].some((it) => it === step.without));
+      this.cluster.elect(step.elect, (from, to) => ![from, to].includes(`main/${step.without}`));
     else if ("grant" in step) this.#grant(step.grant, step.bytes);
     else this.#clock.pass(step.pass);
     this.#fanOut.settled();
@@ -68,7 +68,7 @@ class Scene {
   /** A leader serves and all nodes know what is committed; then the live readers get all that they want. */
   end(): void {
     // A node that lacks entries can't win.
-    while (!this.#isServed()) for (const candidate of [1, 2, 3]) this.trio.elect(candidate);
+    while (!this.#isServed()) for (const candidate of [1, 2, 3]) this.cluster.elect(candidate);
     for (let round = 0; round < 200; round += 1) {
       for (const listener of this.listeners.keys()) this.#grant(listener, 1_000);
       this.#fanOut.settled();
@@ -78,16 +78,16 @@ class Scene {
 
   /** Whether a node leads, and all have heard of it. */
   #isServed(): boolean {
-    const leader = this.trio.leader ?? 1;
-    const answers = this.trio.ask(leader, { kind: "command", command: appendTo("a") });
-    for (let round = 0; round < 3; round += 1) this.trio.heartbeat(leader);
-    const commits = [1, 2, 3].map((node) => this.trio.node(node).status()?.commitIndex);
+    const leader = this.cluster.leader() ?? 1;
+    const answers = this.cluster.send(leader, { kind: "command", command: appendTo("a") });
+    for (let round = 0; round < 3; round += 1) this.cluster.heartbeat(leader);
+    const commits = [1, 2, 3].map((node) => this.cluster.node(node).status()?.commitIndex);
     return answers[0]?.kind === "outcome" && new Set(commits).size === 1;
   }
 
   /** What is committed in the end. */
   committed() {
-    const { replica } = this.trio.node(this.trio.leader ?? 1);
+    const { replica } = this.cluster.node(this.cluster.leader() ?? 1);
     const query = {
       name: "a",
       from: { at: "earliest" },
@@ -102,11 +102,11 @@ class Scene {
 
   #append(at: NodeId, count: number): void {
     this.#appends += 1;
-    this.trio.ask(at, { kind: "command", command: appendTo("a", { count, fill: this.#appends }) });
+    this.cluster.send(at, { kind: "command", command: appendTo("a", { count, fill: this.#appends }) });
   }
 
   #deliver(passes: () => boolean): void {
-    this.trio.run(() => {
+    this.cluster.deliver(() => {
       this.#fanOut.settled();
       return passes();
     });
@@ -115,15 +115,14 @@ class Scene {
   /** Only the positions of the live readers are left. */
   #forget(withNode: boolean): void {
     if (withNode) {
-      this.trio.kill(here);
-      this.trio.restart(here);
+      this.cluster.restart(here);
     }
     this.#clock.forget();
     this.#fanOut = this.#opened();
   }
 
   #opened(): FanOut {
-    const fanOut = new FanOut(() => this.trio.node(here).replica, this.#clock, options);
+    const fanOut = new FanOut(() => this.cluster.node(here).replica, this.#clock, options);
     for (const listener of this.listeners) {
       listener.position = structuredClone(listener.position);
       fanOut.join(listener);

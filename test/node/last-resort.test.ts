@@ -6,11 +6,11 @@ import { Ballast } from "../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { updateNode } from "../../src/node/storage/sqlite-node.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { FakeHost } from "./fake-host.ts";
 import { append, create, Leader, options, page } from "./leader.ts";
 import { begun } from "./storage/fixture.ts";
 import { NodeDatabase } from "./storage/node-database.ts";
-import { Trio } from "./trio.ts";
 
 /** A node that leads alone, after SQLite itself has refused one of its appends. */
 function refused() {
@@ -95,23 +95,22 @@ it("ballast that finds no room leaves the other writes of its transaction alone"
 });
 
 it("a leader remembers through its sleep that a follower has no reserve", () => {
-  const trio = new Trio({ ...options, sleepAfterMs: 1 });
+  const cluster = new ScriptedCluster({ manual: true, options: { sleepAfterMs: 1 } });
   const ask = (request: Request): Answer | undefined => {
-    trio.pass(100);
-    const answers = trio.ask(1, request);
-    trio.run();
+    cluster.pass(100);
+    const answers = cluster.send(1, request);
+    cluster.deliver();
     return answers[0];
   };
-  trio.host(2).ballast = new Ballast(trio.database(2).sql, true);
-  trio.restart(2);
-  trio.elect(1);
+  cluster.machine(2).ballast = new Ballast(cluster.machine(2).database.sql, true);
+  cluster.restart(2);
+  cluster.elect(1);
   for (let wakes = 0; wakes < 3; wakes++) {
     expect(ask(create)).toMatchObject({ reason: "storage-full" });
-    expect(trio.node(1).status()?.asleep).toBe(true);
-    trio.kill(1);
-    trio.restart(1);
+    expect(cluster.node(1).status()?.asleep).toBe(true);
+    cluster.restart(1);
   }
-  trio.pass(60_000);
+  cluster.pass(60_000);
   ask(page({ at: "earliest" }));
   expect(ask(create)).toMatchObject({ kind: "outcome" });
 });

@@ -15,6 +15,12 @@ export { plainOptions as options };
 export const create: Request = { kind: "command", command: createCommand("a") };
 export const append = (bytes = 4): Request => ({ kind: "command", command: appendTo("a", { bytes }) });
 
+/** An append of one record by a producer: sent twice, it is the same. */
+export const once: Request = {
+  kind: "command",
+  command: appendTo("a", { producer: { id: "p", epoch: 0, seq: 0 } }),
+};
+
 export function page(from: PageQuery["from"], waitMs = 0): QueryRequest {
   const query = {
     kind: "page",

@@ -3,7 +3,6 @@ import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Answer, FailureReason, Request } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
-import { answersOf } from "./fake-host.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { doing, filled, isInitialized, options, split } from "./splitting.ts";
 
@@ -179,11 +178,11 @@ describe("a node refuses, with a reason of its own,", () => {
 });
 
 it("a leader that has no room for readers still gives a new shard its rows", () => {
-  const fleet = filled({ ...options, readersMax: 2 });
+  const cluster = filled({ ...options, readersMax: 2 });
   const waiting = { ...page({ at: "tail" }, 600_000), consistency: "local" } as const;
-  fleet.ask("main/1", doing(createCommand("a")));
-  const answers = [1, 2, 3].map(() => answersOf(fleet.node("main/1"), waiting, 600_000));
+  cluster.ask("main/1", doing(createCommand("a")));
+  const answers = [1, 2, 3].map(() => cluster.send("main/1", waiting, 600_000));
   expect(answers.at(-1)).toMatchObject(refused("too-many-readers"));
-  split(fleet);
-  expect(isInitialized(fleet, "main~8/1")).toBe(true);
+  split(cluster);
+  expect(isInitialized(cluster, "main~8/1")).toBe(true);
 });

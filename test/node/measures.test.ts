@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { MemberMeasures } from "../../src/protocol/transport/status.ts";
-import { append, create, Leader, page } from "./leader.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { append, create, Leader, once, page } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { once, Trio } from "./trio.ts";
 
 function measuresOf({ node }: Pick<Leader, "node">): MemberMeasures {
   const { measures } = node;
@@ -66,28 +66,26 @@ test("requests that a full node refuses, or that time out, are failures", () => 
 });
 
 test("a command that is forwarded counts at the leader only, and a lost one is a lost call", () => {
-  const trio = new Trio();
-  trio.elect(1);
-  trio.ask(2, create);
-  trio.run();
-  trio.heartbeat(1);
-  trio.ask(2, once);
-  trio.run();
-  trio.heartbeat(1);
-  expect([1, 2, 3].map((id) => trio.node(id).measures?.records)).toEqual([1, 0, 0]);
-  trio.node(1).unreachable(3);
-  expect(trio.node(1).measures?.lostCalls).toEqual({ 2: 0, 3: 1 });
+  const cluster = new ScriptedCluster({ manual: true });
+  cluster.elect(1);
+  cluster.ask(2, create);
+  cluster.heartbeat(1);
+  cluster.ask(2, once);
+  cluster.heartbeat(1);
+  expect([1, 2, 3].map((id) => cluster.node(id).measures?.records)).toEqual([1, 0, 0]);
+  cluster.node(1).unreachable(3);
+  expect(cluster.node(1).measures?.lostCalls).toEqual({ 2: 0, 3: 1 });
 });
 
 test("elections, new leaders and the time without one are counted as the node sees them", () => {
-  const trio = new Trio();
-  trio.elect(1);
-  trio.heartbeat(1);
-  expect(trio.node(1).measures).toMatchObject({ elections: 1, leaderChanges: 0 });
-  expect(trio.node(2).measures).toMatchObject({ elections: 0, leaderChanges: 0, leaderlessMs: 2_000 });
-  trio.kill(1);
-  trio.elect(2);
-  trio.heartbeat(2);
-  expect(trio.node(2).measures).toMatchObject({ elections: 1, leaderChanges: 1 });
-  expect(trio.node(3).measures).toMatchObject({ elections: 0, leaderChanges: 1 });
+  const cluster = new ScriptedCluster({ manual: true });
+  cluster.elect(1);
+  cluster.heartbeat(1);
+  expect(cluster.node(1).measures).toMatchObject({ elections: 1, leaderChanges: 0 });
+  expect(cluster.node(2).measures).toMatchObject({ elections: 0, leaderChanges: 0, leaderlessMs: 2_000 });
+  cluster.stop(1);
+  cluster.elect(2);
+  cluster.heartbeat(2);
+  expect(cluster.node(2).measures).toMatchObject({ elections: 1, leaderChanges: 1 });
+  expect(cluster.node(3).measures).toMatchObject({ elections: 0, leaderChanges: 1 });
 });

@@ -5,10 +5,9 @@ import { createEntry, isIntact } from "../../src/core/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/core/raft/types.ts";
 import { RecentEntries } from "../../src/node/reading/recent.ts";
 import type { Storage } from "../../src/node/storage/contract.ts";
-import { options } from "./leader.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { appendTo, begun, persist } from "./storage/fixture.ts";
 import { memoryStorage } from "./storage/node-database.ts";
-import { Trio } from "./trio.ts";
 
 interface Step {
   /** How many entries to take off the end, before adding. */
@@ -90,21 +89,20 @@ it.each([
 });
 
 it("a leader sends large entries without reading them back, and forgets them once they are committed", () => {
-  const trio = new Trio({ ...options, uncommittedBytesMax: 16_777_216 });
-  trio.elect(1);
-  trio.ask(1, { kind: "command", command: createCommand("a") });
-  trio.run();
-  const reads = vi.spyOn(trio.host(1).storage, "entries");
+  const cluster = new ScriptedCluster({ manual: true, options: { uncommittedBytesMax: 16_777_216 } });
+  cluster.elect(1);
+  cluster.ask(1, { kind: "command", command: createCommand("a") });
+  const reads = vi.spyOn(cluster.machine(1).storage, "entries");
   const shrink = vi.spyOn(RecentEntries.prototype, "shrink");
-  const append = () => trio.ask(1, { kind: "command", command: appendTo("a", { bytes: 1_048_576 }) });
+  const append = () => cluster.send(1, { kind: "command", command: appendTo("a", { bytes: 1_048_576 }) });
   const answers = [append(), append()];
   const [ofLeader] = shrink.mock.contexts as RecentEntries[];
   shrink.mockRestore();
-  trio.run();
+  cluster.deliver();
   expect(answers.flat()).toMatchObject([{ outcome: { start: 0 } }, { outcome: { start: 1 } }]);
   expect(reads).not.toHaveBeenCalled();
 
-  const last = toIndex(trio.node(1).status()?.lastIndex ?? 0);
+  const last = toIndex(cluster.node(1).status()?.lastIndex ?? 0);
   ofLeader?.entries(last, last, 1);
   expect(reads).toHaveBeenCalledOnce();
 });

@@ -2,24 +2,23 @@ import { expect, test } from "vitest";
 import { RecentRequests } from "../../src/node/requests/recent-requests.ts";
 import { PendingRequest } from "../../src/node/requests/waiting.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
-import { answersOf } from "./fake-host.ts";
 import { filled, low } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
 
 test("two copies of an append get one answer, whether the first is in flight or answered", () => {
-  const fleet = filled();
+  const cluster = filled();
   const copy: Request = { kind: "command", command: appendTo(low), id: "x" };
-  const first = answersOf(fleet.node("main/1"), copy);
-  const later = [fleet.ask("main/1", copy), fleet.ask("main/2", copy)];
+  const first = cluster.send("main/1", copy);
+  const later = [cluster.ask("main/1", copy), cluster.ask("main/2", copy)];
   expect([...first, ...later]).toMatchObject(Array(3).fill({ outcome: { start: 3, duplicate: false } }));
 });
 
 test("a later copy learns the outcome of one that has timed out before its commit", () => {
-  const fleet = filled();
+  const cluster = filled();
   const copy: Request = { kind: "command", command: appendTo(low), id: "x" };
-  fleet.latencyMs = 50;
-  expect(fleet.ask("main/1", copy, 20)).toMatchObject({ reason: "outcome-unknown" });
-  expect(fleet.ask("main/1", copy)).toMatchObject({ outcome: { start: 3 } });
+  cluster.network.latencyMs = 50;
+  expect(cluster.ask("main/1", copy, 20)).toMatchObject({ reason: "outcome-unknown" });
+  expect(cluster.ask("main/1", copy)).toMatchObject({ outcome: { start: 3 } });
 });
 
 test("an id is remembered for as long as its window is accepted, which is not for ever", () => {
@@ -41,15 +40,15 @@ const call = (id: string, after?: string, log = low): Request => ({
 });
 
 test("a session's call runs only after the one that it names, and need not wait for its commit", () => {
-  const fleet = filled();
-  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
-  answersOf(fleet.node("main/1"), call("a"));
-  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ answers: [{ outcome: { start: 4 } }] });
-  expect(fleet.ask("main/2", call("c", "b"))).toMatchObject({ answers: [{ outcome: { start: 5 } }] });
+  const cluster = filled();
+  expect(cluster.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
+  cluster.send("main/1", call("a"));
+  expect(cluster.ask("main/1", call("b", "a"))).toMatchObject({ answers: [{ outcome: { start: 4 } }] });
+  expect(cluster.ask("main/2", call("c", "b"))).toMatchObject({ answers: [{ outcome: { start: 5 } }] });
 });
 
 test("a session's call does not run after one that was refused", () => {
-  const fleet = filled();
-  fleet.ask("main/1", call("a", undefined, "none"));
-  expect(fleet.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
+  const cluster = filled();
+  cluster.ask("main/1", call("a", undefined, "none"));
+  expect(cluster.ask("main/1", call("b", "a"))).toMatchObject({ reason: "out-of-order" });
 });

@@ -2,9 +2,9 @@ import { expect, it } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 it("a leader removes obsolete rows in steps, and pauses between them", () => {
   const leader = new Leader([1, 2, 3]);
@@ -34,22 +34,25 @@ it("a leader removes obsolete rows in steps, and pauses between them", () => {
 });
 
 it("a cluster that was full, and fell asleep after a trim, has room again", () => {
-  const trio = new Trio({ ...options, sleepAfterMs: 200, storageBytesMax: 1_000_000 });
-  trio.elect(1);
+  const cluster = new ScriptedCluster({
+    manual: true,
+    options: { sleepAfterMs: 200, storageBytesMax: 1_000_000 },
+  });
+  cluster.elect(1);
   const run = (command: Command): string => {
-    const answers = trio.ask(1, { kind: "command", command });
-    trio.run();
-    if (answers.length === 0) trio.heartbeat(1);
+    const answers = cluster.send(1, { kind: "command", command });
+    cluster.deliver();
+    if (answers.length === 0) cluster.heartbeat(1);
     return JSON.stringify(answers);
   };
   run(createCommand("a"));
   while (!run(appendTo("a", { bytes: 30_000 })).includes("storage-full"));
-  expect(trio.node(1).measures?.storageIsFull).toBe(true);
+  expect(cluster.node(1).measures?.storageIsFull).toBe(true);
   run({ kind: "trim", name: "a", before: 20 });
-  while (trio.node(1).status()?.asleep !== true) trio.heartbeat(1);
+  while (cluster.node(1).status()?.asleep !== true) cluster.heartbeat(1);
   for (let pauses = 0; pauses < 20; pauses += 1) {
-    trio.pass(options.heartbeatMs);
-    trio.run();
+    cluster.pass(options.heartbeatMs);
+    cluster.deliver();
   }
-  expect(trio.node(1).measures?.storageIsFull).toBe(false);
+  expect(cluster.node(1).measures?.storageIsFull).toBe(false);
 });

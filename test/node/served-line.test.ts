@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { servedLine } from "../../src/node/measures.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, Leader, page } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 const ids = { trace_id: "4bf92f3577b34da6a3ce929d0e0e4736", request_id: "00f067aa0ba902b7" };
@@ -37,16 +37,16 @@ test("a line says which log and record a request was about, and what came of it"
 });
 
 test("what a node asks the leader belongs to the same trace", () => {
-  const trio = new Trio();
-  trio.elect(1);
-  trio.heartbeat(1);
+  const cluster = new ScriptedCluster({ manual: true });
+  cluster.elect(1);
+  cluster.heartbeat(1);
   const heard: (string | undefined)[] = [];
-  const { request } = trio.node(1);
-  trio.node(1).request = (asked, ...rest) => {
+  const { request } = cluster.node(1);
+  cluster.node(1).request = (asked, ...rest) => {
     heard.push(asked.traceparent);
-    return request.call(trio.node(1), asked, ...rest);
+    return request.call(cluster.node(1), asked, ...rest);
   };
-  for (const asked of [create, page({ at: "earliest" })]) trio.ask(2, { ...asked, traceparent });
-  trio.run();
+  for (const asked of [create, page({ at: "earliest" })]) cluster.send(2, { ...asked, traceparent });
+  cluster.deliver();
   expect(heard).toEqual([traceparent, traceparent]);
 });

@@ -3,10 +3,10 @@ import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { answersOf as ask, FakeHost } from "./fake-host.ts";
-import { options as leaderOptions } from "./leader.ts";
+import { options as leaderOptions, once } from "./leader.ts";
 import { command, madeLog, noop } from "./storage/fixture.ts";
-import { once, Trio } from "./trio.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 
@@ -100,17 +100,16 @@ test("a node that sleeps again by then sets no alarm, and has no timer that keep
 });
 
 test("a lone append takes two messages to each follower, two rows at each node, and no alarm", () => {
-  const trio = new Trio(options);
-  trio.elect(1);
-  trio.ask(1, { kind: "command", command: createCommand("a") });
-  trio.run();
-  for (let passed = 0; passed <= options.sleepAfterMs; passed += options.heartbeatMs) trio.heartbeat(1);
-  const statuses = () => [1, 2, 3].map((id) => trio.node(id).status());
+  const cluster = new ScriptedCluster({ manual: true, options });
+  cluster.elect(1);
+  cluster.ask(1, { kind: "command", command: createCommand("a") });
+  for (let passed = 0; passed <= options.sleepAfterMs; passed += options.heartbeatMs) cluster.heartbeat(1);
+  const statuses = () => [1, 2, 3].map((id) => cluster.node(id).status());
   const before = statuses();
   expect(before.map((status) => status?.asleep)).toEqual([true, true, true]);
-  trio.pass(100_000);
-  expect(trio.ask(1, once)).toEqual([]);
-  trio.run();
+  cluster.pass(100_000);
+  expect(cluster.send(1, once)).toEqual([]);
+  cluster.deliver();
   const after = statuses();
   expect(after.map((status) => status?.asleep)).toEqual([true, true, true]);
   const grown = (name: "alarms" | "calls" | "rows") =>

@@ -5,7 +5,7 @@ import type { Command } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Query, Request } from "../../src/protocol/transport/requests.ts";
-import { Fleet } from "./fleet.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { options as plain } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -33,47 +33,52 @@ export const forkOf = (name: string, sourceName: string): Command =>
   createCommand(name, { fork: { sourceName, anchor: null, subOffset: 0, at: null } });
 
 /** A shard with a log in each half, and three batches in each. */
-export function filled(own = options): Fleet {
-  const fleet = new Fleet(own);
+export function filled(own = options): ScriptedCluster {
+  const cluster = new ScriptedCluster({ options: own });
   for (const name of [low, high]) {
-    fleet.ask("main/1", doing(createCommand(name)));
-    for (const seq of [0, 1, 2]) fleet.ask("main/1", batch(name, seq));
+    cluster.ask("main/1", doing(createCommand(name)));
+    for (const seq of [0, 1, 2]) cluster.ask("main/1", batch(name, seq));
   }
-  return fleet;
+  return cluster;
 }
 
-export const stepOf = (fleet: Fleet, node = "main/1") => fleet.node(node).status()?.split?.step;
-export const isInitialized = (fleet: Fleet, node: string): boolean =>
-  fleet.node(node).status()?.phase === "started";
+export const stepOf = (cluster: ScriptedCluster, node = "main/1") => cluster.node(node).status()?.split?.step;
+export const isInitialized = (cluster: ScriptedCluster, node: string): boolean =>
+  cluster.node(node).status()?.phase === "started";
 
-export function split(fleet: Fleet): void {
-  expect(fleet.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });
-  fleet.until(() => stepOf(fleet) === undefined);
+export function split(cluster: ScriptedCluster): void {
+  expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ kind: "split", at: 0x8000 });
+  cluster.until(() => stepOf(cluster) === undefined);
 }
 
 /** Cuts nodes off from the moment at which the step `split` is in the leader's log. */
-export function splitWithout(fleet: Fleet, nodes: readonly string[]): void {
-  fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => stepOf(fleet) === "bootstrapping");
-  fleet.passes = (from, to) => !nodes.includes(from) && !nodes.includes(to);
+export function splitWithout(cluster: ScriptedCluster, nodes: readonly string[]): void {
+  cluster.ask("main/1", { kind: "split" });
+  cluster.until(() => stepOf(cluster) === "bootstrapping");
+  cluster.isolate(...nodes);
 }
 
 /** What a node has found wrong with its storage, if anything. */
-export const damageAt = (fleet: Fleet, node: string) => fleet.node(node).status()?.damage;
+export const damageAt = (cluster: ScriptedCluster, node: string) => cluster.node(node).status()?.damage;
 
 /** Adds nodes to the shard of a leader, and waits until `observer` sees them as voters. */
-export function grow(fleet: Fleet, leader: string, ids: readonly number[], observer = leader): void {
-  const status = fleet.node(leader).status();
+export function grow(
+  cluster: ScriptedCluster,
+  leader: string,
+  ids: readonly number[],
+  observer = leader,
+): void {
+  const status = cluster.node(leader).status();
   if (status === null) throw new Error(`${leader} belongs to no cluster`);
   const { identity, configuration, configurationIndex } = status;
   for (const id of ids) {
-    const node = fleet.node(`${identity.shard}/${id}`);
+    const node = cluster.node(`${identity.shard}/${id}`);
     const own = bootstrapIdentity(identity.shard, id, identity.regions);
     node.prepare({ ...own, region: "weur", configuration, configurationIndex });
     node.start();
   }
   const add = ids.map((id) => ({ id, region: "weur" }));
-  fleet.ask(leader, { kind: "members", change: { add, remove: [], expectedIndex: null } });
-  fleet.until(() => ids.every((id) => fleet.node(observer).configuration?.voters.includes(id)));
-  fleet.pass(100);
+  cluster.ask(leader, { kind: "members", change: { add, remove: [], expectedIndex: null } });
+  cluster.until(() => ids.every((id) => cluster.node(observer).configuration?.voters.includes(id)));
+  cluster.pass(100);
 }

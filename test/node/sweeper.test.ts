@@ -5,9 +5,9 @@ import { toSeq } from "../../src/core/log/types.ts";
 import type { Incarnation } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 const told = (name: string, parts: Partial<Settings>): Request => ({
   kind: "command",
@@ -50,18 +50,16 @@ it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () =>
 });
 
 it("a leader looks once more before its cluster sleeps, because no alarm fires after work that comes alone", () => {
-  const trio = new Trio({ ...options, sleepAfterMs: 2_000 });
-  trio.elect(1);
-  trio.ask(1, told("a", keeping(3)));
-  trio.run();
-  for (let passed = 0; passed <= 2_000; passed += options.heartbeatMs) trio.heartbeat(1);
-  trio.pass(100_000);
-  const { counters } = trio.node(1).status() ?? {};
-  trio.ask(1, append("a"));
-  trio.run();
-  expect(trio.node(1).status()).toMatchObject({ asleep: true, counters: { alarms: counters?.alarms } });
+  const cluster = new ScriptedCluster({ manual: true, options: { sleepAfterMs: 2_000 } });
+  cluster.elect(1);
+  cluster.ask(1, told("a", keeping(3)));
+  for (let passed = 0; passed <= 2_000; passed += options.heartbeatMs) cluster.heartbeat(1);
+  cluster.pass(100_000);
+  const { counters } = cluster.node(1).status() ?? {};
+  cluster.ask(1, append("a"));
+  expect(cluster.node(1).status()).toMatchObject({ asleep: true, counters: { alarms: counters?.alarms } });
   const query = { name: "a", from: { at: "earliest" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
-  const { replica } = trio.node(1);
+  const { replica } = cluster.node(1);
   expect(replica?.page(query, toIndex(1_000_000))).toMatchObject({ earliest: 1, tail: 4 });
 });
 

@@ -17,10 +17,10 @@ import { usageOf } from "../../src/node/requests/quotas.ts";
 import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
 import { RateLimiter } from "../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
 import { appendTo, forkOf, snapshotOf } from "./storage/fixture.ts";
-import { Trio } from "./trio.ts";
 
 const roomy = { ...options, requestsMax: 4_096, readersMax: 2_048, uncommittedBytesMax: 16_777_216 };
 
@@ -369,18 +369,17 @@ describe("the limits of a tenant", () => {
   });
 
   it("hold through a follower, and count what was added while another node led", () => {
-    const trio = new Trio(roomy);
+    const cluster = new ScriptedCluster({ manual: true, options: roomy });
     const send = (...asked: Parameters<typeof command>) => {
-      const answers = trio.ask(3, command(...asked));
-      trio.run();
+      const answers = cluster.send(3, command(...asked));
+      cluster.deliver();
       return verdict(answers[0]);
     };
     const lead = (to: number): void => {
-      trio.ask(3, { kind: "transfer", to });
-      trio.run();
-      expect(trio.leader).toBe(to);
+      cluster.ask(3, { kind: "transfer", to });
+      expect(cluster.leader()).toBe(to);
     };
-    trio.elect(1);
+    cluster.elect(1);
     send(createCommand(TENANTS_LOG));
     send(limitOf("a/", { logs: 2 }));
     expect(send(createCommand("a/1"), "a/")).toBe("created");

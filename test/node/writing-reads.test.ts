@@ -1,26 +1,25 @@
 import { expect, test } from "vitest";
 import type { Request } from "../../src/protocol/transport/requests.ts";
-import { answersOf } from "./fake-host.ts";
-import type { Fleet } from "./fleet.ts";
+import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { asking, described, doing, filled, low, options } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
 
 const writing = { ...options, writesForReads: true, sleepAfterMs: 0, readersMax: 100, requestsMax: 100 };
 
 /** How many entries the leader appends for requests that arrive together. */
-function entriesFor(fleet: Fleet, ...requests: readonly Request[]): number {
-  const lastIndex = (): number => fleet.node("main/1").status()?.lastIndex ?? 0;
+function entriesFor(cluster: ScriptedCluster, ...requests: readonly Request[]): number {
+  const lastIndex = (): number => cluster.node("main/1").status()?.lastIndex ?? 0;
   const before = lastIndex();
-  const answers = requests.map((request) => answersOf(fleet.node("main/1"), request));
-  fleet.until(() => answers.every(([answer]) => answer !== undefined && answer.kind !== "failure"));
+  const answers = requests.map((request) => cluster.send("main/1", request));
+  cluster.until(() => answers.every(([answer]) => answer !== undefined && answer.kind !== "failure"));
   return lastIndex() - before;
 }
 
 test("a read writes one entry, and the reads that come meanwhile share the next one", () => {
-  const fleet = filled(writing);
-  fleet.passes = (...ends) => !ends.includes("main/3");
-  expect(entriesFor(fleet, described(low))).toBe(1);
-  expect(entriesFor(fleet, ...Array<Request>(20).fill(described(low)))).toBe(2);
+  const cluster = filled(writing);
+  cluster.isolate("main/3");
+  expect(entriesFor(cluster, described(low))).toBe(1);
+  expect(entriesFor(cluster, ...Array<Request>(20).fill(described(low)))).toBe(2);
 });
 
 test("an anonymous read and a refusal write nothing", () => {
@@ -30,16 +29,16 @@ test("an anonymous read and a refusal write nothing", () => {
 });
 
 test("a read writes nothing while the storage is full", () => {
-  const fleet = filled({ ...writing, storageBytesMax: 400_000 });
-  while (fleet.ask("main/1", doing(appendTo(low, { bytes: 3_000 }))).kind !== "failure");
-  fleet.pass(1_000);
-  expect(entriesFor(fleet, described(low))).toBe(0);
+  const cluster = filled({ ...writing, storageBytesMax: 400_000 });
+  while (cluster.ask("main/1", doing(appendTo(low, { bytes: 3_000 }))).kind !== "failure");
+  cluster.pass(1_000);
+  expect(entriesFor(cluster, described(low))).toBe(0);
 });
 
 test("a follower confirms a read only by a new entry, which no old instance could write", () => {
-  const fleet = filled(writing);
-  fleet.passes = () => false;
-  const { lastIndex = 0, currentTerm: term = 0 } = fleet.node("main/1").status() ?? {};
-  const answer = fleet.ask("main/1", { kind: "read-index", asker: { id: 2, term }, mayWrite: true });
+  const cluster = filled(writing);
+  cluster.network.passes = () => false;
+  const { lastIndex = 0, currentTerm: term = 0 } = cluster.node("main/1").status() ?? {};
+  const answer = cluster.ask("main/1", { kind: "read-index", asker: { id: 2, term }, mayWrite: true });
   expect(answer).toMatchObject({ kind: "provisional", index: lastIndex + 1 });
 });

@@ -10,25 +10,25 @@ test("a damaged term does not make the old shard remove the segments of the new 
   const bucket = new MemoryBucket();
   const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600, orphanScanMs: 1_000 };
   const nodes = new FleetNodes({ archive }, bucket);
-  const { fleet, down } = nodes;
+  const { cluster, down } = nodes;
   await nodes.isolate().sendJson("PUT", `/v1/logs/${moved}`, { archive: { after_bytes: 1 } });
-  fleet.pass(300);
+  cluster.pass(300);
 
   // Node 3 lacks the step `split`. So the old shard still takes the moved log for its own, and only terms protect the new segments.
   nodes.beginSplit();
   down.add("main/3").add("main~8/3");
-  const heldByAll = fleet.node("main/3").status()?.lastIndex ?? 0;
+  const heldByAll = cluster.node("main/3").status()?.lastIndex ?? 0;
   for (let batch = 0; batch < 4; batch += 1)
     await nodes.isolate().appendRecords(moved, { data: ".".repeat(700) });
-  fleet.pass(25_000);
+  cluster.pass(25_000);
   const segments = [...bucket.objects.keys()];
   expect([segments.length, nodes.stepAt("main/1")]).toEqual([3, "bootstrapping"]);
 
   // As in a large database, the scrubber has not come to this row yet.
-  const { storage, database } = fleet.host("main/1");
+  const { storage } = cluster.machine("main/1");
   vi.spyOn(storage, "check").mockImplementation((after) => after);
-  database.sql.exec("UPDATE entries SET term = term + 2 WHERE idx = ?", heldByAll);
-  fleet.pass(3_500);
+  cluster.damage("main/1", "UPDATE entries SET term = term + 2 WHERE idx = ?", heldByAll);
+  cluster.pass(3_500);
   expect([...bucket.objects.keys()]).toEqual(segments);
-  expect(fleet.node("main/1").status()?.damage).toBe(`entry ${heldByAll} is damaged`);
+  expect(cluster.node("main/1").status()?.damage).toBe(`entry ${heldByAll} is damaged`);
 });

@@ -7,9 +7,8 @@ import type { BootstrapRecord } from "../../src/protocol/transport/calls.ts";
 import type { Answer, NodeAddress, Query, Reply, Request } from "../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
-import { Fleet } from "../node/fleet.ts";
-import { options } from "../node/leader.ts";
 import type { MemoryBucket } from "../node/memory-bucket.ts";
+import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Harness } from "../worker/api/harness.ts";
 
 /** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
@@ -20,22 +19,22 @@ interface Event {
   readonly happen: () => unknown;
 }
 
-/** The nodes of a `Fleet`, as a Worker reaches them. They split as the deployed ones do. */
+/** The nodes of a `ScriptedCluster`, as a Worker reaches them. They split as the deployed ones do. */
 export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "start" | "bootstrapRecord"> {
-  readonly fleet: Fleet;
+  readonly cluster: ScriptedCluster;
   /** Nodes ("main/2") that nothing reaches. */
   readonly down = new Set<string>();
   /** Shards whose nodes tell the Worker that they have no leader. */
   readonly leaderless = new Set<string>();
-  /** The bootstrap record of each shard. A fleet begins with `main` set up. */
+  /** The bootstrap record of each shard. A cluster begins with `main` set up. */
   readonly bootstrapRecords = new Map<string, BootstrapRecord>();
   readonly asked: Request[] = [];
   readonly events: Event[] = [];
   readonly world: World = {
     nodes: () => this as unknown as Nodes,
-    now: () => this.fleet.host("main/1").now(),
+    now: () => this.cluster.now,
     random: () => 0.5,
-    sleep: async (ms) => this.fleet.pass(ms),
+    sleep: async (ms) => this.cluster.pass(ms),
   };
 
   constructor(
@@ -43,15 +42,19 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     archive: MemoryBucket | null = null,
     regions = ["wnam", "enam", "weur"],
   ) {
-    this.fleet = new Fleet({ ...options, sleepAfterMs: 200, ...others }, archive, { regions });
+    this.cluster = new ScriptedCluster({
+      options: { sleepAfterMs: 200, ...others },
+      archive: archive ?? undefined,
+      regions,
+    });
     this.bootstrapRecords.set("main", { shards: 1, lastId: regions.length });
-    this.fleet.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
+    this.cluster.network.passes = (from, to) => !this.down.has(from) && !this.down.has(to);
   }
 
   /** The API in a new isolate, on the clock of the nodes. */
   isolate(...settings: ConstructorParameters<typeof Harness>): Harness {
     const { now } = this.world;
-    const clock = { get: now, set: (at: number) => this.fleet.pass(at - now()) };
+    const clock = { get: now, set: (at: number) => this.cluster.pass(at - now()) };
     return Object.defineProperties(new Harness(...settings), { nodes: { value: this }, now: clock });
   }
 
@@ -61,7 +64,7 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
     const node = this.#reach(to);
     const answer: Answer = this.leaderless.has(to.shard)
       ? { kind: "failure", reason: "not-leader", leader: null }
-      : this.fleet.ask(`${to.shard}/${to.id}`, request, asked.timeoutMs, asked.mayForward);
+      : this.cluster.ask(`${to.shard}/${to.id}`, request, asked.timeoutMs, asked.mayForward);
     const members = node.membersAfter(asked.knownIndex);
     await this.#happen("after", request, to.shard);
     return { answer: answerTo(request, answer), members, shards: undefined };
@@ -92,37 +95,42 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   /** Splits a shard, and waits until the step `split` is in the log of its leader. */
   beginSplit(shard = "main"): void {
     // A new shard must first delete the logs of the old one.
-    this.fleet.ask(`${shard}/1`, { kind: "read-index" });
-    this.fleet.until(() => this.stepAt(`${shard}/1`) === undefined);
-    expect(this.fleet.ask(`${shard}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
-    this.fleet.until(() => this.stepAt(`${shard}/1`) === "bootstrapping");
+    this.cluster.ask(`${shard}/1`, { kind: "read-index" });
+    this.cluster.until(() => this.stepAt(`${shard}/1`) === undefined);
+    expect(this.cluster.ask(`${shard}/1`, { kind: "split" })).toMatchObject({ kind: "split" });
+    this.cluster.until(() => this.stepAt(`${shard}/1`) === "bootstrapping");
   }
 
   /** Splits a shard, and waits until it has deleted the logs of the new shard. */
   split(shard = "main"): void {
     this.beginSplit(shard);
-    this.fleet.until(() => this.stepAt(`${shard}/1`) === undefined);
+    this.cluster.until(() => this.stepAt(`${shard}/1`) === undefined);
   }
 
   stepAt(node: string) {
-    return this.fleet.node(node).status()?.split?.step;
+    return this.cluster.node(node).status()?.split?.step;
   }
 
   /** Nodes 1 and 2 of a shard are lost for good, and node 3 notices that. */
   loseMajority(shard = "main"): void {
     this.down.add(`${shard}/1`).add(`${shard}/2`);
-    this.fleet.ask(`${shard}/3`, { kind: "read-index" });
-    this.fleet.pass(3_000);
+    this.cluster.ask(`${shard}/3`, { kind: "read-index" });
+    this.cluster.pass(3_000);
   }
 
   /** Asks a node behind the Worker's back. */
   query(node: string, query: Query): Answer {
-    return this.fleet.ask(node, { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) });
+    return this.cluster.ask(node, {
+      kind: "query",
+      query,
+      consistency: "linearizable",
+      minIndex: toIndex(0),
+    });
   }
 
   #reach({ shard, id }: NodeAddress) {
     if (this.down.has(`${shard}/${id}`)) throw new TransportError("down");
-    return this.fleet.node(`${shard}/${id}`);
+    return this.cluster.node(`${shard}/${id}`);
   }
 
   #happen(when: Event["when"], request: Request, shard: string): unknown {

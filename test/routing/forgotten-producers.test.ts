@@ -2,16 +2,13 @@ import { beforeEach, describe, expect, test, vi } from "vitest";
 import { Connection } from "../../src/client/connection.ts";
 import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
-import { FakeHost } from "../node/fake-host.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
 import { FleetNodes } from "./fleet-nodes.ts";
 
 const path = "/v1/logs/a";
-const { now } = FakeHost.prototype;
 
 let nodes: FleetNodes;
-let aheadMs: number;
 
 const sendJson = (to: string, body: object) => nodes.isolate().sendJson("POST", to, body);
 
@@ -25,35 +22,31 @@ async function send(seq: number): Promise<string> {
 
 async function lead(node: number): Promise<void> {
   await sendJson("/v1/cluster/leader", { node });
-  nodes.fleet.pass(300);
-  expect(nodes.fleet.node(`main/${node}`).status()?.role).toBe("leader");
+  nodes.cluster.pass(300);
+  expect(nodes.cluster.node(`main/${node}`).status()?.role).toBe("leader");
 }
 
 /** Makes the nodes compact, without a trim of the log. */
 async function compact(): Promise<void> {
   await nodes.isolate().send("PUT", "/v1/logs/other");
   await nodes.isolate().send("DELETE", "/v1/logs/other");
-  nodes.fleet.pass(12_000);
+  nodes.cluster.pass(12_000);
 }
 
 /** Three batches are trimmed. Their producer's last row stays. */
 beforeEach(async () => {
-  aheadMs = 0;
-  vi.spyOn(FakeHost.prototype, "now").mockImplementation(function (this: FakeHost) {
-    return now.call(this) + aheadMs;
-  });
   const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600 };
   nodes = new FleetNodes({ archive }, new MemoryBucket());
   await nodes.isolate().sendJson("PUT", path, { archive: { after_bytes: 1 } });
   for (const seq of [0, 1, 2]) await send(seq);
   await sendJson(`${path}/trim`, { before: 3 });
-  nodes.fleet.pass(12_000);
+  nodes.cluster.pass(12_000);
 });
 
 test("a producer whose records are trimmed is known for seven days, and no longer, although its row is still there", async () => {
-  aheadMs = PRODUCER_MEMORY_MS - 60_000;
+  nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS - 60_000);
   expect(await send(2)).toBe("was at 2");
-  aheadMs = PRODUCER_MEMORY_MS;
+  nodes.cluster.jumpClocks(60_000);
   expect([await send(3), await send(0), await send(1), await send(2)]).toEqual([
     "409",
     "at 3",
@@ -64,14 +57,16 @@ test("a producer whose records are trimmed is known for seven days, and no longe
 
 describe("a forgotten producer that begins again, while only some members have removed its row,", () => {
   beforeEach(async () => {
-    aheadMs = PRODUCER_MEMORY_MS;
+    nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS);
     await sendJson(`${path}/fence`, { token: "writer" });
     await compact();
     await sendJson("/v1/cluster/members", { add: [{ region: "eeur" }], remove: [3] });
-    nodes.fleet.pass(15_000);
+    nodes.cluster.pass(15_000);
     await lead(4);
     const query = "SELECT count(*) AS batches FROM entries WHERE producer = 'sensor'";
-    const held = [1, 4].map((id) => nodes.fleet.host(`main/${id}`).database.sql.exec(query).one().batches);
+    const held = [1, 4].map(
+      (id) => nodes.cluster.machine(`main/${id}`).database.sql.exec(query).one().batches,
+    );
     expect(held).toEqual([1, 0]);
   });
 
@@ -84,7 +79,7 @@ describe("a forgotten producer that begins again, while only some members have r
   test("has its retry recognized after the batch was archived", async () => {
     expect(await send(0)).toBe("at 3");
     await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
-    nodes.fleet.pass(25_000);
+    nodes.cluster.pass(25_000);
     await lead(1);
     expect(await send(0)).toBe("was at 3");
   });
@@ -94,15 +89,15 @@ test("a producer that begins again is known to a member that gets only its secon
   await send(3);
   expect((await nodes.isolate().sendJson("PUT", "/v1/logs/b", { fork: { source: "a" } })).status).toBe(201);
   await sendJson(`${path}/trim`, { before: 4 });
-  nodes.fleet.pass(12_000);
-  aheadMs = PRODUCER_MEMORY_MS;
+  nodes.cluster.pass(12_000);
+  nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS);
   nodes.down.add("main/3");
   expect([await send(0), await send(1)]).toEqual(["at 4", "at 5"]);
   await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
-  nodes.fleet.pass(25_000);
+  nodes.cluster.pass(25_000);
   await compact();
   nodes.down.clear();
-  nodes.fleet.pass(5_000);
+  nodes.cluster.pass(5_000);
   await lead(3);
   expect([await send(1), await send(2)]).toEqual(["was at 5", "at 7"]);
 });
@@ -114,12 +109,11 @@ async function pipeAround(pauseMs: number, meanwhile: () => Promise<unknown>) {
     nodes
       .isolate()
       .request(method, to.slice(url.length), { body, headers: headers as Record<string, string> });
-  const startedAt = Date.now();
-  vi.spyOn(Date, "now").mockImplementation(() => startedAt + aheadMs);
+  vi.spyOn(Date, "now").mockImplementation(() => nodes.cluster.now);
   async function* input() {
     const batch = { records: ['{"data":"line"}'], isLast: false };
     yield batch;
-    aheadMs = pauseMs;
+    nodes.cluster.jumpClocks(pauseMs);
     await meanwhile();
     yield* [batch, batch];
   }

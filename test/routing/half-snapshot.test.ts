@@ -12,7 +12,7 @@ const added = { region: "eeur" };
 let nodes: FleetNodes;
 let api: Harness;
 
-const statusOf = (id: number) => nodes.fleet.node(`main/${id}`).status();
+const statusOf = (id: number) => nodes.cluster.node(`main/${id}`).status();
 const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).json.records?.length;
 
 /** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
@@ -26,9 +26,9 @@ beforeEach(async () => {
   for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
   for (const name of [log, "other"])
     for (let seq = 0; seq < 20; seq += 1) await api.appendRecords(name, { data: ".".repeat(500) });
-  nodes.fleet.pass(7_000);
-  nodes.fleet.restart("main/2");
-  nodes.fleet.pass(1_500);
+  nodes.cluster.pass(7_000);
+  nodes.cluster.restart("main/2");
+  nodes.cluster.pass(1_500);
 });
 
 /**
@@ -36,21 +36,21 @@ beforeEach(async () => {
  * that state, so from here on no node checks.
  */
 async function leadWithHalf(): Promise<void> {
-  const { fleet, down } = nodes;
+  const { cluster, down } = nodes;
   await api.appendRecords("other", { data: "last" });
-  fleet.until(() => Number(statusOf(1)?.snapshotIndex) > 40);
-  fleet.pass(50);
+  cluster.until(() => Number(statusOf(1)?.snapshotIndex) > 40);
+  cluster.pass(50);
   const check = vi.spyOn(Compaction.prototype, "check").mockReturnValue();
   onTestFinished(() => check.mockRestore());
-  fleet.restart("main/3");
+  cluster.restart("main/3");
   down.clear();
-  fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 20);
+  cluster.until(() => Number(statusOf(3)?.snapshotIndex) >= 20);
   down.add("main/1");
-  fleet.until(() => statusOf(2)?.role === "leader" && statusOf(3)?.commitIndex === statusOf(2)?.lastIndex);
+  cluster.until(() => statusOf(2)?.role === "leader" && statusOf(3)?.commitIndex === statusOf(2)?.lastIndex);
   down.clear();
-  fleet.pass(300);
+  cluster.pass(300);
   await api.sendJson("POST", "/v1/cluster/leader", { node: 3 });
-  const metadata = fleet.host("main/3").storage.load()?.snapshot;
+  const metadata = cluster.machine("main/3").storage.load()?.snapshot;
   expect(statusOf(3)?.role).toBe("leader");
   expect(metadata?.index).toBeLessThan(Number(metadata?.readableIndex));
 }
@@ -64,68 +64,70 @@ describe("a leader whose snapshot lacks a log's state, because a later entry has
 
   test("gives that log's records to new members, and they keep them", async () => {
     await api.sendJson("POST", members, { add: [added, added, added], remove: [1, 2, 3] });
-    nodes.fleet.pass(60_000);
+    nodes.cluster.pass(60_000);
     expect([statusOf(4)?.configuration.voters, await countRecords()]).toEqual([[4, 5, 6], 20]);
   });
 
   test("gives them to a new member, from which a new shard copies them", async () => {
     await api.sendJson("POST", members, { add: [added], remove: [1] });
-    nodes.fleet.pass(60_000);
+    nodes.cluster.pass(60_000);
     await api.send("POST", "/v1/cluster/shards/0/splits");
-    nodes.fleet.pass(5_000);
+    nodes.cluster.pass(5_000);
     const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
     const held = [1, 2, 3].map(
-      (id) => nodes.fleet.host(`main~8/${id}`).database.sql.exec(query).one().batches,
+      (id) => nodes.cluster.machine(`main~8/${id}`).database.sql.exec(query).one().batches,
     );
     expect(held).toEqual([20, 20, 20]);
   });
 });
 
 test("such a leader keeps the log's segments while a new member has only that snapshot", async () => {
-  const { fleet } = nodes;
+  const { cluster } = nodes;
   await api.sendJson("PUT", `/v1/logs/${log}`, { archive: { after_bytes: 1 } });
-  fleet.pass(1_000);
+  cluster.pass(1_000);
   await leadWithHalf();
-  const { passes } = fleet;
+  const { passes } = cluster.network;
   let backAt: number | null = null;
-  fleet.passes = (from, to) => {
+  cluster.network.passes = (from, to, messages) => {
     if (statusOf(3)?.peers.some(({ id, matchIndex }) => id === 4 && matchIndex > 0))
       backAt ??= nodes.world.now() + 3_200;
-    return passes(from, to) && (nodes.world.now() >= (backAt ?? 0) || ![from, to].includes("main/4"));
+    return (
+      passes(from, to, messages) && (nodes.world.now() >= (backAt ?? 0) || ![from, to].includes("main/4"))
+    );
   };
   await api.sendJson("POST", members, { add: [added] });
-  fleet.pass(20_000);
+  cluster.pass(20_000);
   // The nodes must forget the blocks that they have read.
-  for (const id of [1, 2, 3, 4]) fleet.restart(`main/${id}`);
+  for (const id of [1, 2, 3, 4]) cluster.restart(`main/${id}`);
   expect([backAt !== null, await countRecords()]).toEqual([true, 20]);
 });
 
 test("a node with half of a snapshot removes the records of a log that was deleted before that half ends", async () => {
   nodes = new FleetNodes({ sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, trailingBytes: 8_000 });
   api = nodes.isolate();
-  const { fleet, down } = nodes;
+  const { cluster, down } = nodes;
   for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
   await api.appendRecords(log, { data: "secret" });
   await api.appendRecords("other", { data: "first" });
-  fleet.pass(100);
+  cluster.pass(100);
   down.add("main/3");
   await api.send("DELETE", `/v1/logs/${log}`);
-  fleet.pass(15_000);
+  cluster.pass(15_000);
   for (let seq = 0; seq < 40; seq += 1) {
     await api.appendRecords("other", { data: ".".repeat(500) });
     // A restarted node counts its trailing entries anew, so it compacts later.
-    if (seq === 20) fleet.restart("main/2");
+    if (seq === 20) cluster.restart("main/2");
   }
-  fleet.pass(50);
+  cluster.pass(50);
   down.clear();
-  fleet.until(() => Number(statusOf(3)?.snapshotIndex) >= 18);
+  cluster.until(() => Number(statusOf(3)?.snapshotIndex) >= 18);
   down.add("main/1");
-  const { storage, database } = fleet.host("main/3");
+  const { storage, database } = cluster.machine("main/3");
   const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
   const countBatches = () => database.sql.exec(query).one().batches;
   const metadata = storage.load()?.snapshot;
   expect([Number(metadata?.index) < Number(metadata?.readableIndex), countBatches()]).toEqual([true, 1]);
   await nodes.isolate().appendRecords("other", { data: "last" });
-  fleet.pass(11_000);
+  cluster.pass(11_000);
   expect(countBatches()).toBe(0);
 });

@@ -18,7 +18,7 @@ async function whileHanging<T>(ms: number, send: () => Promise<T>): Promise<T> {
   const answer = send();
   await hangs.promise;
   for (let passed = 0; passed < ms; passed += 500) {
-    nodes.fleet.pass(500);
+    nodes.cluster.pass(500);
     await vi.advanceTimersByTimeAsync(500);
   }
   return answer;
@@ -39,13 +39,13 @@ describe.each([
   async function replace(...remove: readonly number[]): Promise<void> {
     const add = remove.map(() => ({ region: "eeur" }));
     expect((await api.sendJson("POST", members + query, { add, remove })).status).toBe(202);
-    nodes.fleet.pass(5_000);
+    nodes.cluster.pass(5_000);
   }
 
   /** Node 1 falls asleep as the leader, and hears nothing while these nodes are replaced. */
   async function sleepThroughRemoval(...ids: readonly number[]): Promise<void> {
     await api.read(log);
-    nodes.fleet.pass(15_000);
+    nodes.cluster.pass(15_000);
     silence(1);
     await api.read(log);
     await replace(...ids);
@@ -60,15 +60,15 @@ describe.each([
     silence(3);
     await replace(3);
     silence(1, 2);
-    nodes.fleet.ask(`${shard}/3`, { kind: "read-index" });
-    nodes.fleet.pass(3_000);
+    nodes.cluster.ask(`${shard}/3`, { kind: "read-index" });
+    nodes.cluster.pass(3_000);
     expect(await shownMembers()).toEqual([1, 2, 4]);
   });
 
   test("the status shows the member that is left, although a leader that has slept through its removal answers", async () => {
     await sleepThroughRemoval(1);
     silence(2, 3);
-    expect(nodes.fleet.node(`${shard}/1`).status()).toMatchObject({ role: "leader", asleep: true });
+    expect(nodes.cluster.node(`${shard}/1`).status()).toMatchObject({ role: "leader", asleep: true });
     expect(await shownMembers()).toEqual([2, 3, 4]);
   });
 
@@ -84,7 +84,7 @@ describe.each([
       const statuses = [];
       for (let second = 0; second < 12; second += 1) {
         statuses.push((await send()).status);
-        nodes.fleet.pass(1_000);
+        nodes.cluster.pass(1_000);
       }
       expect(statuses[0]).toBeGreaterThan(500);
       expect(statuses.slice(-2)).toEqual([200, 200]);
@@ -93,7 +93,7 @@ describe.each([
 
   test("the status shows the member that is left, although the node that it replaced is empty and the others hang", async () => {
     await replace(3);
-    nodes.fleet.wipe(`${shard}/3`);
+    nodes.cluster.wipe(`${shard}/3`);
     silence(1, 2);
     expect(await whileHanging(11_000, shownMembers)).toEqual([1, 2, 4]);
   });
@@ -135,19 +135,19 @@ describe.each([
   test("silent members are not said to have lost their storage, although a former node names only empty ones", async () => {
     await replace(1, 2, 3);
     await replace(4, 5, 6);
-    for (const id of [4, 5, 6]) nodes.fleet.wipe(`${shard}/${id}`);
+    for (const id of [4, 5, 6]) nodes.cluster.wipe(`${shard}/${id}`);
     const isLost = async () => (await nodes.isolate().send("GET", `/v1/cluster${query}`)).json.storage_lost;
     silence(7, 8, 9);
     expect(await isLost()).toBeUndefined();
     silence();
-    for (const id of [7, 8, 9]) nodes.fleet.wipe(`${shard}/${id}`);
+    for (const id of [7, 8, 9]) nodes.cluster.wipe(`${shard}/${id}`);
     expect(await isLost()).toBe(true);
   });
 });
 
 test("a new isolate is served, although the first node that it asks is empty and another one hangs", async () => {
   await change(1, [1]);
-  nodes.fleet.wipe("main/1");
+  nodes.cluster.wipe("main/1");
   nodes.down.add("main/2");
   await api.read(low);
   expect((await whileHanging(5_000, () => nodes.isolate().read(low))).status).toBe(200);
@@ -158,7 +158,7 @@ test("a local read waits for no status check while a member answers", async () =
   await api.read(low);
   await api.read(low);
   const status = vi.spyOn(nodes, "status");
-  nodes.fleet.pass(6_000);
+  nodes.cluster.pass(6_000);
   expect((await api.read(low, "?consistency=local")).status).toBe(200);
   expect(status).not.toHaveBeenCalled();
 });
@@ -167,7 +167,7 @@ test("while all members are silent, requests read the bootstrap record once in f
   for (const id of [1, 2, 3]) nodes.down.add(`main/${id}`);
   const bootstrapRecord = vi.spyOn(nodes, "bootstrapRecord");
   const until = nodes.world.now() + 12_000;
-  for (; nodes.world.now() < until; nodes.fleet.pass(100))
+  for (; nodes.world.now() < until; nodes.cluster.pass(100))
     await api.append(low, '{"records":[{"data":"b"}]}', {}, "?timeout_ms=100");
   expect(bootstrapRecord).toHaveBeenCalledTimes(2);
 });

@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
-import { answersOf } from "../node/fake-host.ts";
 import { type Harness, problem } from "../worker/api/harness.ts";
 import { FleetNodes, namesIn } from "./fleet-nodes.ts";
 
@@ -14,11 +13,11 @@ let api: Harness;
 async function replace(shard: string, id: number): Promise<void> {
   const change = { add: [{ region: "eeur" }], remove: [id] };
   expect((await api.sendJson("POST", `/v1/cluster/members?shard=${shard}`, change)).status).toBe(202);
-  nodes.fleet.pass(3_000);
+  nodes.cluster.pass(3_000);
 }
 
 function wipe(shard: string): void {
-  for (const id of [1, 2, 3]) nodes.fleet.wipe(`${shard}/${id}`);
+  for (const id of [1, 2, 3]) nodes.cluster.wipe(`${shard}/${id}`);
 }
 
 beforeEach(async () => {
@@ -35,7 +34,7 @@ test("a shard that has split and then lost all storage does not take its old slo
   const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
   expect(await api.send("PUT", `/v1/logs/${low}`)).toMatchObject(lost);
   expect(await nodes.isolate().send("PUT", `/v1/logs/${high}`)).toMatchObject(lost);
-  expect(nodes.fleet.node("main/1").status()).toBeNull();
+  expect(nodes.cluster.node("main/1").status()).toBeNull();
   expect((await api.read(high)).json.records).toMatchObject([{ data: "kept" }]);
 });
 
@@ -58,7 +57,7 @@ describe.each([
   test("a new Worker finds it, and sets up no twin, after they have lost their storage", async () => {
     wipe(shard);
     await expectFound([4, 5, 6]);
-    expect(nodes.fleet.node(`${shard}/1`).status()).toBeNull();
+    expect(nodes.cluster.node(`${shard}/1`).status()).toBeNull();
   });
 
   test("a new Worker finds it although the next node is silent", async () => {
@@ -84,7 +83,7 @@ describe.each([
   test("a new Worker finds it through a tombstone that was never started", async () => {
     wipe(shard);
     vi.spyOn(nodes, "start").mockImplementation(
-      async (to) => to.id <= 3 || nodes.fleet.node(`${shard}/${to.id}`).start(),
+      async (to) => to.id <= 3 || nodes.cluster.node(`${shard}/${to.id}`).start(),
     );
     await replace(id, 4);
     await expectFound([5, 6, 7]);
@@ -93,7 +92,7 @@ describe.each([
   test("a new Worker finds it after the members that they name have lost their storage", async () => {
     for (const node of [4, 5, 6]) {
       await replace(id, node);
-      nodes.fleet.wipe(`${shard}/${node}`);
+      nodes.cluster.wipe(`${shard}/${node}`);
     }
     await expectFound([7, 8, 9]);
   });
@@ -108,7 +107,7 @@ describe.each([
     nodes.down.add(`${shard}/3`);
     for (const node of [3, 1, 2]) await replace(id, node);
     await api.appendRecords(name, { data: "kept" });
-    for (const node of [1, 2]) nodes.fleet.wipe(`${shard}/${node}`);
+    for (const node of [1, 2]) nodes.cluster.wipe(`${shard}/${node}`);
     nodes.down.clear();
   });
 
@@ -128,7 +127,7 @@ describe.each([
 test("a Worker that knows an added member sees the loss of all members too", async () => {
   await replace("0", 3);
   await api.read(low);
-  for (const id of [1, 2, 4]) nodes.fleet.wipe(`main/${id}`);
+  for (const id of [1, 2, 4]) nodes.cluster.wipe(`main/${id}`);
   const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
   for (const isolate of [api, nodes.isolate()]) expect(await isolate.read(low)).toMatchObject(lost);
 });
@@ -137,26 +136,26 @@ describe("a removed node that has lost its storage, and names the members", () =
   beforeEach(async () => {
     nodes.down.add("main/2");
     await replace("0", 1);
-    nodes.fleet.wipe("main/1");
+    nodes.cluster.wipe("main/1");
     await replace("0", 2);
-    expect(nodes.fleet.node("main/1").configuration?.voters).toEqual([2, 3, 4]);
+    expect(nodes.cluster.node("main/1").configuration?.voters).toEqual([2, 3, 4]);
   });
 
   test("makes no majority with a node that has missed its removal", () => {
     nodes.down.clear();
     nodes.down.add("main/3");
-    nodes.fleet.ask("main/2", { kind: "read-index" });
-    nodes.fleet.pass(3_000);
-    expect(nodes.fleet.node("main/2").status()?.role).toBe("pre-candidate");
-    expect(nodes.fleet.node("main/1").status()).toMatchObject({ currentTerm: 0, lastIndex: 0 });
+    nodes.cluster.ask("main/2", { kind: "read-index" });
+    nodes.cluster.pass(3_000);
+    expect(nodes.cluster.node("main/2").status()?.role).toBe("pre-candidate");
+    expect(nodes.cluster.node("main/1").status()).toMatchObject({ currentTerm: 0, lastIndex: 0 });
   });
 
   test("leads a Worker on that has first asked a node which names only lost ones", async () => {
-    const { fleet } = nodes;
+    const { cluster } = nodes;
     nodes.down.clear();
     nodes.down.add("main/3");
     for (const id of [3, 4, 5]) await replace("0", id);
-    for (const id of [1, 4, 5]) fleet.wipe(`main/${id}`);
+    for (const id of [1, 4, 5]) cluster.wipe(`main/${id}`);
     await replace("0", 6);
     nodes.down.clear();
     nodes.down.add("main/1").add("main/2");
@@ -169,20 +168,20 @@ describe("a removed node that has lost its storage, and names the members", () =
 
 describe("a removed first node with an uncommitted change at the highest index", () => {
   beforeEach(async () => {
-    const { fleet } = nodes;
-    const send = (request: Request) => answersOf(fleet.node("main/1"), request);
-    fleet.ask("main/1", { kind: "read-index" });
+    const { cluster } = nodes;
+    const send = (request: Request) => cluster.send("main/1", request);
+    cluster.ask("main/1", { kind: "read-index" });
     nodes.down.add("main/1");
     for (let at = 0; at < 6; at += 1) send({ kind: "command", command: createCommand(`lost-${at}`) });
-    fleet.pass(10);
+    cluster.pass(10);
     send({ kind: "members", change: { add: [{ id: 4, region: "eeur" }], remove: [3], expectedIndex: null } });
-    fleet.pass(3_000);
+    cluster.pass(3_000);
     await api.sendJson("POST", "/v1/cluster/members", {
       add: Array(3).fill({ region: "eeur" }),
       remove: [1, 2, 3],
     });
-    fleet.pass(3_000);
-    const indexAt = (id: number) => fleet.node(`main/${id}`).status()?.configurationIndex ?? 0;
+    cluster.pass(3_000);
+    const indexAt = (id: number) => cluster.node(`main/${id}`).status()?.configurationIndex ?? 0;
     expect(indexAt(1)).toBeGreaterThan(indexAt(5));
     await api.appendRecords(low, { data: "kept" });
     nodes.down.clear();
@@ -198,28 +197,28 @@ describe("a removed first node with an uncommitted change at the highest index",
   });
 
   test("does not pass for a member in the status, although the members have no leader", async () => {
-    nodes.fleet.passes = () => false;
+    nodes.cluster.network.passes = () => false;
     nodes.down.add("main/4").add("main/5");
-    for (const id of [1, 2, 3, 6]) nodes.fleet.restart(`main/${id}`);
+    for (const id of [1, 2, 3, 6]) nodes.cluster.restart(`main/${id}`);
     const { json } = await nodes.isolate().send("GET", "/v1/cluster");
     expect(json).toMatchObject({ leader: null, configuration: { voters: [4, 5, 6] } });
   });
 });
 
 test("the status wakes a sleeping shard that has an empty member, so that it is replaced", async () => {
-  nodes.fleet.pass(1_000);
-  nodes.fleet.wipe("main/3");
+  nodes.cluster.pass(1_000);
+  nodes.cluster.wipe("main/3");
   await api.send("GET", "/v1/cluster");
-  nodes.fleet.pass(1_000);
+  nodes.cluster.pass(1_000);
   const { configuration } = (await api.send("GET", "/v1/cluster")).json;
   const last_replacement = { node: 3, fault: "storage-lost", by: 4, state: "done" };
   expect(configuration).toMatchObject({ voters: [1, 2, 4], last_replacement });
 });
 
 test("a look at a shard that is only planned calls none of its nodes, which may not be placed yet", async () => {
-  nodes.fleet.passes = (_, to) => !to.startsWith("main~8");
-  nodes.fleet.ask("main/1", { kind: "read-index" });
-  nodes.fleet.ask("main/1", { kind: "split" });
+  nodes.cluster.network.passes = (_, to) => !to.startsWith("main~8");
+  nodes.cluster.ask("main/1", { kind: "read-index" });
+  nodes.cluster.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
   expect(await api.send("GET", "/v1/cluster?shard=8")).toMatchObject(problem(404, "shard-not-found"));
   const asked = status.mock.calls.flatMap(([to]) => (to.shard === "main~8" ? to.id : []));
@@ -228,15 +227,15 @@ test("a look at a shard that is only planned calls none of its nodes, which may 
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {
   nodes.beginSplit();
-  nodes.fleet.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
-  nodes.fleet.pass(1_000);
+  nodes.cluster.network.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
+  nodes.cluster.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
   // Its own shard can't reach it. Otherwise the leader would leave a tombstone there, which names the members too.
-  nodes.fleet.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
-  nodes.fleet.wipe("main~8/3");
-  nodes.fleet.pass(3_000);
+  nodes.cluster.network.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
+  nodes.cluster.wipe("main~8/3");
+  nodes.cluster.pass(3_000);
   expect(nodes.stepAt("main/1")).toBe("bootstrapping");
   await replace("8", 3);
-  expect(nodes.fleet.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
+  expect(nodes.cluster.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
   expect(nodes.stepAt("main/1")).toBeUndefined();
 });

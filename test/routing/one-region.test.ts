@@ -18,7 +18,7 @@ beforeEach(async () => {
 async function grow(shard = "0", api = isolate()) {
   const add = [{ region: "enam" }, { region: "weur" }];
   const answer = await api.sendJson("POST", `${members}?shard=${shard}`, { add });
-  nodes.fleet.pass(3_000);
+  nodes.cluster.pass(3_000);
   return answer;
 }
 
@@ -47,16 +47,16 @@ describe.each(["wnam", "wnam,enam,weur"])(
 
     test("after its first node has lost its storage", async () => {
       await grow();
-      nodes.fleet.wipe("main/1");
+      nodes.cluster.wipe("main/1");
       await expectServed(low, regions);
     });
 
     test("after its first node has found damage", async () => {
       await grow();
-      nodes.fleet.damage("main/1", "UPDATE entries SET term = term + 1");
-      nodes.fleet.restart("main/1");
+      nodes.cluster.damage("main/1", "UPDATE entries SET term = term + 1");
+      nodes.cluster.restart("main/1");
       await expectServed(low, regions);
-      expect(nodes.fleet.node("main/1").status()?.damage).toBeDefined();
+      expect(nodes.cluster.node("main/1").status()?.damage).toBeDefined();
     });
   },
 );
@@ -66,7 +66,7 @@ test("three regions in the variable add no node, and the cluster can still grow"
   await expectServed(low, regions);
   expect((await isolate(regions).send("GET", "/v1/cluster")).json.members).toHaveLength(1);
   await grow("0", isolate(regions));
-  expect(nodes.fleet.node("main/1").status()?.configuration.voters).toEqual([1, 2, 3]);
+  expect(nodes.cluster.node("main/1").status()?.configuration.voters).toEqual([1, 2, 3]);
 });
 
 test("a shard does not grow until its bootstrap record names the new nodes", async () => {
@@ -77,9 +77,12 @@ test("a shard does not grow until its bootstrap record names the new nodes", asy
 });
 
 test("while one new node can't catch up, the first one stays the only voter, and serves", async () => {
-  nodes.fleet.passes = (_, to) => to !== "main/3";
+  nodes.cluster.network.passes = (_, to) => to !== "main/3";
   await grow();
-  expect(nodes.fleet.node("main/1").status()?.configuration).toMatchObject({ voters: [1], learners: [2, 3] });
+  expect(nodes.cluster.node("main/1").status()?.configuration).toMatchObject({
+    voters: [1],
+    learners: [2, 3],
+  });
   await expectServed(low);
 });
 

@@ -35,11 +35,11 @@ test("the producer of Durable Streams goes on if its earlier batches are collect
     return secondBegan.promise;
   };
   const holdSecond = async () => {
-    nodes.fleet.pass(100);
+    nodes.cluster.pass(100);
     secondBegan.resolve();
     await expect.poll(() => statuses.length).toBe(earlier + 1);
     await api.sendJson("POST", "/v1/logs/a/trim", { before: earlier + 1 });
-    nodes.fleet.pass(2_000);
+    nodes.cluster.pass(2_000);
   };
   for (const happen of [holdFirst, holdSecond])
     nodes.events.push({ when: "before", matches: isCommand("append"), happen });

@@ -17,7 +17,7 @@ const { count, records } = appendTo(name, { bytes: 2_000 });
 let nodes: FleetNodes;
 
 const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffset: 0 } });
-const alias = () => aliasOf(name, nodes.fleet.host("main/1").storage.view(everything));
+const alias = () => aliasOf(name, nodes.cluster.machine("main/1").storage.view(everything));
 
 /** Forks a log of another shard as a tenant, and says in one word what came of it. */
 async function fork(parts: Partial<CreateCommand>, limits: Partial<TenantLimits> = {}): Promise<string> {

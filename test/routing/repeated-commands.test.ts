@@ -35,7 +35,7 @@ test.each(["new", null])("a repeated fence with the token %s says where it took 
   const then = { tail: 1, earliest: 0, closed: false, fencing_token: token, duplicate: true };
   expect((await post("fence", { token })).json).toEqual(then);
   // A client's own retry can come after the row of the fence was collected.
-  nodes.fleet.pass(12_000);
+  nodes.cluster.pass(12_000);
   expect((await post("fence", { token })).json).toEqual(then);
 });
 

@@ -40,7 +40,7 @@ describe("a fork", () => {
     });
     const happen = (): void => {
       for (const one of [createCommand(source), command])
-        nodes.fleet.ask("main/1", { kind: "command", command: one });
+        nodes.cluster.ask("main/1", { kind: "command", command: one });
       nodes.split();
     };
     nodes.events.push({ when: "after", matches: isCommand("create"), happen });

@@ -39,5 +39,5 @@ export const members = "/v1/cluster/members";
 export async function change(add: number, remove: readonly number[] = []): Promise<void> {
   const body = { add: Array.from({ length: add }, () => ({ region: "eeur" })), remove };
   expect((await api.sendJson("POST", members, body)).status).toBe(202);
-  nodes.fleet.pass(3_000);
+  nodes.cluster.pass(3_000);
 }

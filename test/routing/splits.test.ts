@@ -65,15 +65,15 @@ test("after a split, the leader of each shard follows its own writers", async ()
   expect(await leaders()).toEqual([1, 1]);
   for (let ms = 0; ms < 8_000; ms += 100) {
     for (const [log, cf] of writers) await api.send("POST", `/v1/logs/${log}/records`, { body: "x", cf });
-    nodes.fleet.pass(100);
+    nodes.cluster.pass(100);
   }
   expect(await leaders()).toEqual([2, 3]);
 });
 
 test("the status says that a new shard is lost if all its nodes lose their storage before the release", async () => {
   nodes.beginSplit();
-  for (const node of newNodes) nodes.fleet.wipe(node);
-  nodes.fleet.pass(3_000);
+  for (const node of newNodes) nodes.cluster.wipe(node);
+  nodes.cluster.pass(3_000);
   const { json } = await api.send("GET", "/v1/cluster?shard=8");
   expect(json).toMatchObject({ storage_lost: true, members: Array(3).fill({ state: "absent" }) });
   expect((await api.read(high)).json.detail).toContain("lost their storage");
@@ -82,12 +82,12 @@ test("the status says that a new shard is lost if all its nodes lose their stora
 
 test("the status wakes a new shard that has lost the alarm for its clearing", async () => {
   nodes.beginSplit();
-  nodes.fleet.until(() => nodes.stepAt("main~8/1") === "clearing");
-  nodes.fleet.host("main~8/1").alarmAt = null;
-  nodes.fleet.pass(3_000);
+  nodes.cluster.until(() => nodes.stepAt("main~8/1") === "clearing");
+  nodes.cluster.machine("main~8/1").alarm.clear();
+  nodes.cluster.pass(3_000);
   expect(nodes.stepAt("main~8/1")).toBe("clearing");
   await api.send("GET", "/v1/cluster");
-  nodes.fleet.pass(3_000);
+  nodes.cluster.pass(3_000);
   expect(nodes.stepAt("main~8/1")).toBeUndefined();
 });
 
@@ -102,7 +102,11 @@ describe("a tenant", () => {
   test.each(["before", "after"] as const)(
     "gets its limits in a shard that splits off just %s they are stored",
     async (when) => {
-      nodes.events.push({ when: "before", matches: isCommand("create"), happen: () => nodes.fleet.pass(50) });
+      nodes.events.push({
+        when: "before",
+        matches: isCommand("create"),
+        happen: () => nodes.cluster.pass(50),
+      });
       nodes.events.push({ when, matches: isCommand("metadata"), happen: splitInSight });
       expect((await limit(5)).status).toBe(200);
       for (const node of ["main/1", "main~8/1"]) expectLimit(node, 5);
@@ -134,7 +138,7 @@ test("one member of the old shard leads a new isolate on, although it has starte
   empty.split();
   await empty.isolate().send("PUT", `/v1/logs/${high}`);
   empty.loseMajority();
-  empty.fleet.restart("main/3");
-  expect(empty.fleet.node("main/3").status()?.commitIndex).toBe(0);
+  empty.cluster.restart("main/3");
+  expect(empty.cluster.node("main/3").status()?.commitIndex).toBe(0);
   expect((await empty.isolate().read(high)).status).toBe(200);
 });

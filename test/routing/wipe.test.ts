@@ -17,7 +17,7 @@ beforeEach(async () => {
 
 function wipe(): void {
   for (const shard of ["main", "main~8"])
-    for (let id = 1; id <= 6; id += 1) nodes.fleet.wipe(`${shard}/${id}`);
+    for (let id = 1; id <= 6; id += 1) nodes.cluster.wipe(`${shard}/${id}`);
   nodes.bootstrapRecords.clear();
 }
 

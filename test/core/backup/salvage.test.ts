@@ -34,7 +34,7 @@ class Scene extends FleetNodes {
   }
 
   wipe(shard: string, ...ids: readonly number[]): void {
-    for (const id of ids) this.fleet.wipe(`${shard}/${id}`);
+    for (const id of ids) this.cluster.wipe(`${shard}/${id}`);
   }
 
   /** Runs `happen` before the second page that a survivor gives. */
@@ -63,8 +63,8 @@ class Scene extends FleetNodes {
 
   /** Changes a column of the row that has this text. The node then starts again, and may find that. */
   damage(node: string, text: string, change = "data = x'00'"): void {
-    this.fleet.damage(node, `UPDATE entries SET ${change} WHERE instr(data, CAST(? AS BLOB)) > 0`, text);
-    this.fleet.restart(node);
+    this.cluster.damage(node, `UPDATE entries SET ${change} WHERE instr(data, CAST(? AS BLOB)) > 0`, text);
+    this.cluster.restart(node);
   }
 }
 
@@ -75,7 +75,7 @@ async function lived(others: Partial<NodeOptions> = {}): Promise<Scene> {
   await scene.append(high, "h0");
   await done(scene.isolate().sendJson("PUT", `/v1/logs/${fork}`, { fork: { source: high } }));
   await scene.append(fork, "f1");
-  scene.fleet.pass(1_000);
+  scene.cluster.pass(1_000);
   return scene;
 }
 
@@ -84,7 +84,7 @@ const all = { [low]: ["l0", "l1"], [high]: ["h0"], [fork]: ["h0", "f1"] };
 describe("a salvage of one shard", () => {
   test("reads it as usual if it has a leader, and writes nothing", async () => {
     const scene = await lived();
-    const { lastIndex } = scene.fleet.node("main/1").status() ?? {};
+    const { lastIndex } = scene.cluster.node("main/1").status() ?? {};
     expect(await scene.salvage()).toMatchObject({
       logs: all,
       shards: [{ from: "leader", index: lastIndex }],
@@ -95,8 +95,8 @@ describe("a salvage of one shard", () => {
   test("reads a restarted survivor to its last index, beyond what it knows to be committed", async () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.wipe("main", 1, 2);
-    scene.fleet.restart("main/3");
-    const { commitIndex = 0, lastIndex = 0 } = scene.fleet.node("main/3").status() ?? {};
+    scene.cluster.restart("main/3");
+    const { commitIndex = 0, lastIndex = 0 } = scene.cluster.node("main/3").status() ?? {};
     expect(commitIndex).toBeLessThan(lastIndex);
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual(all);
@@ -111,8 +111,8 @@ describe("a salvage of one shard", () => {
     await scene.append(low, "l2");
     scene.wipe("main", 3);
     scene.damage("main/1", "l1");
-    scene.fleet.damage("main/1", "UPDATE node SET damage = 'found'");
-    scene.fleet.restart("main/1");
+    scene.cluster.damage("main/1", "UPDATE node SET damage = 'found'");
+    scene.cluster.restart("main/1");
     scene.down.clear();
     expect(await scene.salvage()).toMatchObject({
       logs: { ...all, [low]: ["l0", "l1", "l2"] },
@@ -123,7 +123,7 @@ describe("a salvage of one shard", () => {
   test("names a silent node, which may be newer than a survivor that was replaced long ago", async () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.damage("main/3", "h0");
-    scene.fleet.pass(3_000);
+    scene.cluster.pass(3_000);
     await scene.append(low, "l2");
     scene.bootstrapRecords.set("main", { shards: 1, lastId: 4 });
     scene.wipe("main", 1, 2);
@@ -137,7 +137,7 @@ describe("a salvage of one shard", () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.beginSplit();
     scene.down.add("main~8/3");
-    scene.fleet.pass(2_000);
+    scene.cluster.pass(2_000);
     scene.wipe("main", 1, 2);
     scene.wipe("main~8", 1, 3);
     scene.down.delete("main~8/3");
@@ -149,15 +149,15 @@ describe("a salvage of one shard", () => {
     const scene = await lived({ sleepAfterMs: 0 });
     scene.down.add("main/1");
     for (let at = 0; at < 5; at += 1)
-      scene.fleet
+      scene.cluster
         .node("main/1")
         .request({ kind: "command", command: createCommand(`lost${at}`) }, 100, false, () => {});
-    scene.fleet.pass(5_000);
-    scene.fleet.ask("main/2", { kind: "command", command: appendTo(low) });
+    scene.cluster.pass(5_000);
+    scene.cluster.ask("main/2", { kind: "command", command: appendTo(low) });
     scene.wipe("main", 2);
     scene.down.clear();
-    scene.fleet.passes = () => false;
-    const [stale = 0, newer = 0] = [1, 3].map((id) => scene.fleet.node(`main/${id}`).status()?.lastIndex);
+    scene.cluster.network.passes = () => false;
+    const [stale = 0, newer = 0] = [1, 3].map((id) => scene.cluster.node(`main/${id}`).status()?.lastIndex);
     expect(stale).toBeGreaterThan(newer);
     expect(await scene.salvage()).toMatchObject({
       logs: { [low]: expect.toSatisfy(({ length }) => length === 3) },
@@ -171,10 +171,10 @@ describe("a salvage of one shard", () => {
     const matches = (request: Request): boolean => request.kind === "salvage";
     scene.events.push({ when: "before", matches, happen: () => scene.leaderless.clear() });
     scene.inTheMiddle(() => {
-      scene.fleet.ask("main/1", { kind: "command", command: { kind: "trim", name: low, before: 1 } });
-      scene.fleet.pass(11_000);
-      scene.fleet.restart("main/1");
-      scene.fleet.passes = () => false;
+      scene.cluster.ask("main/1", { kind: "command", command: { kind: "trim", name: low, before: 1 } });
+      scene.cluster.pass(11_000);
+      scene.cluster.restart("main/1");
+      scene.cluster.network.passes = () => false;
     });
     expect(await scene.salvage()).toMatchObject({
       logs: { ...all, [low]: ["l1"] },
@@ -187,7 +187,7 @@ describe("a salvage of one shard", () => {
     scene.loseMajority();
     scene.inTheMiddle(() => {
       scene.down.delete("main/2");
-      scene.fleet.pass(5_000);
+      scene.cluster.pass(5_000);
     });
     await expect(scene.salvage()).rejects.toMatchObject({ fault: "other" });
     scene.down.clear();
@@ -230,17 +230,17 @@ describe("a salvage of one shard", () => {
   ])("%s", async (_, lost, shard, records) => {
     const scene = await lived();
     await scene.append(high, "rotten", "h2");
-    scene.fleet.pass(1_000);
+    scene.cluster.pass(1_000);
     scene.wipe("main", ...lost);
     scene.damage("main/2", "rotten", "term = 77");
-    expect(scene.fleet.node("main/2").status()?.damage).toBeDefined();
+    expect(scene.cluster.node("main/2").status()?.damage).toBeDefined();
     expect(await scene.salvage()).toMatchObject({ logs: { [high]: records }, shards: [shard] });
   });
 
   test("names the log of a last row whose term is damaged", async () => {
     const scene = await lived();
     await scene.append(high, "rotten");
-    scene.fleet.pass(1_000);
+    scene.cluster.pass(1_000);
     scene.wipe("main", 1, 2);
     scene.damage("main/3", "rotten", "term = 77");
     expect(await scene.salvage()).toMatchObject({ logs: all, shards: [{ losses: [{ log: high }] }] });
@@ -253,7 +253,10 @@ describe("a salvage of one shard", () => {
     const scene = await lived();
     scene.wipe("main", 1, 2);
     const ofSource = `log = (SELECT log FROM entries WHERE name = '${high}')`;
-    scene.fleet.damage("main/3", `UPDATE entries SET checksum = checksum + 1 WHERE ${isRow} AND ${ofSource}`);
+    scene.cluster.damage(
+      "main/3",
+      `UPDATE entries SET checksum = checksum + 1 WHERE ${isRow} AND ${ofSource}`,
+    );
     const { logs, text } = await scene.salvage();
     expect(logs).toEqual({ [low]: all[low], [fork]: ["f1"], ...source });
     expect(text).toContain(`${high} has an unreadable row`);
@@ -262,11 +265,11 @@ describe("a salvage of one shard", () => {
   test("says if the survivor has only the beginning of a Raft snapshot", async () => {
     const scene = await lived();
     scene.wipe("main", 1, 2);
-    const { storage } = scene.fleet.host("main/3");
+    const { storage } = scene.cluster.machine("main/3");
     const { lastIndex = 0, lastTerm: term = 0 } = storage.load() ?? {};
     const metadata = { index: toIndex(lastIndex + 5), term, readableIndex: toIndex(lastIndex + 9) };
     storage.write(persist({ snapshot: { metadata, rows: [] } }));
-    scene.fleet.restart("main/3");
+    scene.cluster.restart("main/3");
     expect(await scene.salvage()).toMatchObject({
       logs: all,
       shards: [{ losses: [{ cause: "partial-snapshot" }] }],
@@ -281,8 +284,8 @@ describe("a salvage of archived records", () => {
     const rule = { afterBytes: 1, afterAgeMs: null };
     const scene = await lived({ archive: { ...options.archive, rule, segmentBytes: 200, blockBytes: 100 } });
     await scene.append(low, ...texts);
-    scene.fleet.until(() => scene.bucket.objects.size >= 3);
-    scene.fleet.pass(12_000);
+    scene.cluster.until(() => scene.bucket.objects.size >= 3);
+    scene.cluster.pass(12_000);
     return scene;
   }
 
@@ -311,7 +314,7 @@ describe("a salvage of archived records", () => {
 
 describe("a salvage during a split", () => {
   const isInitialized = (scene: Scene, id: number): boolean =>
-    scene.fleet.node(`main~8/${id}`).status()?.phase === "started";
+    scene.cluster.node(`main~8/${id}`).status()?.phase === "started";
   const withNewRecords = { ...all, [high]: ["h0", "h1"] };
 
   /** The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release the split. */
@@ -319,7 +322,7 @@ describe("a salvage during a split", () => {
     const scene = await lived();
     scene.beginSplit();
     scene.down.add("main~8/3");
-    scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
+    scene.cluster.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
     expect(scene.stepAt("main/1")).toBe("bootstrapping");
     return scene;
@@ -329,14 +332,14 @@ describe("a salvage during a split", () => {
     const scene = await lived();
     scene.split();
     await scene.append(high, "h1");
-    scene.fleet.pass(1_000);
+    scene.cluster.pass(1_000);
     return scene;
   }
 
   test("takes all logs from the old shard while the new one only copies", async () => {
     const scene = await lived();
     scene.down.add("main~8/3");
-    scene.fleet.ask("main/1", { kind: "split" });
+    scene.cluster.ask("main/1", { kind: "split" });
     await scene.append(high, "h1");
     expect(scene.stepAt("main/1")).toBe("copying");
     scene.wipe("main", 1, 2);
@@ -345,10 +348,10 @@ describe("a salvage during a split", () => {
 
   test("lets the newer shard win, although the old survivor knows only the plan", async () => {
     const scene = await lived();
-    scene.fleet.ask("main/1", { kind: "split" });
-    scene.fleet.until(() => scene.stepAt("main/1") === "bootstrapping");
+    scene.cluster.ask("main/1", { kind: "split" });
+    scene.cluster.until(() => scene.stepAt("main/1") === "bootstrapping");
     scene.down.add("main/3");
-    scene.fleet.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
+    scene.cluster.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
     scene.wipe("main", 1, 2);
     scene.down.clear();

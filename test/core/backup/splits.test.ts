@@ -144,7 +144,7 @@ describe("a backup", () => {
     await done(api.sendJson("PUT", `/v1/logs/${middle}`, { fork: { source: high } }));
     // The first shard's clock was ahead, so the times of the two incarnations can't tell which is newer.
     cluster.split();
-    for (const id of [1, 2, 3]) cluster.fleet.host(`main~8/${id}`).setBack(900_000);
+    for (const id of [1, 2, 3]) cluster.cluster.machine(`main~8/${id}`).jumpClock(-900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
     const { logs } = await contentsOf(
       sectionsIn([monday, await backedUp(api, await shardsInFile(monday))]),
@@ -161,7 +161,7 @@ describe("a backup", () => {
     cluster.ask("main/1", { kind: "command", command: { ...command, settings } });
     for (let at = 0; at < 12; at += 1) {
       cluster.ask("main/1", { kind: "command", command: appendTo(high, { bytes: 60 }) });
-      cluster.fleet.pass(100);
+      cluster.cluster.pass(100);
     }
     expect(cluster.bucket.objects.size).toBeGreaterThan(1);
     return cluster;
@@ -209,7 +209,7 @@ describe("a restore", () => {
         for (const shard of ["main", "main~8"]) copy.split(shard);
       });
       expect((await send(copy.api, steps)).status).toBe(204);
-      expect(copy.fleet.node("main~c/1").identity).not.toBeNull();
+      expect(copy.cluster.node("main~c/1").identity).not.toBeNull();
       expect(await seen(copy.api)).toEqual(expected);
     }
   });

@@ -98,7 +98,7 @@ describe("a record that restarts the leader at each call", () => {
   it("does not take down the slow records of other logs, even without retries", async () => {
     const scene = new Scene();
     const random = new Random(1);
-    for (const id of [1, 2, 3]) scene.fleet.host(`main/${id}`).random = () => random.float();
+    for (const id of [1, 2, 3]) scene.cluster.machine(`main/${id}`).random = () => random.float();
     await scene.deploy({ maxRetries: 0 }, ({ json }) => (json === 0 ? scene.restart() : scene.io(300)));
     scene.fill(range(0, 10));
     await scene.untilIdle(10 * minuteMs);
@@ -150,7 +150,7 @@ describe("a new record does not wait", () => {
     await scene.deploy({ logs: "t/*/orders/*" }, () => scene.io(80));
     const beganAt = scene.now;
     for (const at of range(0, 24)) scene.append(`t/big/orders/${at}`, ...range(0, 100));
-    scene.fleet.latencyMs = 30;
+    scene.cluster.network.latencyMs = 30;
     await scene.pass(2_000);
     scene.append("t/small/orders/0", "mine");
     await scene.pass(700);

@@ -4,7 +4,7 @@ import { minuteMs, nameIn, Scene, Service } from "./scene.ts";
 
 async function wait(scene: Scene, waitMs = minuteMs / 2): Promise<Answer | undefined> {
   const answers: Answer[] = [];
-  const leader = scene.fleet.node(scene.leader());
+  const leader = scene.cluster.node(scene.leader());
   leader.request({ kind: "idle", waitMs }, minuteMs, false, (answer) => answers.push(answer));
   await scene.until(() => answers.length > 0);
   return answers[0];
@@ -24,7 +24,7 @@ describe("a wait for idle handlers", () => {
       ({ json }, { emit }) => Number(json) < 5 && emit(`in/${json}`, { json: Number(json) + 1 }),
       null,
     );
-    scene.fleet.latencyMs = 20;
+    scene.cluster.network.latencyMs = 20;
     scene.append("in/a", 0);
     expect(await wait(scene)).toMatchObject(idle);
     expect(scene.calls).toHaveLength(6);
@@ -45,7 +45,7 @@ describe("a wait for idle handlers", () => {
     const target = nameIn("main~8", "out");
     scene.split();
     await scene.deploy({}, () => {}, target);
-    scene.fleet.latencyMs = 50;
+    scene.cluster.network.latencyMs = 50;
     scene.append(nameIn("main", "in/"), 0);
     expect(await wait(scene)).toMatchObject(idle);
     expect(scene.read(target)).toEqual([0]);
@@ -84,11 +84,11 @@ describe("a wait for idle handlers", () => {
     await scene.deploy({}, () => scene.io(10_000));
     scene.append("in/a", 0);
     const waiting = wait(scene);
-    scene.fleet.pass(100);
+    scene.cluster.pass(100);
     scene.ask({ kind: "transfer", to: 2 });
     expect(await waiting).toMatchObject({ reason: "not-leader" });
     await scene.untilIdle();
-    scene.fleet.passes = () => false;
+    scene.cluster.network.passes = () => false;
     expect(await wait(scene)).toMatchObject({ reason: "not-leader" });
   });
 });

@@ -112,7 +112,7 @@ describe("a handler that is removed from the code", () => {
   it("can be deleted. A new one of its name begins anew, and its outputs count as no repeats", async () => {
     const scene = await removed();
     expect(scene.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
-    expect(scene.fleet.node("main/1").handlers).toEqual([]);
+    expect(scene.cluster.node("main/1").handlers).toEqual([]);
     expect(scene.operate({ kind: "describe" })).toMatchObject({ reason: "handler-not-found" });
     await scene.deploy();
     expect(scene.read()).toEqual([0, 0, "bad", 2]);

@@ -134,7 +134,8 @@ it("another shard gets no output that an election undoes", async () => {
   await scene.deploy({}, (_, { emit }) => emit(far, { json: `call ${scene.calls.length}` }), null);
   scene.split();
   scene.append(source, 0);
-  scene.fleet.passes = (...ends) => !ends.includes("main/1") || ends.some((end) => newNodes.includes(end));
+  scene.cluster.network.passes = (from, to) =>
+    ![from, to].includes("main/1") || [from, to].some((end) => newNodes.includes(end));
   await scene.pass(10_000);
   expect(scene.read(far)).toEqual(["call 2"]);
 });
@@ -144,10 +145,10 @@ it("an outbox of six days is sent again only after a resume, since its target ma
   for (const node of newNodes) scene.down.add(node);
   scene.append(source, 0);
   await scene.pass(10_100);
-  scene.jump(6 * dayMs);
+  scene.cluster.jumpClocks(6 * dayMs);
   scene.down.clear();
   await scene.pass(60_000);
-  scene.jump(dayMs);
+  scene.cluster.jumpClocks(dayMs);
   await scene.pass(60_000);
   expect(scene.read(far)).toEqual([]);
   expect(scene.status()?.failingLogs).toBe(1);
@@ -191,7 +192,7 @@ it("the largest legal result fits into an entry", async () => {
     },
     null,
   );
-  const write = vi.spyOn(scene.fleet.host("main/1").storage, "write");
+  const write = vi.spyOn(scene.cluster.machine("main/1").storage, "write");
   scene.append(logOf("in/a", 0), ...Array(16).fill("x".repeat(8_170)), "almost", "most");
   await scene.untilIdle();
   const sizes = write.mock.calls.flatMap(([{ append }]) => append.map(({ data }) => data.length));

@@ -17,7 +17,7 @@ it("a wider pattern finds the old records of its new logs, and repeats none", as
   scene.append("in/b", 0);
   await scene.untilIdle();
   scene.reload([naming("bill", "in/*")]);
-  scene.fleet.node(scene.leader()).keepAlarm();
+  scene.cluster.node(scene.leader()).keepAlarm();
   await scene.untilIdle();
   expect(scene.read()).toEqual(["bill in/a", "bill in/b"]);
 });

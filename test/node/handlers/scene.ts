@@ -1,4 +1,3 @@
-import { setImmediate } from "node:timers/promises";
 import { expect } from "vitest";
 import type { Invocation, InvocationResult } from "../../../src/core/handlers/invocation.ts";
 import { letterId } from "../../../src/core/handlers/state.ts";
@@ -18,7 +17,8 @@ import {
 } from "../../../src/runner/definition.ts";
 import { Runner } from "../../../src/runner/runner.ts";
 import { batchOf, range, valuesIn } from "../../core/handlers/records.ts";
-import { Fleet } from "../fleet.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+import type { ScriptedMachine } from "../../simulation/scripted/machine.ts";
 import type { MemoryBucket } from "../memory-bucket.ts";
 import { asking, doing, split } from "../splitting.ts";
 
@@ -41,9 +41,9 @@ export function nameIn(shard: "main" | "main~8", prefix: string): string {
   return prefix + range(0, 99).find((at) => slotOf(prefix + at) < 0x8000 === (shard === "main"));
 }
 
-/** A `Fleet` with the deployed timing, whose Worker declares the handler `bill`. Its runners are real. */
+/** A `ScriptedCluster` with the deployed timing, whose Worker declares the handler `bill`. Its runners are real. */
 export class Scene {
-  readonly fleet: Fleet;
+  readonly cluster: ScriptedCluster;
   /** Each call of the handler's function. */
   readonly calls: { log: string; seq: number; id: string; at: number }[] = [];
   /** Nodes that no other node reaches. */
@@ -54,25 +54,24 @@ export class Scene {
   runnerFault: InvocationResult | null = null;
   /** Whether the answers to appends in other shards get lost. */
   losesAnswers = false;
-  readonly #nodes = new Set<string>();
   #definitions: readonly Definition[] = [];
   #isSplit = false;
-  /** Whether a runner has promises to settle before time goes on. */
-  #hasMicrotasks = false;
 
   constructor({ nodes = 3, options, archive }: Setting = {}) {
-    this.fleet = new Fleet({ ...deployed, ...options }, archive, {
+    this.cluster = new ScriptedCluster({
+      options: { ...deployed, ...options },
+      archive,
       regions: ["wnam", "enam", "weur"].slice(0, nodes),
-      handlersOf: (node) => this.#handlersOf(node),
+      handlers: (machine) => this.#handlersOf(machine),
     });
-    this.fleet.passes = (from, to) => {
+    this.cluster.network.passes = (from, to) => {
       this.messages += 1;
       return !this.down.has(from) && !this.down.has(to);
     };
   }
 
   get now(): number {
-    return this.fleet.host("main/1").now();
+    return this.cluster.now;
   }
 
   get seqs(): readonly number[] {
@@ -95,7 +94,7 @@ export class Scene {
     this.#definitions = definitions;
     this.restart();
     // An object runs new code only once it gets an event. A request for its status is the least one.
-    for (const node of this.#nodes) this.fleet.node(node).keepAlarm();
+    for (const machine of this.cluster.machines) machine.load().keepAlarm();
     await this.pass(100);
   }
 
@@ -105,64 +104,52 @@ export class Scene {
   }
 
   restart(): void {
-    for (const node of this.#nodes) this.fleet.restart(node);
+    for (const { name } of this.cluster.machines) this.cluster.restart(name);
   }
 
   split(): void {
-    split(this.fleet);
+    split(this.cluster);
     this.#isSplit = true;
-  }
-
-  /** Moves all wall clocks forward at once. */
-  jump(ms: number): void {
-    for (const node of this.#nodes) this.fleet.host(node).setBack(-ms);
   }
 
   /** What a handler awaits in place of I/O. */
   io(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#after([...this.#nodes].at(-1) ?? "", ms, resolve));
+    return this.cluster.world.sleep(ms);
   }
 
   /** Lets time pass, without any request. */
-  async until(isReached: () => boolean, withinMs = minuteMs): Promise<void> {
-    for (const end = this.now + withinMs; !isReached(); ) {
-      if (this.now > end) throw new Error(`never reached: ${isReached}`);
-      const pause = Math.min(end, this.now + minuteMs / 2);
-      this.fleet.until(() => this.#hasMicrotasks || this.now > pause || isReached());
-      this.#hasMicrotasks = false;
-      await setImmediate();
-    }
+  until(isReached: () => boolean, withinMs = minuteMs): Promise<void> {
+    return this.cluster.waitUntil(isReached, withinMs);
   }
 
   pass(ms: number): Promise<void> {
-    const end = this.now + ms;
-    return this.until(() => this.now >= end, ms);
+    return this.cluster.wait(ms);
   }
 
   untilAsleep(): Promise<void> {
-    return this.until(() => this.#up.every((node) => this.fleet.node(node).status()?.asleep));
+    return this.until(() => this.#up.every((node) => this.cluster.node(node).status()?.asleep));
   }
 
   /** Waits until no node has an alarm or a timer. After that, nothing happens without a request. */
   async untilIdle(withinMs = minuteMs): Promise<void> {
-    const hosts = this.#up.map((node) => this.fleet.host(node));
+    const machines = this.#up.map((node) => this.cluster.machine(node));
     await this.pass(10);
     await this.until(
-      () => hosts.every(({ alarmAt, pending }) => alarmAt === null && pending === 0),
+      () => machines.every(({ hasAlarm, pendingTimers }) => !hasAlarm && pendingTimers === 0),
       withinMs,
     );
   }
 
   leader(shard = "main"): string {
     const nodes = this.#up.filter((node) => node.startsWith(`${shard}/`));
-    return nodes.find((node) => this.fleet.node(node).status()?.role === "leader") ?? nodes[0] ?? "";
+    return nodes.find((node) => this.cluster.node(node).status()?.role === "leader") ?? nodes[0] ?? "";
   }
 
   ask(request: Request, shard = "main"): Answer {
-    const answer = this.fleet.ask(this.leader(shard), request);
+    const answer = this.cluster.ask(this.leader(shard), request);
     if (answer.kind !== "failure" || answer.reason !== "not-leader") return answer;
-    this.fleet.pass(2 * deployed.electionTimeoutMs);
-    return this.fleet.ask(this.leader(shard), request);
+    this.cluster.pass(2 * deployed.electionTimeoutMs);
+    return this.cluster.ask(this.leader(shard), request);
   }
 
   do(command: Command): void {
@@ -203,57 +190,50 @@ export class Scene {
   }
 
   status(shard = "main") {
-    return this.fleet.node(this.leader(shard)).handlers?.[0];
+    return this.cluster.node(this.leader(shard)).handlers?.[0];
   }
 
   get #up(): readonly string[] {
-    return [...this.#nodes].filter((node) => !this.down.has(node));
+    return this.cluster.machines.map(({ name }) => name).filter((node) => !this.down.has(node));
   }
 
   #shardOf(log: string): string {
     return this.#isSplit && slotOf(log) >= 0x8000 ? "main~8" : "main";
   }
 
-  #after(node: string, ms: number, run: () => void): () => void {
-    return this.fleet.host(node).after(ms, () => {
-      this.#hasMicrotasks = true;
-      run();
-    });
-  }
-
-  #handlersOf(node: string): HandlerHost {
-    this.#nodes.add(node);
+  #handlersOf(machine: ScriptedMachine): HandlerHost {
     const definitions = () => this.#definitions;
     return {
       get declarations() {
         return definitions();
       },
-      secret: () => `${node} ${this.now}`,
+      secret: () => `${machine.name} ${this.now}`,
       invoke: (invocation, _, done) => {
-        const caller = this.fleet.node(node);
-        this.#hasMicrotasks = true;
-        void this.#invoke(node, invocation).then(
-          (result) => caller === this.fleet.node(node) && done(result),
+        const back = machine.wayBack();
+        this.cluster.world.spawn(
+          this.#invoke(machine, invocation).then((result) => back(() => done(result))),
         );
       },
       append: (command, done) => {
-        const to = { shard: node.startsWith("main/") ? "main~8" : "main", id: 2, region: "enam" };
-        this.fleet
-          .host(node)
-          .ask(to, doing(command), DELIVERY_MS, (answer) =>
-            done(answer?.kind === "outcome" && !this.losesAnswers ? answer.outcome : "no answer"),
-          );
+        const to = { shard: machine.shard === "main" ? "main~8" : "main", id: 2, region: "enam" };
+        machine.ask(to, doing(command), DELIVERY_MS, (answer) =>
+          done(answer?.kind === "outcome" && !this.losesAnswers ? answer.outcome : "no answer"),
+        );
       },
     };
   }
 
-  async #invoke(node: string, invocation: Invocation): Promise<InvocationResult> {
+  async #invoke(machine: ScriptedMachine, invocation: Invocation): Promise<InvocationResult> {
     const handler = this.#definitions.find(({ name }) => name === invocation.handler);
     if (handler === undefined) throw new Error(`${invocation.handler} is not declared`);
     const runner = new Runner({
       env: null,
       waitsMax: 1_000,
-      after: (ms, run) => this.#after(node, ms, run),
+      after: (ms, run) =>
+        machine.after(ms, () => {
+          this.cluster.world.runPromises();
+          run();
+        }),
       now: () => this.now,
       outages: () => 0,
       logError: () => {},

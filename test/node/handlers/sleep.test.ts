@@ -40,7 +40,7 @@ describe("without any request,", () => {
 
   it.each<[string, (scene: Scene) => void]>([
     ["is lost", (scene) => scene.down.add("main/1")],
-    ["restarts", (scene) => scene.fleet.restart("main/1")],
+    ["restarts", (scene) => scene.cluster.restart("main/1")],
   ])("a long call is made again if the sleeping leader %s", async (_, fault) => {
     const scene = new Scene();
     await scene.deploy({}, () => scene.calls.length === 1 && scene.io(50_000));
@@ -78,11 +78,11 @@ describe("after a mere request for the status,", () => {
 
   it("a retry is not put off by a clock that is set back", async () => {
     const scene = await new Scene().deploy({ retryDelay: "20s" }, new Service().failing());
-    scene.jump(60 * minuteMs);
+    scene.cluster.jumpClocks(60 * minuteMs);
     scene.append("in/a", 0);
     await scene.pass(5_000);
-    scene.jump(-60 * minuteMs);
-    scene.fleet.node("main/1").keepAlarm();
+    scene.cluster.jumpClocks(-60 * minuteMs);
+    scene.cluster.node("main/1").keepAlarm();
     await scene.pass(25_000);
     expect(scene.seqs).toEqual([0, 0]);
   });
@@ -117,7 +117,7 @@ describe("nodes send no message", () => {
     expect(await messagesWhileWaiting(scene)).toBe(0);
     scene.restart();
     expect(scene.status()).toMatchObject({ lag: 0, isComplete: true });
-    expect([1, 2, 3].map((id) => scene.fleet.host(`main/${id}`).alarmAt)).toEqual([null, null, null]);
+    expect([1, 2, 3].map((id) => scene.cluster.machine(`main/${id}`).alarm.at)).toEqual([null, null, null]);
     await scene.pass(5_000);
     expect(scene.messages).toBe(0);
   });
@@ -138,7 +138,7 @@ it("a new leader reads only recent rows, also if the shard has slept after each 
     scene.append(`in/${at}`, at);
   }
   await scene.untilIdle();
-  const changes = vi.spyOn(scene.fleet.host("main/2").storage, "changes");
+  const changes = vi.spyOn(scene.cluster.machine("main/2").storage, "changes");
   scene.ask({ kind: "transfer", to: 2 });
   await scene.untilIdle();
   expect(scene.leader()).toBe("main/2");

@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
-import { answersOf } from "../fake-host.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
 import { forkOf } from "../storage/fixture.ts";
@@ -20,7 +19,7 @@ describe("a new handler begins", () => {
     const scene = new Scene();
     for (const value of ["old", "recent", "deploying"]) {
       await scene.untilIdle();
-      scene.jump(5 * minuteMs);
+      scene.cluster.jumpClocks(5 * minuteMs);
       scene.append("in/a", value);
     }
     await scene.deploy({ from: from(scene.now) });
@@ -36,7 +35,7 @@ describe("a handler gets", () => {
     scene.append("in/a", 0);
     await scene.pass(10);
     scene.down.add("main/1");
-    answersOf(scene.fleet.node("main/1"), doing(appending("in/a", [1])));
+    scene.cluster.send("main/1", doing(appending("in/a", [1])));
     await scene.pass(10_000);
     expect(scene.seqs).toEqual([0]);
   });

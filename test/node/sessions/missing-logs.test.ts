@@ -7,48 +7,41 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Replica } from "../../../src/node/reading/replica.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { batchOf } from "../../core/handlers/records.ts";
-import { Fleet } from "../fleet.ts";
-import { options } from "../leader.ts";
-import { Station } from "./station.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+import { ClientSocket } from "./client-socket.ts";
 
 const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
 const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x8000);
 const [high = ""] = names.filter((name) => slotOf(name) >= 0x8000);
 const node = "main/2";
 
-let fleet: Fleet;
+let cluster: ScriptedCluster;
 beforeEach(() => {
-  fleet = new Fleet({ ...options, uncommittedBytesMax: 1_000_000 });
+  cluster = new ScriptedCluster({ options: { uncommittedBytesMax: 1_000_000 } });
   run(createCommand("other"));
 });
 
-const run = (command: Command) => fleet.ask("main/1", { kind: "command", command });
+const run = (command: Command) => cluster.ask("main/1", { kind: "command", command });
 const create = (log: string) => run(createCommand(log, { batch: batchOf([0, 1]) }));
 const follow = (log: string, reader = 0) => ({ kind: "follow", reader, log, allow_missing: true });
 const first = { kind: "records", reader: 0, records: [{ seq: 0 }, { seq: 1 }] };
 
 function split(): void {
-  fleet.ask("main/1", { kind: "split" });
-  fleet.until(() => fleet.node("main/1").status()?.split?.step === undefined);
+  cluster.ask("main/1", { kind: "split" });
+  cluster.until(() => cluster.node("main/1").status()?.split?.step === undefined);
 }
 
 /** A session that may only read, once its reader has begun. */
-async function waiting(message: object, parts: Partial<SessionState> = {}): Promise<Station> {
+async function waiting(message: object, parts: Partial<SessionState> = {}): Promise<ClientSocket> {
   const grant = { actions: ["read"], prefix: "", expiresAt: null } as const;
-  const session = new Station(fleet, node, { grant, ...parts });
+  const session = new ClientSocket(cluster, node, { grant, ...parts });
   expect(await session.request(message)).toEqual(["following"]);
   return session;
 }
 
-async function nextMessage(session: Station): Promise<unknown> {
-  const { length } = session.wire.said;
-  await session.until(() => session.wire.said.length > length);
-  return session.wire.said[length];
-}
-
-function restarted(session: Station): Station {
-  fleet.restart(node);
-  return new Station(fleet, node, { ...session.wire.saved });
+function restarted(session: ClientSocket): ClientSocket {
+  cluster.restart(node);
+  return new ClientSocket(cluster, node, { ...session.wire.saved });
 }
 
 describe("a live reader of a log that does not exist yet", () => {
@@ -56,20 +49,20 @@ describe("a live reader of a log that does not exist yet", () => {
   test.each(starts)("gets all its records, from %j", async (from) => {
     const session = await waiting({ ...follow(low), from });
     create(low);
-    expect(await nextMessage(session)).toMatchObject(first);
+    expect(await session.nextMessage()).toMatchObject(first);
     run(appendCommand(low, batchOf([2])));
-    expect(await nextMessage(session)).toMatchObject({ records: [{ seq: 2 }] });
+    expect(await session.nextMessage()).toMatchObject({ records: [{ seq: 2 }] });
   });
 
   test("writes nothing, and is not served when other logs change", async () => {
-    const lastIndex = () => fleet.node("main/1").status()?.lastIndex ?? expect.unreachable();
+    const lastIndex = () => cluster.node("main/1").status()?.lastIndex ?? expect.unreachable();
     const before = lastIndex();
     const session = await waiting(follow(low));
     await session.request(follow(otherLow, 1));
     expect(lastIndex()).toBe(before);
-    const page = vi.spyOn(fleet.node(node).replica as Replica, "page");
+    const page = vi.spyOn(cluster.node(node).replica as Replica, "page");
     create(otherLow);
-    expect(await nextMessage(session)).toMatchObject({ ...first, reader: 1 });
+    expect(await session.nextMessage()).toMatchObject({ ...first, reader: 1 });
     expect(new Set(page.mock.calls.map(([{ name }]) => name))).toEqual(new Set([otherLow]));
   });
 
@@ -77,14 +70,14 @@ describe("a live reader of a log that does not exist yet", () => {
     const session = await waiting(follow(low));
     create(low);
     run({ kind: "delete", name: low });
-    await session.until(() => session.wire.said.at(-1).kind === "deleted");
+    await cluster.waitUntil(() => session.wire.said.at(-1).kind === "deleted");
     expect(await session.request(follow(low))).toEqual(["log-not-found"]);
   });
 
   test("begins again if the log has a time to live, so that its client renews it", async () => {
     const session = await waiting(follow(low));
     run(createCommand(low, { settings: { ...plainSettings, ttlS: 60 } }));
-    expect(await nextMessage(session)).toEqual({ kind: "dropped", reader: 0, resume: 0 });
+    expect(await session.nextMessage()).toEqual({ kind: "dropped", reader: 0, resume: 0 });
   });
 
   test("moves when a fork in another shard takes the name", async () => {
@@ -92,15 +85,19 @@ describe("a live reader of a log that does not exist yet", () => {
     run(createCommand(ALIASES_LOG));
     const session = await waiting(follow(low));
     run(aliasCommand(low, slotOf(high)));
-    expect(await nextMessage(session)).toEqual({ kind: "moved", reader: 0, next: 0 });
+    expect(await session.nextMessage()).toEqual({ kind: "moved", reader: 0, next: 0 });
   });
 
   test("waits in the shard that an alias has led it to", async () => {
     split();
     const slot = slotOf(low);
     const session = await waiting(follow(high), { alias: { log: high, slot } });
-    fleet.ask("main/1", { kind: "command", command: createCommand(high, { batch: batchOf([0, 1]) }), slot });
-    expect(await nextMessage(session)).toMatchObject(first);
+    cluster.ask("main/1", {
+      kind: "command",
+      command: createCommand(high, { batch: batchOf([0, 1]) }),
+      slot,
+    });
+    expect(await session.nextMessage()).toMatchObject(first);
   });
 
   test.each([false, true])(
@@ -108,19 +105,21 @@ describe("a live reader of a log that does not exist yet", () => {
     async (restarts) => {
       const before = await waiting(follow(low));
       await before.request(follow(high, 1));
+      if (restarts) before.hibernate();
       split();
       const session = restarts ? restarted(before) : before;
-      expect(await nextMessage(session)).toEqual({ kind: "moved", reader: 1, next: 0 });
+      expect(await session.nextMessage()).toEqual({ kind: "moved", reader: 1, next: 0 });
       expect(await session.request(follow(high, 1))).toEqual(["moved"]);
       create(low);
-      expect(await nextMessage(session)).toMatchObject(first);
+      expect(await session.nextMessage()).toMatchObject(first);
     },
   );
 
   test("gets a log that was created while its node had no memory", async () => {
     const session = await waiting(follow(low));
+    session.hibernate();
     create(low);
-    expect(await nextMessage(restarted(session))).toMatchObject(first);
+    expect(await restarted(session).nextMessage()).toMatchObject(first);
   });
 });
 
@@ -129,7 +128,7 @@ test("a long poll in a node ends when its log is created", () => {
   const query = { kind: "page", name: low, ...range, waitMs: 4_000, allowMissing: true } as const;
   const answer = vi.fn();
   const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-  fleet.node("main/1").request(request, 5_000, true, answer);
+  cluster.node("main/1").request(request, 5_000, true, answer);
   create(otherLow);
   expect(answer).not.toHaveBeenCalled();
   create(low);

@@ -37,6 +37,7 @@ export class ScriptedCluster {
   readonly network: ScriptedNetwork;
   readonly #setup: ClusterSetup;
   readonly #machines = new Map<string, ScriptedMachine>();
+  #jumpedMs = 0;
 
   constructor(setup: ClusterSetup = {}) {
     const { regions = ["wnam", "enam", "weur"], manual = false } = setup;
@@ -52,7 +53,7 @@ export class ScriptedCluster {
 
   /** The simulated time, ms since the epoch. */
   get now(): number {
-    return epochMs + Math.floor(this.world.scheduler.now);
+    return epochMs + this.#jumpedMs + Math.floor(this.world.scheduler.now);
   }
 
   get machines(): readonly ScriptedMachine[] {
@@ -106,6 +107,12 @@ export class ScriptedCluster {
     const end = scheduler.now + ms;
     while (this.#step(end));
     scheduler.now = end;
+  }
+
+  /** Sets all wall clocks forward at once, to skip days without simulating them. Timers don't notice. */
+  jumpClocks(ms: number): void {
+    this.#jumpedMs += ms;
+    for (const machine of this.machines) machine.jumpClock(ms);
   }
 
   /** Runs until a condition holds, which is checked after each event. Throws after `withinMs`. */
@@ -214,6 +221,7 @@ export class ScriptedCluster {
     const { archive, handlers, manual = false } = this.#setup;
     const [shard = "", id] = name.split("/");
     const machine = new ScriptedMachine(shard, Number(id), this.world, this.network);
+    machine.jumpClock(this.#jumpedMs);
     machine.alarm.isManual = manual;
     if (archive !== undefined) machine.useArchive(archive);
     if (handlers !== undefined) machine.handlers = handlers(machine);

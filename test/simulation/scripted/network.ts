@@ -21,7 +21,7 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   passes: Filter = () => true;
   /** The one-way delay between nodes with different ids, which are in different regions. */
   latencyMs = 0;
-  /** The calls and answers between nodes that wait for the test to deliver them. Null: none have to. */
+  /** In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them. */
   held: ((passes: Filter) => void)[] | null = null;
   readonly bucket: Bucket;
   /** A test makes its own assertions. */
@@ -101,7 +101,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
     const deliver = (passes: Filter): void => {
       if (!this.isCut(from, to) && passes(from.name, to.name, messages)) arrive();
     };
-    if (this.held !== null) this.held.push(deliver);
+    const { instance } = from;
+    if (this.held !== null) this.held.push((passes) => from.instance === instance && deliver(passes));
     else this.travel(from, to, () => deliver(this.passes), from.id === to.id ? 0 : this.latencyMs);
   }
 }

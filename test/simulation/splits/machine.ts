@@ -147,7 +147,9 @@ export class Machine extends BaseMachine<Disk> {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
         if (this.haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
-        if (!["failure", "bootstrap", "joined"].includes(answer.kind)) this.#checkStarted("gives an answer");
+        const isSalvage = request.kind === "salvage" || request.kind === "salvage-block";
+        if (!isSalvage && !["failure", "bootstrap", "joined"].includes(answer.kind))
+          this.#checkStarted("gives an answer");
         this.#checks.push(() => check(answer, readable));
         this.leave(() => {
           this.#wire.oracle.left(this, answer);

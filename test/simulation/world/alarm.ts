@@ -34,7 +34,7 @@ export class Alarm {
   /** Sets it anew: it fires when the wall clock shows `at`. */
   set(at: number): void {
     const ms = this.#clock.until(at);
-    this.#overdue = ms > alarmMsMin ? 0 : this.#overdue + 1;
+    this.#overdue = ms > alarmMsMin || this.isManual ? 0 : this.#overdue + 1;
     require(this.#overdue < overdueMax, "no busy loop", () => "a node sets one alarm after the other");
     this.#arm(Math.max(alarmMsMin, ms + this.#error()), at);
   }

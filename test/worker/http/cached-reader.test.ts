@@ -398,7 +398,7 @@ describe("with real nodes", () => {
     const hintOf = async (log: string) =>
       (await get(`logs/${log}/records`)).headers.get("Timberline-Crowded");
     for (const log of ["a", "b"]) await put(log, {});
-    const node = nodes.fleet.node("main/1");
+    const node = nodes.cluster.node("main/1");
     const range = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
     const query = { kind: "page", name: "a", ...range, waitMs: 5_000 } as const;
     const wait = () => answersOf(node, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
