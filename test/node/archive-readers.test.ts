@@ -4,7 +4,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { costMs } from "../../src/protocol/transport/rate-limiter.ts";
 import { Listener } from "./follower.ts";
-import { Leader, options, page } from "./leader.ts";
+import { Leader, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -16,22 +16,25 @@ function archived() {
   const times = { scanMs: 0, retryMs: 500, orphanScanMs: 1_000_000 };
   const sizes = { segmentBytes: 2 * blockBytes, blockBytes: 2 * blockBytes };
   const archive = { rule: { afterBytes: 1, afterAgeMs: null }, ...sizes, ...times };
-  const node = new Leader([1], bucket, { ...options, requestsMax: 100, readersMax: 100, archive });
+  const node = new Leader({
+    options: { requestsMax: 100, readersMax: 100, archive },
+    prepare: (machine) => machine.useArchive(bucket),
+  });
   const batches = [1, blockBytes, blockBytes].map((bytes) => appendTo("a", { bytes }));
-  for (const command of [createCommand("a"), ...batches]) node.run({ kind: "command", command });
+  for (const command of [createCommand("a"), ...batches]) node.ask({ kind: "command", command });
   for (let round = 0; round < 10; round += 1) {
     node.fireAlarm(500);
-    node.host.flush();
+    node.flush();
     bucket.settle();
   }
-  const incarnation = node.host.storage.view(toIndex(1_000)).incarnation("a");
+  const incarnation = node.machine.storage.view(toIndex(1_000)).incarnation("a");
   if (incarnation?.state.archived !== 2) throw new Error("the records are not archived");
   const bounds = { pageRecords: 1, pageBytes: 1, roundBytes: 1_000_000, stallMs: 30_000 };
-  const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
+  const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);
   const read = (tenant: string, timeoutMs?: number) => {
     const request = page({ at: "earliest" });
     const query = { ...request.query, recordsMax: 1 };
-    return node.ask({ ...request, query, tenant }, timeoutMs);
+    return node.send({ ...request, query, tenant }, timeoutMs);
   };
   return { node, bucket, fanOut, read, log: incarnation.id, gets: vi.spyOn(bucket, "get") };
 }
@@ -42,7 +45,7 @@ it("ten thousand live readers that wait for the same block of the archive all ge
   for (const listener of listeners) fanOut.join(listener);
   fanOut.settled();
   bucket.settle();
-  for (let ms = 0; ms < 2_000; ms += 1) node.host.pass(1);
+  for (let ms = 0; ms < 2_000; ms += 1) node.pass(1);
   expect(listeners.filter(({ seqs }) => seqs.length !== 1)).toHaveLength(0);
 });
 
@@ -71,7 +74,7 @@ it("nothing is fetched from the archive for a read whose time is over", () => {
   const { node, bucket, read, gets } = archived();
   bucket.isDown = true;
   for (let times = 0; times < 40; times += 1) read("a", 10);
-  node.host.pass(10);
+  node.pass(10);
   while (bucket.settle());
   expect(gets).toHaveBeenCalledTimes(4);
 });

@@ -7,7 +7,7 @@ import type { LogView } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
-import type { Answer, Page, PageQuery, PageStart } from "../../src/protocol/transport/requests.ts";
+import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
@@ -24,12 +24,15 @@ class Archived {
   readonly leader: Leader;
 
   constructor(commands: readonly Command[], archiving: ArchiveOptions = archive) {
-    this.leader = new Leader([1], this.bucket, { ...plainOptions, trailingEntries: 1, archive: archiving });
+    this.leader = new Leader({
+      options: { trailingEntries: 1, archive: archiving },
+      prepare: (machine) => machine.useArchive(this.bucket),
+    });
     for (const command of commands) this.do(command);
   }
 
   do(command: Command): Answer | undefined {
-    return this.leader.run({ kind: "command", command });
+    return this.leader.ask({ kind: "command", command });
   }
 
   /** Time passes until there is nothing more to archive or to remove, or until that has failed for a while. */
@@ -46,8 +49,8 @@ class Archived {
   #work(): boolean {
     let rounds = 0;
     do {
-      this.leader.host.flush();
-      this.leader.host.pass(0);
+      this.leader.flush();
+      this.leader.pass(0);
       rounds += 1;
     } while (this.bucket.settle());
     return rounds > 1;
@@ -60,7 +63,7 @@ class Archived {
   ): Answer | undefined {
     const limits = { until: null, recordsMax: 1_000, bytesMax: 100_000, waitMs: 0 };
     const query = { kind: "page", name, from, ...limits, ...parts } as const;
-    const answers = this.leader.ask({
+    const answers = this.leader.send({
       kind: "query",
       query,
       consistency: "linearizable",
@@ -78,7 +81,7 @@ class Archived {
   }
 
   get view(): LogView {
-    return this.leader.host.storage.view(toIndex(1_000_000));
+    return this.leader.machine.storage.view(toIndex(1_000_000));
   }
 
   archived(name: string): number {
@@ -87,7 +90,7 @@ class Archived {
 
   /** The rows that are left. */
   get rows(): number {
-    return this.leader.host.storage.rows(toIndex(1), toIndex(1_000_000), 1_000_000, 1_000).length;
+    return this.leader.machine.storage.rows(toIndex(1), toIndex(1_000_000), 1_000_000, 1_000).length;
   }
 }
 
@@ -99,17 +102,17 @@ const filled = (): Archived => new Archived([createCommand("a"), ...batches("a",
 
 it("a leader without peers sets no alarm in the past while it waits for the bucket", () => {
   const options = { ...plainOptions, sleepAfterMs: 100, archive };
-  const leader = new Leader([1], new MemoryBucket(), options);
-  for (const command of [createCommand("a"), ...batches("a", 20)]) leader.run({ kind: "command", command });
+  const leader = new Leader({ options, prepare: (machine) => machine.useArchive(new MemoryBucket()) });
+  for (const command of [createCommand("a"), ...batches("a", 20)]) leader.ask({ kind: "command", command });
   for (const ms of [options.heartbeatMs, 1_000]) leader.fireAlarm(ms);
   expect(leader.node.status()?.asleep).toBe(false);
-  expect(leader.host.alarmAt).toBeGreaterThan(leader.host.now());
+  expect(leader.machine.alarm.at).toBeGreaterThan(leader.machine.now());
 });
 
 describe("old records", () => {
   it.each([4, 6])("are not archived past record %i, if the leader has lost its row", (start) => {
     const node = new Archived([createCommand("a"), ...batches("a", 40)], { ...archive, blockBytes: 10_000 });
-    node.leader.host.database.sql.exec("DELETE FROM entries WHERE start = ?", start);
+    node.leader.machine.database.sql.exec("DELETE FROM entries WHERE start = ?", start);
     expect(node.rest().archived("a")).toBeLessThanOrEqual(start);
   });
 
@@ -132,7 +135,7 @@ describe("old records", () => {
     cluster.do(forkOf("a", "a2"));
     cluster.do({ kind: "trim", name: "a2", before: 1 });
     cluster.do({ kind: "delete", name: "a" });
-    const { storage } = cluster.rest().leader.host;
+    const { storage } = cluster.rest().leader.machine;
     const usage = usageOf({ prefix: "a", after: null }, storage, toIndex(1_000_000));
     expect(usage.bytes).toBe(2 * ITEM_BYTES + bytes);
   });
@@ -180,7 +183,7 @@ describe("old records", () => {
         const cluster = new Archived([createCommand("a"), ...batches("a", 5)]);
         cluster.do(forkOf("a", "f", at));
         for (const { name, ...parts } of done) {
-          cluster.leader.host.pass(10);
+          cluster.leader.pass(10);
           cluster.do(appendTo(name, parts));
         }
         const see = () =>
@@ -277,7 +280,7 @@ describe("an object that no entry is about", () => {
     cluster.bucket.objects.set(name.replace(/[0-9a-f]+$/, "0"), bytes);
     cluster.bucket.objects.set("notes.txt", bytes);
     for (let scans = 0; scans < 4; scans += 1) {
-      cluster.leader.host.pass(archive.orphanScanMs);
+      cluster.leader.pass(archive.orphanScanMs);
       cluster.rest();
     }
     expect(cluster.bucket.objects.size).toBe(3);

@@ -13,9 +13,9 @@ const appends = (...expected: readonly number[]): Request => ({
 
 describe("commands that are asked for together", () => {
   it("are decided one after another, each on what those before it wrote", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
-    expect(leader.run(appends(0, 1, 1, 2))).toMatchObject({
+    const leader = new Leader();
+    leader.ask(create);
+    expect(leader.ask(appends(0, 1, 1, 2))).toMatchObject({
       kind: "outcomes",
       answers: [
         { outcome: { kind: "appended", start: 0 } },
@@ -27,12 +27,12 @@ describe("commands that are asked for together", () => {
   });
 
   it("keep their order, also if only some of them can share an entry", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
+    const leader = new Leader();
+    leader.ask(create);
     const producer = { id: "p", epoch: 0, seq: 0 };
     const commands = [appendTo("a"), appendTo("a", { producer }), appendTo("a")];
     const answers = [0, 1, 2].map((start) => ({ outcome: { kind: "appended", start } }));
-    expect(leader.run({ kind: "commands", commands })).toMatchObject({ answers });
+    expect(leader.ask({ kind: "commands", commands })).toMatchObject({ answers });
   });
 
   it("go to the leader in one call, and keep their order", () => {
@@ -50,14 +50,14 @@ describe("commands that are asked for together", () => {
   });
 
   it("are each told what is known of them when their time is over", () => {
-    const leader = new Leader([1, 2, 3]);
-    leader.ask(create);
-    leader.host.flush();
+    const leader = new Leader({ voters: 3 });
+    leader.send(create);
+    leader.flush();
     leader.acknowledge();
-    const answers = leader.ask(appends(0, 9), 500);
-    leader.host.flush();
+    const answers = leader.send(appends(0, 9), 500);
+    leader.flush();
     expect(answers).toEqual([]);
-    leader.host.pass(500);
+    leader.pass(500);
     expect(answers).toMatchObject([
       { kind: "outcomes", answers: [{ reason: "outcome-unknown" }, { reason: "timeout" }] },
     ]);
@@ -96,19 +96,19 @@ describe("steps of a restore that are asked for together", () => {
   const consumer = { kind: "consumer", consumer: "c", position: start } as const;
 
   it("end with the first that the leader has no room for", () => {
-    const leader = new Leader([1]);
+    const leader = new Leader();
     const commands = [begin, batch, consumer].map(step);
     const busy = { kind: "failure", reason: "busy" };
-    expect(leader.run({ kind: "commands", commands })).toMatchObject({
+    expect(leader.ask({ kind: "commands", commands })).toMatchObject({
       answers: [{ outcome: { kind: "restored" } }, busy, busy],
     });
   });
 
   it("end with the first that the log refuses", () => {
-    const leader = new Leader([1]);
+    const leader = new Leader();
     const commands = [begin, { ...batch, start: toSeq(1) }, consumer].map(step);
     const refused = { outcome: { kind: "refused", refusal: { reason: "sequence-mismatch" } } };
-    expect(leader.run({ kind: "commands", commands })).toMatchObject({
+    expect(leader.ask({ kind: "commands", commands })).toMatchObject({
       answers: [{ outcome: { kind: "restored" } }, refused, refused],
     });
   });
@@ -118,12 +118,12 @@ describe("appends that arrive while the disk writes", () => {
   const waiting = [1, 2, 3].map(() => append());
 
   it("share one entry, and each learns its own position", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
-    leader.ask(append());
+    const leader = new Leader();
+    leader.ask(create);
+    leader.send(append());
     const { lastIndex = 0 } = leader.node.status() ?? {};
-    const answers = waiting.map((request) => leader.ask(request));
-    leader.host.flush();
+    const answers = waiting.map((request) => leader.send(request));
+    leader.flush();
     expect(leader.node.status()?.lastIndex).toBe(lastIndex + 1);
     expect(answers.map(([answer]) => answer)).toMatchObject(
       [1, 2, 3].map((start) => ({ outcome: { start, tail: start + 1, index: lastIndex + 1 } })),
@@ -131,15 +131,15 @@ describe("appends that arrive while the disk writes", () => {
   });
 
   it("share one entry after the one that creates their log, and lend nobody the right to create it", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
-    leader.ask(append());
+    const leader = new Leader();
+    leader.ask(create);
+    leader.send(append());
     const { lastIndex = 0 } = leader.node.status() ?? {};
     const [plain, creating] = [appendTo("b"), appendTo("b", { creates: "typed" })];
     const answers = [plain, creating, creating, plain].map((command) =>
-      leader.ask({ kind: "command", command }),
+      leader.send({ kind: "command", command }),
     );
-    leader.host.flush();
+    leader.flush();
     expect(answers.map(([answer]) => answer)).toMatchObject([
       { outcome: { refusal: { reason: "log-not-found" } } },
       { outcome: { start: 0, index: lastIndex + 1, created: true } },
@@ -149,29 +149,29 @@ describe("appends that arrive while the disk writes", () => {
   });
 
   it("are all refused if the log refuses one", () => {
-    const leader = new Leader([1]);
-    leader.run(create);
-    leader.ask({ kind: "command", command: { kind: "delete", name: "a" } });
-    const answers = waiting.map((request) => leader.ask(request));
-    leader.host.flush();
+    const leader = new Leader();
+    leader.ask(create);
+    leader.send({ kind: "command", command: { kind: "delete", name: "a" } });
+    const answers = waiting.map((request) => leader.send(request));
+    leader.flush();
     for (const [answer] of answers)
       expect(answer).toMatchObject({ outcome: { kind: "refused", refusal: { reason: "log-not-found" } } });
   });
 });
 
 it("a leader's entries leave before they are on its own disk, and it acknowledges them after", () => {
-  const leader = new Leader([1, 2, 3]);
-  leader.ask(create);
-  leader.host.flush();
+  const leader = new Leader({ voters: 3 });
+  leader.send(create);
+  leader.flush();
   leader.acknowledge();
-  const before = leader.host.database.written;
+  const before = leader.machine.database.written;
   const written: number[] = [];
-  leader.host.send = () => written.push(leader.host.database.written);
-  const answers = leader.ask(append());
+  leader.machine.send = () => written.push(leader.machine.database.written);
+  const answers = leader.send(append());
   expect(written).toEqual([before]);
-  expect(leader.host.database.written).toBe(before + 1);
+  expect(leader.machine.database.written).toBe(before + 1);
   leader.acknowledge();
   expect(answers).toEqual([]);
-  leader.host.flush();
+  leader.flush();
   expect(answers).toMatchObject([{ outcome: { kind: "appended" } }]);
 });

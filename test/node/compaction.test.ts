@@ -2,11 +2,10 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Message } from "../../src/core/raft/messages.ts";
 import { type Entry, toIndex } from "../../src/core/raft/types.ts";
-import { Node } from "../../src/node/node.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
-import { answersOf, FakeHost } from "./fake-host.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import {
   appendTo,
@@ -29,16 +28,13 @@ const ask = (kind: "create" | "delete"): Request => ({
 });
 const append: Request = { kind: "command", command: appendTo("a") };
 
-function started(id: number, size: number): { host: FakeHost; node: Node } {
-  const host = new FakeHost();
-  const regions = Array.from({ length: size }, () => "weur");
-  return { host, node: host.bootstrap(id, regions, options) };
-}
+const newFollower = (): SoloNode => new SoloNode({ id: 2, voters: 3, options });
 
 describe("a node compacts its log", () => {
   it("to a few trailing entries, and removes a bounded number of obsolete rows with each input", () => {
-    const { host, node } = started(1, 1);
-    const rows = (): number => host.storage.rows(toIndex(1), everything, 1_000_000, 1_000).length;
+    const leader = new Leader({ options });
+    const { machine, node } = leader;
+    const rows = (): number => machine.storage.rows(toIndex(1), everything, 1_000_000, 1_000).length;
     const input = (run: () => void): void => {
       const before = rows();
       run();
@@ -46,33 +42,27 @@ describe("a node compacts its log", () => {
     };
     const run = (request: Request): void => {
       input(() => node.request(request, 5_000, true, () => {}));
-      for (let done = host.syncs.shift(); done !== undefined; done = host.syncs.shift()) input(done);
+      while (machine.gate.pendingSyncs > 0) input(() => machine.gate.flush());
       const { commitIndex = 0, snapshotIndex = 0 } = node.status() ?? {};
       expect(commitIndex - snapshotIndex).toBeLessThanOrEqual(2 * options.trailingEntries);
     };
-    host.pass(1_000);
-    node.alarm();
-    host.flush();
     run(ask("create"));
     for (let i = 0; i < 10; i++) run(append);
     run(ask("delete"));
     for (let i = 0; i < 20; i++) run(i % 2 === 0 ? ask("create") : ask("delete"));
     expect(node.status()?.lastIndex).toBe(33);
     expect(rows()).toBeLessThan(12);
-    expect(new Node(host, options).status()).toMatchObject({ lastIndex: 33, snapshotIndex: 28 });
+    leader.restart();
+    expect(leader.node.status()).toMatchObject({ lastIndex: 33, snapshotIndex: 28 });
   });
 });
 
 it("a node compacts its log by its bytes too, where its entries are large", () => {
-  const host = new FakeHost();
-  const node = host.bootstrap(1, ["weur"], { ...leaderOptions, trailingBytes: 1_000 });
-  host.pass(1_000);
-  node.alarm();
-  host.flush();
+  const leader = new Leader({ options: { trailingBytes: 1_000 } });
+  const { node } = leader;
   const large: Request = { kind: "command", command: appendTo("a", { bytes: 500 }) };
   for (const request of [ask("create"), ...Array.from({ length: 12 }, () => large)]) {
-    node.request(request, 5_000, true, () => {});
-    host.flush();
+    leader.ask(request);
   }
   const { commitIndex = 0, snapshotIndex = 0 } = node.status() ?? {};
   expect(commitIndex).toBe(14);
@@ -83,35 +73,29 @@ it.each([
   ["trimmed", { kind: "trim", name: "a", before: 3 }],
   ["deleted", { kind: "delete", name: "a" }],
 ] as const)("%s records are removed soon, also if nothing is written after that", (_, command) => {
-  const leader = new Leader([1]);
+  const leader = new Leader();
   const large: Request = { kind: "command", command: appendTo("a", { bytes: 50_000 }) };
-  for (const request of [ask("create"), large, large, large]) leader.run(request);
-  const before = leader.host.storage.size();
-  leader.run({ kind: "command", command });
+  for (const request of [ask("create"), large, large, large]) leader.ask(request);
+  const before = leader.machine.storage.size();
+  leader.ask({ kind: "command", command });
   expect(leader.node.measures?.storageObsoleteBytes).toBeGreaterThan(149_000);
   for (let fired = 0; fired < 3; fired += 1) {
     leader.fireAlarm(10_000);
-    leader.host.flush();
+    leader.flush();
   }
-  expect(before - leader.host.storage.size()).toBeGreaterThan(140_000);
+  expect(before - leader.machine.storage.size()).toBeGreaterThan(140_000);
   expect(leader.node.measures?.storageObsoleteBytes).toBe(0);
 });
 
 it("one committed entry stays, though it is larger than the trailing entries may be", () => {
-  const { host } = started(1, 1);
-  const small = new Node(host, { ...options, trailingEntries: 1_000, trailingBytes: 100 });
-  host.pass(1_000);
-  small.alarm();
-  host.flush();
+  const leader = new Leader({ options: { ...options, trailingEntries: 1_000, trailingBytes: 100 } });
   for (const request of [ask("create"), append, append, append]) {
-    small.request(request, 5_000, true, () => {});
-    host.flush();
-    small.request({ kind: "command", command: appendTo("a", { bytes: 1_000 }) }, 5_000, true, () => {});
-    host.flush();
-    const { commitIndex = 0, snapshotIndex = 0 } = small.status() ?? {};
+    leader.ask(request);
+    leader.ask({ kind: "command", command: appendTo("a", { bytes: 1_000 }) });
+    const { commitIndex = 0, snapshotIndex = 0 } = leader.node.status() ?? {};
     expect(commitIndex - snapshotIndex).toBeGreaterThanOrEqual(1);
   }
-  expect(small.status()?.snapshotIndex).toBeGreaterThan(0);
+  expect(leader.node.status()?.snapshotIndex).toBeGreaterThan(0);
 });
 
 /** Create "a" and append to it; the log is deleted and made again before the snapshot's end. */
@@ -123,15 +107,11 @@ function chunk(prevIndex: number, lastIndex: number, entries: readonly Entry[]):
 }
 
 /** A local read of what a node says of "a". */
-function describeAt(node: Node): Answer[] {
+function describeAt(follower: SoloNode): Answer[] {
   const query = { kind: "describe", name: "a" } as const;
   const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-  return answersOf(node, request);
+  return follower.send(request);
 }
-
-const hear = (node: Node, ...messages: readonly Message[]): void => {
-  for (const message of messages) node.receive([message], () => {});
-};
 
 const next = between(1, 2)
   .in(1)
@@ -139,12 +119,12 @@ const next = between(1, 2)
 
 describe("a reader is never shown half of a snapshot", () => {
   it("and waits until all of it is there", () => {
-    const { node } = started(2, 3);
-    hear(node, chunk(0, 1, [made]));
-    const answers = describeAt(node);
-    hear(node, chunk(1, 5, [again]));
-    expect([answers, node.status()?.commitIndex]).toEqual([[], 5]);
-    hear(node, chunk(5, 6, []));
+    const follower = newFollower();
+    follower.hear(chunk(0, 1, [made]));
+    const answers = describeAt(follower);
+    follower.hear(chunk(1, 5, [again]));
+    expect([answers, follower.node.status()?.commitIndex]).toEqual([[], 5]);
+    follower.hear(chunk(5, 6, []));
     expect(answers).toMatchObject([{ index: 6, result: { tail: 7, state: { earliest: 7, createdAt: 3 } } }]);
   });
 
@@ -163,70 +143,59 @@ describe("a reader is never shown half of a snapshot", () => {
     const rows = sender.rows(toIndex(1), toIndex(8), 9_999, 99);
     // The row that made the fork is replaced by the one that fenced it.
     expect(rows.map(({ index }) => index)).toEqual([2, 4, 5, 6, 7, 8]);
-    const { node, host } = started(2, 3);
+    const follower = newFollower();
     const halves = [rows.slice(0, 3), rows.slice(3)] as const;
     const parts = { lastTerm: 1, snapshotIndex: 8 };
-    hear(
-      node,
+    follower.hear(
       between(1, 2)
         .in(1)
         .chunk({ ...parts, prevIndex: 0, lastIndex: 5, entries: halves[0] }),
     );
-    hear(
-      node,
+    follower.hear(
       between(1, 2)
         .in(1)
         .chunk({ ...parts, prevIndex: 5, lastIndex: 8, entries: halves[1] }),
     );
     const whole = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
-    const page = evaluate({ kind: "page", name: "f", ...whole }, host.storage, toIndex(8));
+    const page = evaluate({ kind: "page", name: "f", ...whole }, follower.machine.storage, toIndex(8));
     expect(page).toMatchObject({ kind: "page", batches: [{ start: 0, count: 2 }], next: 2 });
   });
 
   it("nor after a restart in the middle", () => {
-    const { host } = started(2, 3);
-    hear(new Node(host, options), chunk(0, 1, [made]));
-    const node = new Node(host, options);
+    const follower = newFollower();
+    follower.hear(chunk(0, 1, [made]));
+    follower.restart();
     const entries = [2, 3, 4].map((index) => noop(index));
-    hear(node, between(1, 2).in(1).append({ prevIndex: 1, prevTerm: 1, entries, commitIndex: 4 }));
-    const answers = describeAt(node);
-    expect([answers, node.status()?.commitIndex]).toEqual([[], 4]);
-    hear(node, chunk(4, 5, [again]), chunk(5, 6, []), next);
+    follower.hear(between(1, 2).in(1).append({ prevIndex: 1, prevTerm: 1, entries, commitIndex: 4 }));
+    const answers = describeAt(follower);
+    expect([answers, follower.node.status()?.commitIndex]).toEqual([[], 4]);
+    follower.hear(chunk(4, 5, [again]), chunk(5, 6, []), next);
     expect(answers).toHaveLength(1);
   });
 
   it("not even a request that waited for the log to change", () => {
-    const { node } = started(2, 3);
+    const follower = newFollower();
     const first = between(1, 2)
       .in(1)
       .append({ entries: [made], commitIndex: 1 });
-    hear(node, first);
-    const answers: Answer[] = [];
+    follower.hear(first);
     const limits = { recordsMax: 9, bytesMax: 999, waitMs: 4_000 };
     const query = { kind: "page", name: "a", from: { at: "tail" }, until: null, ...limits } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-    node.request(request, 5_000, true, (answer) => answers.push(answer));
-    hear(node, chunk(1, 4, []));
+    const answers = follower.send(request);
+    follower.hear(chunk(1, 4, []));
     expect(answers).toEqual([]);
-    hear(node, chunk(4, 6, [again]));
+    follower.hear(chunk(4, 6, [again]));
     expect(answers).toMatchObject([{ index: 6, result: { kind: "page", from: 7, tail: 7 } }]);
   });
 });
 
 describe("a leader that was deposed", () => {
   it("can't tell what became of its entry, once a snapshot covers it and leaves it out", () => {
-    const { host, node } = started(1, 3);
-    host.pass(1_000);
-    node.alarm();
-    hear(node, { type: "PreVoteResponse", from: 2, to: 1, term: 1, granted: true });
-    host.flush();
-    hear(node, { type: "RequestVoteResponse", from: 2, to: 1, term: 1, granted: true });
-    host.flush();
-    const answers: Answer[] = [];
-    node.request(ask("create"), 5_000, true, (answer) => answers.push(answer));
-    host.flush();
-    hear(
-      node,
+    const leader = new Leader({ voters: 3, options });
+    const answers = leader.send(ask("create"));
+    leader.flush();
+    leader.hear(
       between(2, 1).in(2).chunk({ prevIndex: 0, lastIndex: 4, lastTerm: 2, snapshotIndex: 4, entries: [] }),
     );
     expect(answers).toMatchObject([{ kind: "failure", reason: "outcome-unknown" }]);

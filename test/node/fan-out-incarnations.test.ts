@@ -4,9 +4,8 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import type { Page } from "../../src/protocol/transport/requests.ts";
+import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
@@ -85,7 +84,8 @@ class Reader extends Listener {
 class Scene {
   readonly readers: Reader[] = [];
   readonly #cluster = new ScriptedCluster({ manual: true, options: compacting });
-  readonly #clock = new FakeHost();
+  /** The fan-out has timers of its own, so that it can lose them while the node keeps running. */
+  readonly #clock = new ScriptedCluster({ regions: [] });
   #fanOut = this.#opened();
   #appends = 0;
   /** Every committed record that a node has ever shown, by incarnation and sequence number. */
@@ -153,7 +153,7 @@ class Scene {
     return true;
   }
 
-  #page(node: NodeId, log: string): Page | null {
+  #page(node: NodeId, log: string): PageResult | null {
     const { replica } = this.#cluster.node(node);
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return null;
@@ -193,8 +193,8 @@ class Scene {
 
   /** Only the positions of the live readers are left. */
   #opened(): FanOut {
-    this.#clock.forget();
-    const fanOut = new FanOut(() => this.#cluster.node(here).replica, this.#clock, fanOutOptions);
+    this.#clock.restart(1);
+    const fanOut = new FanOut(() => this.#cluster.node(here).replica, this.#clock.machine(1), fanOutOptions);
     for (const reader of this.readers.filter(({ ended }) => ended === null)) {
       reader.position = structuredClone(reader.position);
       fanOut.join(reader);

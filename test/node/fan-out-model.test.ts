@@ -5,7 +5,6 @@ import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { FakeHost } from "./fake-host.ts";
 import { Listener, recordsIn } from "./follower.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -35,7 +34,8 @@ type Step = typeof anyStep extends fc.Arbitrary<infer T> ? T : never;
 class Scene {
   readonly cluster = new ScriptedCluster({ manual: true });
   readonly listeners: readonly Listener[];
-  readonly #clock = new FakeHost();
+  /** The fan-out has timers of its own, so that it can lose them while the node keeps running. */
+  readonly #clock = new ScriptedCluster({ regions: [] });
   #fanOut: FanOut;
   #appends = 0;
 
@@ -117,12 +117,12 @@ class Scene {
     if (withNode) {
       this.cluster.restart(here);
     }
-    this.#clock.forget();
+    this.#clock.restart(1);
     this.#fanOut = this.#opened();
   }
 
   #opened(): FanOut {
-    const fanOut = new FanOut(() => this.cluster.node(here).replica, this.#clock, options);
+    const fanOut = new FanOut(() => this.cluster.node(here).replica, this.#clock.machine(1), options);
     for (const listener of this.listeners) {
       listener.position = structuredClone(listener.position);
       fanOut.join(listener);

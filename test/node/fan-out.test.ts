@@ -16,9 +16,9 @@ let leader: Leader;
 let fanOut: FanOut;
 let log: LogId;
 beforeEach(() => {
-  leader = new Leader([1]);
-  leader.host.flush();
-  fanOut = new FanOut(() => leader.node.replica, leader.host, options);
+  leader = new Leader();
+  leader.flush();
+  fanOut = new FanOut(() => leader.node.replica, leader.machine, options);
   log = created();
 });
 
@@ -33,7 +33,7 @@ function created(name = "a"): LogId {
 
 /** Carries out a command, and notifies the live readers. */
 function run(command: Command): void {
-  leader.run({ kind: "command", command });
+  leader.ask({ kind: "command", command });
   fanOut.settled();
 }
 
@@ -48,7 +48,7 @@ function listen(parts: Partial<ReaderPosition> = {}): Listener {
 
 /** Time enough for all rounds that are due. */
 function settle(): void {
-  for (let round = 0; round < 20; round += 1) leader.host.pass(100);
+  for (let round = 0; round < 20; round += 1) leader.pass(100);
 }
 
 const replica = (): Replica => {
@@ -136,12 +136,12 @@ describe("many live readers of one log", () => {
 
   it("get several records at once where they came during the pause after a round", () => {
     const together = upTo(20).map(() => listen());
-    leader.host.pass(100);
+    leader.pass(100);
     append();
     append();
     append();
     expect(together.map(({ pages }) => pages)).toEqual(together.map(() => [[0]]));
-    leader.host.pass(100);
+    leader.pass(100);
     expect(together.map(({ pages }) => pages)).toEqual(together.map(() => [[0], [1, 2]]));
   });
 
@@ -153,7 +153,7 @@ describe("many live readers of one log", () => {
     expect(served()).toBe(64);
     append();
     expect(served()).toBe(64);
-    leader.host.pass(2);
+    leader.pass(2);
     expect(served()).toBe(128);
     settle();
     expect(together.map(({ seqs }) => seqs)).toEqual(together.map(() => [0, 1]));
@@ -162,9 +162,9 @@ describe("many live readers of one log", () => {
   it("wait for no longer than the pause, though the clock was set back", () => {
     const [one] = upTo(20).map(() => listen());
     append();
-    leader.host.setBack(60_000);
+    leader.machine.jumpClock(-60_000);
     append();
-    leader.host.pass(200);
+    leader.pass(200);
     expect(one?.seqs).toEqual([0, 1]);
   });
 
@@ -180,19 +180,19 @@ describe("many live readers of one log", () => {
     expect(first).toBeLessThan(all.length);
     expect(all.filter(({ pages }) => pages.length > 1)).toEqual([]);
     const read = vi.spyOn(replica(), "page");
-    leader.host.pass(1_000);
+    leader.cluster.until(() => served() > first, 1_000);
     expect(served()).toBe(2 * first);
     expect(read.mock.calls.length).toBeLessThanOrEqual(2);
-    for (let i = 0; i < 20; i += 1) leader.host.pass(1_000);
+    for (let i = 0; i < 20; i += 1) leader.pass(1_000);
     expect(all.map(({ seqs }) => seqs)).toEqual(all.map((_, at) => upTo(13).slice(at % 2)));
-    expect(leader.host.pending).toBe(0);
+    expect(leader.machine.pendingTimers).toBe(0);
   });
 
   it("leave nothing pending when all is sent", () => {
     listen();
     append(25);
     settle();
-    expect(leader.host.pending).toBe(0);
+    expect(leader.machine.pendingTimers).toBe(0);
   });
 });
 
@@ -237,7 +237,7 @@ describe("a live reader that gives no credit for too long", () => {
     append();
     settle();
     append();
-    leader.host.pass(options.stallMs);
+    leader.pass(options.stallMs);
     expect(listener.ended).toBeNull();
     append();
     expect(listener.ended).toEqual({ kind: "dropped" });
@@ -248,10 +248,10 @@ describe("a live reader that gives no credit for too long", () => {
     const [none, little] = [listen({ credit: 0 }), listen({ credit: -100 })];
     fanOut.grant(little, 1);
     fanOut.settled();
-    leader.host.pass(10 * options.stallMs);
+    leader.pass(10 * options.stallMs);
     append();
     expect([none.ended, little.ended]).toEqual([null, null]);
-    leader.host.pass(options.stallMs);
+    leader.pass(options.stallMs);
     append();
     expect([none.ended, little.ended]).toEqual([{ kind: "dropped" }, { kind: "dropped" }]);
   });
@@ -261,12 +261,12 @@ describe("a live reader that gives no credit for too long", () => {
     append();
     settle();
     append();
-    leader.host.pass(options.stallMs - 1);
+    leader.pass(options.stallMs - 1);
     fanOut.grant(listener, 1 - listener.position.credit);
     fanOut.settled();
     settle();
     expect(listener.seqs).toEqual([0, 1]);
-    leader.host.pass(10 * options.stallMs);
+    leader.pass(10 * options.stallMs);
     append();
     expect(listener.ended).toBeNull();
   });
@@ -295,8 +295,8 @@ describe("a live reader ends", () => {
 
   it("with a log that is deleted, though one of its name is made anew", () => {
     const listener = listen();
-    leader.run({ kind: "command", command: { kind: "delete", name: "a" } });
-    leader.run({ kind: "command", command: createCommand("a") });
+    leader.ask({ kind: "command", command: { kind: "delete", name: "a" } });
+    leader.ask({ kind: "command", command: createCommand("a") });
     append();
     settle();
     expect([listener.seqs, listener.ended]).toEqual([[], { kind: "deleted" }]);
@@ -305,7 +305,7 @@ describe("a live reader ends", () => {
   it("with a log whose time is over, once one of its name is made anew", () => {
     run(createCommand("t", { settings: { ...plainSettings, ttlS: 10 } }));
     const listener = listen({ name: "t", log: toIndex(leader.node.status()?.lastIndex ?? 0) });
-    leader.host.pass(60_000);
+    leader.pass(60_000);
     run(createCommand("t"));
     expect(listener.ended).toEqual({ kind: "deleted" });
   });
@@ -325,7 +325,7 @@ describe("a live reader ends", () => {
   it("where this node can't find the records, and others go on", () => {
     append();
     append();
-    const { storage } = leader.host;
+    const { storage } = leader.machine;
     const read = storage.batchEntries.bind(storage);
     vi.spyOn(storage, "batchEntries").mockImplementation((range) => {
       if (range.from > 0) return read(range);

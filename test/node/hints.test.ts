@@ -2,7 +2,6 @@ import { describe, expect, it } from "vitest";
 import { noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { Node } from "../../src/node/node.ts";
 import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
 import { appendTo, everything } from "./storage/fixture.ts";
@@ -13,25 +12,20 @@ const limited = { tenant: "log-", limits: { ...noLimits, logs: 2 } };
 
 /** A node that leads alone, and sleeps after these commands. `wake` gives one more to a new instance of its object. */
 function asleepAfter(commands: readonly Command[]) {
-  const leader = new Leader([1], null, drowsy);
-  const { host } = leader;
-  for (const command of commands) leader.run({ kind: "command", command });
+  const leader = new Leader({ options: drowsy });
+  for (const command of commands) leader.ask({ kind: "command", command });
   leader.fireAlarm(1_000);
   const wake = (command: Command, header: RequestHeader = {}): Answer | undefined => {
-    host.forget();
-    host.pass(60_000);
-    const node = new Node(host, drowsy);
-    expect(node.status()?.asleep).toBe(true);
-    const answers: Answer[] = [];
-    node.request({ kind: "command", command, ...header }, 1_000, false, (answer) => answers.push(answer));
-    host.flush();
-    return answers[0];
+    leader.cluster.stop(1);
+    leader.pass(60_000);
+    leader.restart();
+    expect(leader.node.status()?.asleep).toBe(true);
+    return leader.ask({ kind: "command", command, ...header });
   };
   return {
     leader,
-    host,
     wake,
-    incarnationOf: (name: string) => host.storage.view(everything).incarnation(name),
+    incarnationOf: (name: string) => leader.machine.storage.view(everything).incarnation(name),
   };
 }
 
@@ -56,9 +50,9 @@ describe("a leader that loses its memory in each sleep", () => {
     const { leader, wake, incarnationOf } = asleepAfter(
       names.map((name) => createCommand(name, { settings })),
     );
-    leader.host.pass(60_000);
+    leader.pass(60_000);
     for (const name of ["log-0", "log-60"])
-      leader.run({ kind: "command", command: appendTo(name, { count: 4 }) });
+      leader.ask({ kind: "command", command: appendTo(name, { count: 4 }) });
     leader.fireAlarm(500);
     expect(incarnationOf("log-60")?.state.earliest).toBe(0);
     wake(appendTo("log-0"));

@@ -1,14 +1,12 @@
 import { describe, expect, it, vi } from "vitest";
 import type { Command } from "../../src/core/log/types.ts";
-import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
-import { Node } from "../../src/node/node.ts";
 import { Ballast } from "../../src/node/storage/database.ts";
 import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { updateNode } from "../../src/node/storage/sqlite-node.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { FakeHost } from "./fake-host.ts";
-import { append, create, Leader, options, page } from "./leader.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
+import { append, create, Leader, page } from "./leader.ts";
 import { begun } from "./storage/fixture.ts";
 import { NodeDatabase } from "./storage/node-database.ts";
 
@@ -16,29 +14,22 @@ import { NodeDatabase } from "./storage/node-database.ts";
 function refused() {
   // Each write is durable at once, because SQLite undoes all that is open when it finds no room.
   const database = new NodeDatabase();
-  const host = Object.assign(new FakeHost(), { storage: new SqliteStorage(database) });
-  host.storage.prepare(bootstrapIdentity("main", 1, ["weur"]));
-  host.storage.start();
+  const solo = new SoloNode({
+    // This limit is not reached. It keeps the ballast at its least size.
+    options: { storageBytesMax: 2_097_152 },
+    prepare: (machine) => Object.defineProperty(machine, "storage", { value: new SqliteStorage(database) }),
+  });
   const limit = (pages: number) => database.sql.exec(`PRAGMA max_page_count = ${pages}`);
-  let node: Node;
   const pass = (ms: number): void => {
-    host.pass(ms);
-    node.alarm();
-    host.flush();
+    solo.fireAlarm(ms);
+    solo.flush();
   };
   const restart = (wasFull: boolean): void => {
-    host.forget();
-    host.ballast = new Ballast(database.sql, wasFull);
-    // This limit is not reached. It keeps the ballast at its least size.
-    node = new Node(host, { ...options, storageBytesMax: 2_097_152 });
+    solo.machine.ballast = new Ballast(database.sql, wasFull);
+    solo.restart();
     pass(2_000);
   };
-  const ask = (request: Request): Answer | undefined => {
-    const answers: Answer[] = [];
-    node.request(request, 1_000, false, (answer) => answers.push(answer));
-    host.flush();
-    return answers[0];
-  };
+  const ask = (request: Request) => solo.ask(request);
   limit(200);
   restart(false);
   ask(create);
@@ -47,7 +38,7 @@ function refused() {
     while (ask(append(5_000))?.kind === "outcome") stored += 1;
   }).toThrow("database or disk is full");
   restart(true);
-  return { ask, pass, restart, limit, stored, isExhausted: () => node.measures?.storageIsExhausted };
+  return { ask, pass, restart, limit, stored, isExhausted: () => solo.node.measures?.storageIsExhausted };
 }
 
 describe("a node whose storage has ended before its limit", () => {
@@ -118,7 +109,12 @@ it("a leader remembers through its sleep that a follower has no reserve", () => 
 it("a node without a leader finds out that the platform takes no writes, although it has nothing to write", () => {
   const database = new NodeDatabase();
   begun(new SqliteStorage(database));
-  const leader = new Leader([1, 2, 3], null, options, new Ballast(database.sql, false));
+  const leader = new Leader({
+    voters: 3,
+    prepare: (machine) => {
+      machine.ballast = new Ballast(database.sql, false);
+    },
+  });
   vi.spyOn(database.sql, "exec").mockImplementation(() => {
     throw new Error("database or disk is full");
   });

@@ -1,14 +1,10 @@
 import { expect } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { NEWEST_FORMAT } from "../../src/core/raft/format.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import type { ObjectStore } from "../../src/node/host.ts";
-import type { Node } from "../../src/node/node.ts";
-import type { Ballast } from "../../src/node/storage/database.ts";
-import type { Answer, PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
+import type { PageQuery, QueryRequest, Request } from "../../src/protocol/transport/requests.ts";
+import { SoloNode, type SoloSetup } from "../simulation/scripted/solo-node.ts";
 import { testOptions as plainOptions } from "../simulation/scripted/world.ts";
-import { answersOf, FakeHost } from "./fake-host.ts";
 import { appendTo } from "./storage/fixture.ts";
 
 export { plainOptions as options };
@@ -34,21 +30,10 @@ export function page(from: PageQuery["from"], waitMs = 0): QueryRequest {
   return { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) };
 }
 
-/** A node that leads: alone, or with two others of whom node 2 answers when it is told to. */
-export class Leader {
-  readonly host = new FakeHost();
-  node: Node;
-
-  constructor(
-    voters: readonly number[],
-    archive: ObjectStore | null = null,
-    options = plainOptions,
-    ballast: Ballast | null = null,
-  ) {
-    this.host.ballast = ballast;
-    this.host.archive = archive;
-    const regions = ["weur", "enam", "apac"].slice(0, voters.length);
-    this.node = this.host.bootstrap(1, regions, options);
+/** A `SoloNode` that has won the first election. */
+export class Leader extends SoloNode {
+  constructor(setup: Omit<SoloSetup, "id"> = {}) {
+    super(setup);
     this.lead(1);
   }
 
@@ -56,37 +41,15 @@ export class Leader {
   lead(term: number): void {
     this.fireAlarm(1_000);
     this.hear({ type: "PreVoteResponse", from: 2, to: 1, term, granted: true });
-    this.host.flush();
+    this.flush();
     this.hear({ type: "RequestVoteResponse", from: 2, to: 1, term, granted: true });
-    this.host.flush();
+    this.flush();
     expect(this.node.status()?.role).toBe("leader");
   }
 
-  /** `ms` later the alarm fires. */
-  fireAlarm(ms: number): void {
-    this.host.pass(ms);
-    this.host.alarmAt = null;
-    this.node.alarm();
-  }
-
-  hear(message: Message): void {
-    this.node.receive([message], () => {});
-  }
-
-  ask(request: Request, timeoutMs?: number): Answer[] {
-    return answersOf(this.node, request, timeoutMs);
-  }
-
-  /** As `ask`, but returns what cancels the request. */
+  /** Like `send`, but returns what cancels the request. */
   request(request: Request): () => void {
     return this.node.request(request, 100_000, true, () => {});
-  }
-
-  /** As `ask`, with a disk that does its work at once. */
-  run(request: Request): Answer | undefined {
-    const answers = this.ask(request);
-    this.host.flush();
-    return answers[0];
   }
 
   /** Node 2 holds everything, and confirms the reads up to `round`. Node 3 confirms them too, and holds nothing. */

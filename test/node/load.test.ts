@@ -12,8 +12,8 @@ const refused = (reason: FailureReason) => [{ kind: "failure", reason }];
 
 /** Node 1 leads, and the log "a" is committed. */
 function leading(): Leader {
-  const leader = new Leader([1, 2, 3]);
-  leader.run(create);
+  const leader = new Leader({ voters: 3 });
+  leader.ask(create);
   leader.acknowledge();
   expect(load(leader)).toEqual(nothing);
   return leader;
@@ -29,7 +29,7 @@ function pending(leader: Leader, timeoutMs?: number): Answer[][] {
     { kind: "read-index" },
     append(),
   ];
-  return requests.map((request) => leader.ask(request, timeoutMs));
+  return requests.map((request) => leader.send(request, timeoutMs));
 }
 
 /** Node 2 leads a later term. */
@@ -43,17 +43,20 @@ describe("what is in flight in a node", () => {
     pending(leader);
     expect(load(leader)).toMatchObject({ requests: 6, readers: 3 });
     expect(load(leader)?.queuedBytes).toBeGreaterThan(0);
-    leader.host.flush();
+    leader.flush();
     expect(load(leader)).toMatchObject({ requests: 6, readers: 3 });
     expect(load(leader)?.uncommittedBytes).toBeGreaterThan(0);
   });
 
   it("has an alarm, though it was lost, and nothing more is let in", () => {
     const leader = leading();
-    for (let i = 0; i < 4; i++) leader.ask(page({ at: "earliest" }));
-    leader.host.alarmAt = null;
-    expect(leader.ask(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
-    expect(leader.host.alarmAt).not.toBeNull();
+    for (let i = 0; i < 4; i++) leader.send(page({ at: "earliest" }));
+    leader.machine.alarm.clear();
+    // A node only takes its alarm for lost once that is long overdue.
+    leader.pass(4_000);
+    expect(leader.machine.alarm.at).toBeNull();
+    expect(leader.send(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
+    expect(leader.machine.alarm.at).not.toBeNull();
   });
 
   it("counts the records that come with a new log, and metadata entries", () => {
@@ -61,22 +64,22 @@ describe("what is in flight in a node", () => {
     const bytes = new Uint8Array(100_000);
     const batch = { count: 1, records: bytes };
     const metadata = { kind: "metadata", name: "a", key: "k", value: bytes, expectedVersion: null } as const;
-    leader.ask({ kind: "command", command: createCommand("b", { batch }) });
+    leader.send({ kind: "command", command: createCommand("b", { batch }) });
     expect(load(leader)?.queuedBytes).toBeGreaterThan(100_000);
-    expect(leader.ask({ kind: "command", command: metadata })).toMatchObject(refused("busy"));
+    expect(leader.send({ kind: "command", command: metadata })).toMatchObject(refused("busy"));
   });
 
   it("is nothing once its time is over, and the node serves again", () => {
     const leader = leading();
     const answers = pending(leader, 50);
-    leader.host.flush();
-    leader.host.pass(50);
+    leader.flush();
+    leader.pass(50);
     leader.fireAlarm(50);
     expect(answers.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 1]);
     expect(load(leader)).toMatchObject({ requests: 0, queuedBytes: 0 });
     leader.acknowledge(2);
     expect(load(leader)).toEqual(nothing);
-    leader.run(append());
+    leader.ask(append());
     leader.acknowledge(2);
     expect(load(leader)).toEqual(nothing);
   });
@@ -84,16 +87,16 @@ describe("what is in flight in a node", () => {
   it("is nothing once the leader has fallen and the time is over, and it serves again when it leads again", () => {
     const leader = leading();
     const answers = pending(leader);
-    leader.host.flush();
+    leader.flush();
     depose(leader);
     expect(load(leader)?.uncommittedBytes).toBe(0);
-    leader.host.pass(5_000);
+    leader.pass(5_000);
     expect(answers.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 1]);
     expect(load(leader)).toEqual(nothing);
     leader.lead(10);
     leader.acknowledge();
-    const again = leader.ask(append());
-    leader.host.flush();
+    const again = leader.send(append());
+    leader.flush();
     leader.acknowledge();
     expect(again).toMatchObject([{ kind: "outcome" }]);
     expect(load(leader)).toEqual(nothing);
@@ -103,21 +106,21 @@ describe("what is in flight in a node", () => {
 describe("a node refuses, with a reason of its own,", () => {
   it("readers beyond its bound, and takes appends, and confirms what followers read, all the same", () => {
     const leader = leading();
-    for (let i = 0; i < 4; i += 1) leader.ask(page({ at: "tail" }, 60_000));
-    expect(leader.ask(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
-    const confirmed = leader.ask({ kind: "read-index" });
-    const answers = leader.ask(append());
-    leader.host.flush();
+    for (let i = 0; i < 4; i += 1) leader.send(page({ at: "tail" }, 60_000));
+    expect(leader.send(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
+    const confirmed = leader.send({ kind: "read-index" });
+    const answers = leader.send(append());
+    leader.flush();
     for (const round of [1, 2]) leader.acknowledge(round);
     expect([...confirmed, ...answers]).toMatchObject([{ kind: "read-index" }, { kind: "outcome" }]);
   });
 
   it("readers while as many of old are not confirmed, though their time is over", () => {
     const leader = leading();
-    for (let i = 0; i < 4; i += 1) leader.ask(page({ at: "earliest" }), 10);
-    leader.host.pass(10);
+    for (let i = 0; i < 4; i += 1) leader.send(page({ at: "earliest" }), 10);
+    leader.pass(10);
     expect(load(leader)).toMatchObject({ requests: 0, readers: 4 });
-    expect(leader.ask(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
+    expect(leader.send(page({ at: "earliest" }))).toMatchObject(refused("too-many-readers"));
     for (const round of [1, 2]) leader.acknowledge(round);
     expect(load(leader)).toEqual(nothing);
   });
@@ -126,12 +129,12 @@ describe("a node refuses, with a reason of its own,", () => {
     const leader = leading();
     depose(leader);
     const answers: ((answer: Answer | null) => void)[] = [];
-    leader.host.forward = (_to, _request, _timeoutMs, answer) => answers.push(answer);
+    leader.machine.forward = (_to, _request, _timeoutMs, answer) => answers.push(answer);
     for (let i = 0; i < 2; i += 1) {
-      expect(leader.ask(append(3_000))).toEqual([]);
-      expect(leader.ask(append(3_000))).toMatchObject(refused("busy"));
+      expect(leader.send(append(3_000))).toEqual([]);
+      expect(leader.send(append(3_000))).toMatchObject(refused("busy"));
       if (i === 0) answers.pop()?.({ kind: "failure", reason: "superseded", leader: null });
-      else leader.host.pass(5_000);
+      else leader.pass(5_000);
       expect(load(leader)).toEqual(nothing);
     }
   });
@@ -139,12 +142,12 @@ describe("a node refuses, with a reason of its own,", () => {
   it("no reads for the bytes that wait: a follower serves them while what it forwarded has no answer", () => {
     const leader = leading();
     depose(leader);
-    leader.host.forward = () => {};
-    leader.ask(append(3_700));
-    expect(leader.ask(append(1))).toMatchObject(refused("busy"));
-    expect(leader.ask(page({ at: "earliest" }))).toEqual([]);
-    expect(leader.ask({ kind: "read-index" })).toEqual([]);
-    leader.host.pass(5_000);
+    leader.machine.forward = () => {};
+    leader.send(append(3_700));
+    expect(leader.send(append(1))).toMatchObject(refused("busy"));
+    expect(leader.send(page({ at: "earliest" }))).toEqual([]);
+    expect(leader.send({ kind: "read-index" })).toEqual([]);
+    leader.pass(5_000);
     expect(load(leader)).toEqual(nothing);
   });
 
@@ -152,13 +155,13 @@ describe("a node refuses, with a reason of its own,", () => {
     const leader = leading();
     const mine = { tenant: "a/" };
     const polls = [1, 2, 3, 4].map(() => leader.request({ ...page({ at: "tail" }, 60_000), ...mine }));
-    expect(leader.ask({ ...page({ at: "earliest" }), ...mine })).toMatchObject(refused("too-many-readers"));
-    leader.ask({ ...append(3_700), ...mine });
-    expect(leader.ask({ ...append(1), ...mine })).toMatchObject(refused("busy"));
+    expect(leader.send({ ...page({ at: "earliest" }), ...mine })).toMatchObject(refused("too-many-readers"));
+    leader.send({ ...append(3_700), ...mine });
+    expect(leader.send({ ...append(1), ...mine })).toMatchObject(refused("busy"));
     const served = [page({ at: "earliest" }), append(1)].map((request) =>
-      leader.ask({ ...request, tenant: "b/" }),
+      leader.send({ ...request, tenant: "b/" }),
     );
-    leader.host.flush();
+    leader.flush();
     for (const round of [1, 2]) leader.acknowledge(round);
     expect(served).toMatchObject([[{ kind: "result" }], [{ kind: "outcome" }]]);
     // Their clients hang up.
@@ -168,10 +171,10 @@ describe("a node refuses, with a reason of its own,", () => {
 
   it("requests of any kind beyond its bound", () => {
     const leader = leading();
-    for (let i = 0; i < 8; i += 1) leader.ask(append(), 1_000);
-    expect(leader.ask(append())).toMatchObject(refused("too-many-requests"));
-    expect(leader.ask(page({ at: "earliest" }))).toMatchObject(refused("too-many-requests"));
-    leader.host.flush();
+    for (let i = 0; i < 8; i += 1) leader.send(append(), 1_000);
+    expect(leader.send(append())).toMatchObject(refused("too-many-requests"));
+    expect(leader.send(page({ at: "earliest" }))).toMatchObject(refused("too-many-requests"));
+    leader.flush();
     leader.acknowledge();
     expect(load(leader)).toEqual(nothing);
   });

@@ -14,18 +14,18 @@ const total = (counts: readonly number[]): number => counts.reduce((sum, count) 
 
 /** A cluster of one, with the log "a". */
 function alone(): Leader {
-  const leader = new Leader([1]);
-  leader.ask(create);
-  leader.host.flush();
+  const leader = new Leader();
+  leader.send(create);
+  leader.flush();
   return leader;
 }
 
 test("an append is measured from its arrival until it is durable, with its records and bytes", () => {
   const leader = alone();
-  leader.ask(append(100));
-  leader.host.pass(60);
+  leader.send(append(100));
+  leader.pass(60);
   expect(total(measuresOf(leader).appends.counts)).toBe(0);
-  leader.host.flush();
+  leader.flush();
   const { appends, records, recordBytes } = measuresOf(leader);
   expect(appends.counts[appends.boundsMs.indexOf(75)]).toBe(1);
   expect([total(appends.counts), appends.sumMs, records]).toEqual([1, 60, 1]);
@@ -35,28 +35,28 @@ test("an append is measured from its arrival until it is durable, with its recor
 test("a retry adds no records, and a refusal is no append", () => {
   const leader = alone();
   for (const request of [once, once]) {
-    leader.ask(request);
-    leader.host.flush();
+    leader.send(request);
+    leader.flush();
   }
-  leader.ask({ kind: "command", command: appendTo("b", {}) });
-  leader.host.flush();
+  leader.send({ kind: "command", command: appendTo("b", {}) });
+  leader.flush();
   const { appends, records, refusals } = measuresOf(leader);
   expect([total(appends.counts), records, refusals]).toEqual([2, 1, { "log-not-found": 1 }]);
 });
 
 test("a read is measured, and one that may wait for the next record is not", () => {
   const leader = alone();
-  leader.ask(page({ at: "earliest" }));
-  leader.ask(page({ at: "tail" }, 1_000));
-  leader.host.pass(1_000);
+  leader.send(page({ at: "earliest" }));
+  leader.send(page({ at: "tail" }, 1_000));
+  leader.pass(1_000);
   expect(total(measuresOf(leader).reads.counts)).toBe(1);
 });
 
 test("requests that a full node refuses, or that time out, are failures", () => {
-  const leader = new Leader([1, 2, 3]);
-  for (let sent = 0; sent < 9; sent += 1) leader.ask(create, 500);
+  const leader = new Leader({ voters: 3 });
+  for (let sent = 0; sent < 9; sent += 1) leader.send(create, 500);
   expect(measuresOf(leader).failures).toMatchObject({ "too-many-requests": 1, "outcome-unknown": 0 });
-  leader.host.pass(500);
+  leader.pass(500);
   expect(measuresOf(leader).failures).toMatchObject({
     "too-many-requests": 1,
     // The first was proposed. The others waited for the disk.

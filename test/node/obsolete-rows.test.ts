@@ -3,7 +3,6 @@ import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { Node } from "../../src/node/node.ts";
 import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
@@ -14,25 +13,25 @@ const options = { ...leaderOptions, trailingEntries, trailingBytes, uncommittedB
 /** A node with the trailing entries of a deployed one, and a log of 1,000 records. */
 class Restarting extends Leader {
   constructor() {
-    super([1], null, options);
-    for (const name of ["a", BACKUPS_LOG]) this.send(createCommand(name));
-    this.send(appendTo("a", { count: 1_000 }));
+    super({ options });
+    for (const name of ["a", BACKUPS_LOG]) this.command(createCommand(name));
+    this.command(appendTo("a", { count: 1_000 }));
   }
 
-  send(command: Command): void {
+  command(command: Command): void {
     const before = this.node.status()?.lastIndex ?? 0;
-    this.run({ kind: "command", command });
+    this.ask({ kind: "command", command });
     expect(this.node.status()?.lastIndex).toBeGreaterThan(before);
   }
 
   /** Restarts the node, and returns its size once it has collected its garbage, bytes. */
-  restart(): number {
-    this.node = new Node(this.host, options);
+  sizeAfterRestart(): number {
+    this.restart();
     for (let alarms = 0; alarms < 6; alarms += 1) {
       this.fireAlarm(10_000);
-      this.host.flush();
+      this.flush();
     }
-    return this.host.storage.size();
+    return this.machine.storage.size();
   }
 }
 
@@ -65,11 +64,11 @@ it.each(Object.entries(replacements))(
   "%s that is replaced 1,000 times takes about the room of one, also across restarts",
   (_, commandOf) => {
     const node = new Restarting();
-    node.send(commandOf(1));
-    const first = node.restart();
+    node.command(commandOf(1));
+    const first = node.sizeAfterRestart();
     for (let round = 2; round <= 1_000; round += 1) {
-      node.send(commandOf(round));
-      if (round % 50 === 0) expect(node.restart() - first).toBeLessThan(slackBytes);
+      node.command(commandOf(round));
+      if (round % 50 === 0) expect(node.sizeAfterRestart() - first).toBeLessThan(slackBytes);
     }
   },
 );
@@ -79,8 +78,8 @@ it.each([
   ["replaced by a small one", snapshotOf("a", 2, "x")],
 ])("a large snapshot that is %s gives its room back, although nothing else is written", (_, command) => {
   const node = new Restarting();
-  node.send(snapshotOf("a", 1, "x".repeat(900_000)));
-  const before = node.restart();
-  node.send(command);
-  expect(before - node.restart()).toBeGreaterThan(880_000);
+  node.command(snapshotOf("a", 1, "x".repeat(900_000)));
+  const before = node.sizeAfterRestart();
+  node.command(command);
+  expect(before - node.sizeAfterRestart()).toBeGreaterThan(880_000);
 });

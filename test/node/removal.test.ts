@@ -7,27 +7,27 @@ import { append, create, Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
 it("a leader removes obsolete rows in steps, and pauses between them", () => {
-  const leader = new Leader([1, 2, 3]);
-  const rows = (): number => leader.host.storage.rows(toIndex(1), toIndex(1_000_000), 1e9, 1e6).length;
+  const leader = new Leader({ voters: 3 });
+  const rows = (): number => leader.machine.storage.rows(toIndex(1), toIndex(1_000_000), 1e9, 1e6).length;
   const commit = (): void => {
-    leader.host.flush();
+    leader.flush();
     leader.acknowledge();
-    leader.host.flush();
+    leader.flush();
   };
-  leader.ask(create);
+  leader.send(create);
   commit();
   for (let count = 0; count < 10 * options.obsoleteRowsMax; count += 1) {
-    leader.ask(append());
+    leader.send(append());
     commit();
   }
-  leader.ask({ kind: "command", command: { kind: "delete", name: "a" } });
+  leader.send({ kind: "command", command: { kind: "delete", name: "a" } });
   commit();
   for (let beats = 0; beats < 40; beats += 1) {
     leader.fireAlarm(500);
     leader.acknowledge();
     const before = rows();
     // No time passes. At most two writes were in flight, and what waited for them removes rows too.
-    leader.host.flush();
+    leader.flush();
     expect(before - rows()).toBeLessThanOrEqual(2 * options.obsoleteRowsMax);
   }
   expect(rows()).toBeLessThan(10);

@@ -2,14 +2,12 @@ import { describe, expect, it, vi } from "vitest";
 import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import type { Message } from "../../src/core/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../src/core/raft/types.ts";
-import type { Node } from "../../src/node/node.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
-import { FakeHost } from "./fake-host.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { Listener } from "./follower.ts";
-import { options } from "./leader.ts";
 import { appendTo, command, configuration, madeLog, noop } from "./storage/fixture.ts";
 
 const fanOutOptions = {
@@ -23,24 +21,27 @@ const log: LogId = toIndex(1);
 
 const made = command(1, madeLog("a", 0, 1));
 
-/** A follower, and live readers of logs at it. Its host outlives it. */
-class Follower {
-  readonly host: FakeHost;
-  readonly node: Node;
-  readonly fanOut: FanOut;
+/** A follower, and live readers of logs at it. */
+class Follower extends SoloNode {
+  fanOut = this.#newFanOut();
 
-  constructor(host = new FakeHost()) {
-    this.host = host;
-    this.node = host.bootstrap(2, ["weur", "weur", "weur"], options);
-    this.fanOut = new FanOut(() => this.node.replica, host, fanOutOptions);
+  constructor() {
+    super({ id: 2, voters: 3 });
   }
 
-  hear(...messages: readonly Message[]): void {
-    for (const message of messages) {
-      this.node.receive([message], () => {});
-      this.fanOut.settled();
-    }
-    this.host.pass(100);
+  #newFanOut(): FanOut {
+    return new FanOut(() => this.node.replica, this.machine, fanOutOptions);
+  }
+
+  override restart(): void {
+    super.restart();
+    this.fanOut = this.#newFanOut();
+  }
+
+  override hear(message: Message): void {
+    super.hear(message);
+    this.fanOut.settled();
+    this.pass(100);
   }
 
   listen(next = 0): Listener {
@@ -97,7 +98,7 @@ describe("a node shows what is committed, and all of it", () => {
     const ofOther = appended(5, 0, 3, toIndex(4));
     const entries = [made, appended(2, 0, 3), appended(3, 3, 2), other, ofOther];
     follower.hear(from.append({ entries, commitIndex: 5 }));
-    using reads = vi.spyOn(follower.host.storage, "batchEntries");
+    using reads = vi.spyOn(follower.machine.storage, "batchEntries");
     const read = (name: string, seq: number, recordsMax: number) => {
       const query = { name, from: { at: "seq", seq }, until: null, recordsMax, bytesMax: 1_000 } as const;
       const page = follower.node.replica?.page(query, toIndex(5)) as PageResult;
@@ -112,9 +113,9 @@ describe("a node shows what is committed, and all of it", () => {
   });
 
   it("nothing after a restart, until it hears what is committed", () => {
-    const before = new Follower();
-    before.hear(from.append({ entries: [made, appended(2, 0)], commitIndex: 2 }));
-    const follower = new Follower(before.host);
+    const follower = new Follower();
+    follower.hear(from.append({ entries: [made, appended(2, 0)], commitIndex: 2 }));
+    follower.restart();
     const listener = follower.listen();
     expect([listener.seqs, listener.ended, follower.readableIndex]).toEqual([[], null, null]);
     follower.hear(from.append({ prevIndex: 2, prevTerm: 1, entries: [], commitIndex: 2 }));

@@ -10,9 +10,9 @@ const ids = { trace_id: "4bf92f3577b34da6a3ce929d0e0e4736", request_id: "00f067a
 
 /** What a cluster of one, with one record in the log "a", says about a request. */
 function saidOf(request: Request): unknown {
-  const leader = new Leader([1]);
-  for (const each of [create, append()]) leader.run(each);
-  const answer = leader.run(request);
+  const leader = new Leader();
+  for (const each of [create, append()]) leader.ask(each);
+  const answer = leader.ask(request);
   if (answer === undefined) throw new Error("there is no answer");
   const line = servedLine(request, answer, { node: "main/1", durationMs: 7 });
   return line === null ? null : JSON.parse(line);

@@ -1,33 +1,32 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import { Node } from "../../src/node/node.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { answersOf as ask, FakeHost } from "./fake-host.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { options as leaderOptions, once } from "./leader.ts";
 import { command, madeLog, noop } from "./storage/fixture.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 
 /** Node 2 of three, asleep, in an object that was just started; node 1 leads, and a log is there. */
-function sleeper(): { readonly host: FakeHost; readonly node: Node } {
-  const host = new FakeHost();
-  const node = host.bootstrap(2, ["weur", "wnam", "enam"], options);
+function sleeper(): SoloNode {
+  const follower = new SoloNode({ id: 2, voters: 3, options });
   const entries = [noop(1), command(2, madeLog("a", 0, 1))];
   const configured = { configurationIndex: toIndex(0) };
   const message = { type: "AppendEntries", from: 1, to: 2, term: 1, round: 1, ...configured } as const;
   const first = { prevIndex: toIndex(0), prevTerm: 0, entries, commitIndex: toIndex(0), sleep: false };
   const last = { prevIndex: toIndex(2), prevTerm: 1, entries: [], commitIndex: toIndex(2), sleep: true };
-  node.receive(
+  follower.node.receive(
     [
       { ...message, ...first },
       { ...message, ...last },
     ],
     () => {},
   );
-  host.alarmAt = null;
-  return { host, node: new Node(host, options) };
+  follower.machine.alarm.clear();
+  follower.restart();
+  return follower;
 }
 
 const describeLog = (consistency: "local" | "linearizable", minIndex = 0): Request => ({
@@ -38,29 +37,28 @@ const describeLog = (consistency: "local" | "linearizable", minIndex = 0): Reque
 });
 
 test("a status request wakes no sleeping node: nothing is written, sent or set", () => {
-  const { host, node } = sleeper();
-  const written = host.database.written;
-  expect(node.status()).toMatchObject({ asleep: true, leader: 1, commitIndex: 2, lastIndex: 2 });
-  expect(node.status()?.counters).toEqual({ alarms: 0, calls: 0, rows: 0 });
-  host.pass(100_000);
-  expect(node.measures).toMatchObject({ elections: 0, leaderChanges: 0, leaderlessMs: 0 });
-  expect(host).toMatchObject({ alarmAt: null, sent: [] });
-  expect(host.database.written).toBe(written);
+  const follower = sleeper();
+  const written = follower.machine.database.written;
+  expect(follower.node.status()).toMatchObject({ asleep: true, leader: 1, commitIndex: 2, lastIndex: 2 });
+  expect(follower.node.status()?.counters).toEqual({ alarms: 0, calls: 0, rows: 0 });
+  follower.pass(100_000);
+  expect(follower.node.measures).toMatchObject({ elections: 0, leaderChanges: 0, leaderlessMs: 0 });
+  expect([follower.machine.alarm.at, follower.sent]).toEqual([null, []]);
+  expect(follower.machine.database.written).toBe(written);
 });
 
 test("an alarm that was still set fires in vain, and is not set again", () => {
-  const { host, node } = sleeper();
-  host.pass(100_000);
-  node.alarm();
-  expect(node.status()).toMatchObject({ asleep: true, counters: { alarms: 1, calls: 0, rows: 0 } });
-  expect(host).toMatchObject({ alarmAt: null, sent: [] });
+  const follower = sleeper();
+  follower.fireAlarm(100_000);
+  expect(follower.node.status()).toMatchObject({ asleep: true, counters: { alarms: 1, calls: 0, rows: 0 } });
+  expect([follower.machine.alarm.at, follower.sent]).toEqual([null, []]);
 });
 
 test.each([0, 2])("a local read of what is there, from index %i on, is answered in its sleep", (minIndex) => {
-  const { host, node } = sleeper();
-  expect(ask(node, describeLog("local", minIndex))).toMatchObject([{ result: { kind: "description" } }]);
-  expect(node.status()?.asleep).toBe(true);
-  expect(host.alarmAt).toBeNull();
+  const follower = sleeper();
+  expect(follower.send(describeLog("local", minIndex))).toMatchObject([{ result: { kind: "description" } }]);
+  expect(follower.node.status()?.asleep).toBe(true);
+  expect(follower.machine.alarm.at).toBeNull();
 });
 
 test.each<readonly [string, Request]>([
@@ -69,34 +67,35 @@ test.each<readonly [string, Request]>([
   ["a local read of what is not there yet", describeLog("local", 3)],
   ["a transfer", { kind: "transfer", to: 3 }],
 ])("%s wakes it, and it waits for its leader like a node that is awake", (_, request) => {
-  const { host, node } = sleeper();
-  host.forward = () => {};
-  ask(node, request);
-  expect(node.status()).toMatchObject({ asleep: false, leader: 1 });
-  expect(host.storage.load()?.sleepState).toBeNull();
+  const follower = sleeper();
+  follower.machine.forward = () => {};
+  follower.send(request);
+  expect(follower.node.status()).toMatchObject({ asleep: false, leader: 1 });
+  expect(follower.machine.storage.load()?.sleepState).toBeNull();
 });
 
 test("a node that was woken sets its alarm only if it is still awake after a heartbeat", () => {
-  const { host, node } = sleeper();
-  ask(node, describeLog("linearizable"));
-  host.pass(options.heartbeatMs - 1);
-  expect(host.alarmAt).toBeNull();
-  host.pass(1);
-  expect(host.alarmAt).toBeGreaterThan(host.now());
+  const follower = sleeper();
+  follower.send(describeLog("linearizable"));
+  follower.pass(options.heartbeatMs - 1);
+  expect(follower.machine.alarm.at).toBeNull();
+  follower.pass(1);
+  expect(follower.machine.alarm.at).toBeGreaterThan(follower.machine.now());
 });
 
 test("a node that sleeps again by then sets no alarm, and has no timer that keeps its object awake", () => {
-  const { host, node } = sleeper();
-  host.forward = (_to, _request, _ms, answer) => answer({ kind: "failure", reason: "busy", leader: 1 });
-  ask(node, { kind: "command", command: createCommand("b") });
-  expect(host.pending).toBe(1);
+  const follower = sleeper();
+  follower.machine.forward = (_to, _request, _ms, answer) =>
+    answer({ kind: "failure", reason: "busy", leader: 1 });
+  follower.send({ kind: "command", command: createCommand("b") });
+  expect(follower.machine.pendingTimers).toBe(1);
   const rest = { configurationIndex: toIndex(0), prevIndex: toIndex(2), prevTerm: 1 };
   const told = { entries: [], commitIndex: toIndex(2), round: 2, sleep: true };
-  node.receive([{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...told }], () => {});
-  expect(node.status()?.asleep).toBe(true);
-  expect(host.pending).toBe(0);
-  host.pass(100_000);
-  expect(host.alarmAt).toBeNull();
+  follower.node.receive([{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...told }], () => {});
+  expect(follower.node.status()?.asleep).toBe(true);
+  expect(follower.machine.pendingTimers).toBe(0);
+  follower.pass(100_000);
+  expect(follower.machine.alarm.at).toBeNull();
 });
 
 test("a lone append takes two messages to each follower, two rows at each node, and no alarm", () => {
@@ -122,12 +121,12 @@ test("a lone append takes two messages to each follower, two rows at each node, 
 });
 
 test("what it does is counted", () => {
-  const { host, node } = sleeper();
-  host.forward = (_to, _request, _ms, answer) => answer({ kind: "failure", reason: "busy", leader: 1 });
-  ask(node, { kind: "command", command: createCommand("b") });
-  expect(node.status()?.counters).toEqual({ alarms: 0, calls: 1, rows: 1 });
-  host.pass(2_000);
-  node.alarm();
-  expect(host.sent.map(({ type }) => type)).toEqual(["PreVote", "PreVote"]);
-  expect(node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
+  const follower = sleeper();
+  follower.machine.forward = (_to, _request, _ms, answer) =>
+    answer({ kind: "failure", reason: "busy", leader: 1 });
+  follower.send({ kind: "command", command: createCommand("b") });
+  expect(follower.node.status()?.counters).toEqual({ alarms: 0, calls: 1, rows: 1 });
+  follower.fireAlarm(2_000);
+  expect(follower.sent.map(({ type }) => type)).toEqual(["PreVote", "PreVote"]);
+  expect(follower.node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
 });

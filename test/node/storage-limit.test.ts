@@ -17,21 +17,21 @@ const consumer = (name: string): Command => ({
 
 /** A leader of three; node 2 holds everything, and says how large its storage is. */
 function leaderBeside(storageBytes: number): Leader {
-  const leader = new Leader([1, 2, 3]);
-  leader.ask(create);
-  leader.ask(append());
-  leader.ask({ kind: "command", command: consumer("old") });
-  leader.host.flush();
+  const leader = new Leader({ voters: 3 });
+  leader.send(create);
+  leader.send(append());
+  leader.send({ kind: "command", command: consumer("old") });
+  leader.flush();
   leader.acknowledge(0, false, storageBytes);
   return leader;
 }
 
 /** The answer once node 2 has accepted all, and is still as large. */
 function answerOf(leader: Leader, command: Command, storageBytes: number): Answer | undefined {
-  const answers = leader.ask({ kind: "command", command });
-  leader.host.flush();
+  const answers = leader.send({ kind: "command", command });
+  leader.flush();
   leader.acknowledge(9, false, storageBytes);
-  leader.host.flush();
+  leader.flush();
   return answers[0];
 }
 
@@ -43,7 +43,7 @@ describe("while the storage of a follower is full, the leader", () => {
     ["a new consumer", consumer("new")],
   ])("refuses %s, at once", (_, command) => {
     const leader = leaderBeside(highWaterMark + 1);
-    expect(leader.ask({ kind: "command", command })).toMatchObject([full]);
+    expect(leader.send({ kind: "command", command })).toMatchObject([full]);
     expect(leader.node.measures?.storageIsFull).toBe(true);
   });
 
@@ -92,16 +92,16 @@ describe("while the storage of a follower is full, the leader", () => {
 
   it("takes records again once there is room for more than one, and not before", () => {
     const leader = leaderBeside(highWaterMark + 1);
-    expect(leader.ask(append())).toMatchObject([full]);
+    expect(leader.send(append())).toMatchObject([full]);
     leader.acknowledge(0, false, highWaterMark - 1_000_000);
-    expect(leader.ask(append())).toMatchObject([full]);
+    expect(leader.send(append())).toMatchObject([full]);
     leader.acknowledge(0, false, highWaterMark - 50_000_000);
-    expect(leader.ask(append())).toEqual([]);
+    expect(leader.send(append())).toEqual([]);
   });
 });
 
 it("a follower that can't be reached does not keep the others from taking records", () => {
   const leader = leaderBeside(highWaterMark + 1);
   leader.node.unreachable(2);
-  expect(leader.ask(append())).toEqual([]);
+  expect(leader.send(append())).toEqual([]);
 });

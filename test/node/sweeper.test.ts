@@ -16,21 +16,21 @@ const told = (name: string, parts: Partial<Settings>): Request => ({
 const keeping = (records: number) => ({ retention: { ...keepAll, records } });
 const append = (name: string): Request => ({ kind: "command", command: appendTo(name, { count: 4 }) });
 
-const incarnationOf = ({ host }: Leader, name: string): Incarnation | null =>
-  host.storage.view(toIndex(1_000_000)).incarnation(name);
+const incarnationOf = ({ machine }: Leader, name: string): Incarnation | null =>
+  machine.storage.view(toIndex(1_000_000)).incarnation(name);
 
 it("a leader trims what retention does not keep, with its next alarms", () => {
-  const leader = new Leader([1]);
-  leader.ask(told("a", keeping(3)));
-  leader.ask(append("a"));
+  const leader = new Leader();
+  leader.send(told("a", keeping(3)));
+  leader.send(append("a"));
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(0);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(1);
 });
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
-  const leader = new Leader([1]);
-  leader.ask(told("a", { ttlS: 2 }));
+  const leader = new Leader();
+  leader.send(told("a", { ttlS: 2 }));
   leader.fireAlarm(1_000);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
@@ -39,14 +39,14 @@ it("a leader deletes a log when its time is over, and it is asked for nothing", 
 });
 
 it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () => {
-  const leader = new Leader([1]);
+  const leader = new Leader();
   leader.fireAlarm(1_000);
-  expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
-  leader.ask(told("a", { ttlS: 1 }));
-  leader.host.flush();
+  expect(leader.machine.alarm.at).toBe(leader.machine.now() + 1_000);
+  leader.send(told("a", { ttlS: 1 }));
+  leader.flush();
   leader.fireAlarm(1_100);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true });
-  expect(leader.host.alarmAt).toBe(leader.host.now() + 1_000);
+  expect(leader.machine.alarm.at).toBe(leader.machine.now() + 1_000);
 });
 
 it("a leader looks once more before its cluster sleeps, because no alarm fires after work that comes alone", () => {
@@ -64,10 +64,10 @@ it("a leader looks once more before its cluster sleeps, because no alarm fires a
 });
 
 it("every log has its turn, however many there are", () => {
-  const leader = new Leader([1]);
+  const leader = new Leader();
   for (let i = 0; i < 130; i += 1) {
-    leader.run(told(`log-${i}`, keeping(1)));
-    leader.run(append(`log-${i}`));
+    leader.ask(told(`log-${i}`, keeping(1)));
+    leader.ask(append(`log-${i}`));
   }
   const trimmed = () =>
     Array.from({ length: 130 }, (_, i) => incarnationOf(leader, `log-${i}`)?.state.earliest).filter(
@@ -75,7 +75,7 @@ it("every log has its turn, however many there are", () => {
     ).length;
   const counts = [0, 1, 2, 3].map(() => {
     leader.fireAlarm(1_000);
-    leader.host.flush();
+    leader.flush();
     return trimmed();
   });
   expect(counts[0]).toBeLessThanOrEqual(100);
@@ -83,26 +83,26 @@ it("every log has its turn, however many there are", () => {
 });
 
 it("a quiet log has its turn beside more busy ones than one look takes", () => {
-  const leader = new Leader([1]);
+  const leader = new Leader();
   const busy = Array.from({ length: 110 }, (_, i) => `busy-${i}`);
-  leader.run(told("quiet", { ttlS: 5 }));
-  for (const name of busy) leader.run(told(name, keeping(1)));
+  leader.ask(told("quiet", { ttlS: 5 }));
+  for (const name of busy) leader.ask(told(name, keeping(1)));
   for (let seconds = 0; seconds < 12; seconds += 1) {
-    for (const name of busy) leader.run(append(name));
+    for (const name of busy) leader.ask(append(name));
     leader.fireAlarm(1_000);
-    leader.host.flush();
+    leader.flush();
   }
   expect(incarnationOf(leader, "quiet")).toMatchObject({ deleted: true });
 });
 
 it("a node that does not lead writes nothing", () => {
-  const leader = new Leader([1, 2, 3]);
-  leader.ask(told("a", { ttlS: 1 }));
-  const before = leader.host.database.written;
+  const leader = new Leader({ voters: 3 });
+  leader.send(told("a", { ttlS: 1 }));
+  const before = leader.machine.database.written;
   // No answer comes from the others: it steps down before the time is over.
   leader.fireAlarm(1_100);
   leader.fireAlarm(1_100);
   expect(leader.node.status()?.role).not.toBe("leader");
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
-  expect(leader.host.database.written).toBeGreaterThanOrEqual(before);
+  expect(leader.machine.database.written).toBeGreaterThanOrEqual(before);
 });

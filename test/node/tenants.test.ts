@@ -50,21 +50,21 @@ function verdict(answer: Answer | undefined): string | undefined {
 /** A node that leads alone, with the logs "a" and "b". */
 class Shared extends Leader {
   constructor() {
-    super([1], null, roomy);
-    for (const name of [TENANTS_LOG, "b", "a"]) this.send(createCommand(name));
+    super({ options: roomy });
+    for (const name of [TENANTS_LOG, "b", "a"]) this.command(createCommand(name));
   }
 
-  pass(ms: number): void {
+  work(ms: number): void {
     for (let passed = 0; passed < ms; passed += 1) {
-      this.host.pass(1);
-      this.host.flush();
+      this.pass(1);
+      this.flush();
     }
   }
 
-  send(...asked: Parameters<typeof command>): string | undefined {
-    const answers = this.ask(command(...asked));
-    this.host.flush();
-    while (answers.length === 0) this.pass(1);
+  command(...asked: Parameters<typeof command>): string | undefined {
+    const answers = this.send(command(...asked));
+    this.flush();
+    while (answers.length === 0) this.work(1);
     return verdict(answers[0]);
   }
 
@@ -73,12 +73,12 @@ class Shared extends Leader {
   }
 
   usage(prefix: string) {
-    return usageOf({ prefix, after: null }, this.host.storage, this.lastIndex);
+    return usageOf({ prefix, after: null }, this.machine.storage, this.lastIndex);
   }
 
   flood(request: Request, count: number, timeoutMs = 60_000): Answer[][] {
-    const answers = Array.from({ length: count }, () => this.ask(request, timeoutMs));
-    this.host.flush();
+    const answers = Array.from({ length: count }, () => this.send(request, timeoutMs));
+    this.flush();
     return answers;
   }
 
@@ -89,10 +89,10 @@ class Shared extends Leader {
 
 it("a snapshot counts towards its tenant's bytes with its size, until it is replaced or deleted", () => {
   const node = new Shared();
-  node.send(appendTo("a", { count: 3 }));
+  node.command(appendTo("a", { count: 3 }));
   const empty = node.usage("a").bytes;
   const save = (before: number, bytes: number) =>
-    node.send(snapshotOf("a", before, "x".repeat(bytes)), "a", { bytes: empty + 10_000 });
+    node.command(snapshotOf("a", before, "x".repeat(bytes)), "a", { bytes: empty + 10_000 });
   expect([save(1, 9_000), save(1, 8_000), save(2, 9_000), save(2, 8_500)]).toEqual([
     "bytes-limit",
     "snapshot",
@@ -100,10 +100,10 @@ it("a snapshot counts towards its tenant's bytes with its size, until it is repl
     "snapshot",
   ]);
   expect(node.usage("a").bytes - empty - ITEM_BYTES).toBeCloseTo(8_540, -2);
-  expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("bytes-limit");
-  node.send({ kind: "metadata", name: "a", key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null });
+  expect(node.command(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("bytes-limit");
+  node.command({ kind: "metadata", name: "a", key: APP_SNAPSHOT_KEY, value: null, expectedVersion: null });
   expect(node.usage("a").bytes).toBe(empty + ITEM_BYTES);
-  expect(node.send(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("consumer");
+  expect(node.command(consumer("a", "c"), "a", { bytes: empty + 10_000 })).toBe("consumer");
 });
 
 describe("the time of a node", () => {
@@ -117,33 +117,33 @@ describe("the time of a node", () => {
     const node = new Shared();
     const answers = node.flood(request, 600);
     for (const tenant of ["b", ""])
-      expect(verdict(node.run(command(appendTo("b"), tenant)))).toBe("appended");
+      expect(verdict(node.ask(command(appendTo("b"), tenant)))).toBe("appended");
     const before = node.workMs("a");
-    node.pass(1_000);
+    node.work(1_000);
     expect(node.workMs("a") - before).toBeCloseTo(1_000 * roomy.tenantQuota, -1);
-    node.pass(5_000);
+    node.work(5_000);
     expect(answers.flat().filter(({ kind }) => kind !== "failure")).toHaveLength(600);
   });
 
   it("is all a tenant's while it is alone, and the owner never waits", () => {
     const node = new Shared();
     expect(node.flood(command(appendTo("a")), 1_000).flat()).toHaveLength(1_000);
-    node.host.pass(10_000);
+    node.pass(10_000);
     node.flood(command(appendTo("a"), "a"), 1_000);
     const before = node.workMs("a");
-    node.pass(1_000);
+    node.work(1_000);
     expect(node.workMs("a") - before).toBeCloseTo(1_000, -1);
   });
 
   it("keeps the order of appends that wait; one whose time is over is refused, never happens, and leaves nothing behind", () => {
     const node = new Shared();
     const waiting = node.flood(command(appendTo("a"), "a"), 300, 1_000);
-    node.pass(5_000);
+    node.work(5_000);
     const answers = waiting.flat();
     const stored = answers.filter((answer) => verdict(answer) === "appended");
     expect(new Set(answers.map(verdict))).toEqual(new Set(["appended", "too-many-requests"]));
     expect(stored).toMatchObject(stored.map((_, start) => ({ outcome: { start } })));
-    expect(node.run(page({ at: "tail" }))).toMatchObject({ result: { tail: stored.length } });
+    expect(node.ask(page({ at: "tail" }))).toMatchObject({ result: { tail: stored.length } });
     expect(node.node.status()?.load).toEqual({
       requests: 0,
       readers: 0,
@@ -156,18 +156,18 @@ describe("the time of a node", () => {
     const node = new Shared();
     for (let at = 0; at < 100; at += 1)
       for (const value of [Uint8Array.of(1), null])
-        node.send({ kind: "metadata", name: "a", key: `c${at}`, value, expectedVersion: null });
+        node.command({ kind: "metadata", name: "a", key: `c${at}`, value, expectedVersion: null });
     const query = { kind: "metadata-list", name: "a", prefix: "c", after: null, limit: 1 } as const;
-    const answer = node.run({ ...page({ at: "tail" }), query, tenant: "a" });
+    const answer = node.ask({ ...page({ at: "tail" }), query, tenant: "a" });
     expect(answer).toMatchObject({ result: { entries: [] } });
     expect(node.workMs("a")).toBeGreaterThan(9);
   });
 
   it("is charged for the search that a read of a deleted log makes among its forks", () => {
     const node = new Shared();
-    node.send(forkOf("a", "a2"));
-    node.send({ kind: "delete", name: "a" });
-    expect(node.run({ ...page({ at: "tail" }), tenant: "a" })).toMatchObject({
+    node.command(forkOf("a", "a2"));
+    node.command({ kind: "delete", name: "a" });
+    expect(node.ask({ ...page({ at: "tail" }), tenant: "a" })).toMatchObject({
       result: { kind: "log-gone" },
     });
     expect(node.workMs("a")).toBeGreaterThan(6);
@@ -176,26 +176,26 @@ describe("the time of a node", () => {
   it("is not used up by one append that many long polls wait for", () => {
     const node = new Shared();
     const polls = node.flood({ ...page({ at: "tail" }, 30_000), tenant: "a" }, 100);
-    node.send(appendTo("a", { bytes: 500_000 }));
+    node.command(appendTo("a", { bytes: 500_000 }));
     expect(polls.flat().length).toBeLessThan(30);
-    node.pass(4_000);
+    node.work(4_000);
     expect(polls.flat()).toMatchObject(polls.map(() => ({ result: { next: 1 } })));
   });
 
   it("goes to a tenant's live readers by its quota: another tenant's live reader does not wait behind them, and one that left gets nothing", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
-    const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
+    const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);
     const listen = (tenant: string): Listener => Object.assign(new Listener(node.lastIndex), { tenant });
     const [many, leaving, other] = [Array.from({ length: 200 }, () => listen("a")), listen("a"), listen("b")];
-    node.send(appendTo("a", { bytes: 500_000 }));
+    node.command(appendTo("a", { bytes: 500_000 }));
     for (const listener of [...many, leaving, other]) fanOut.join(listener);
     fanOut.settled();
-    node.pass(5);
+    node.work(5);
     expect(other.seqs).toEqual([0]);
     expect(many.flatMap(({ seqs }) => seqs).length).toBeLessThan(50);
     fanOut.leave(leaving);
-    node.pass(5_000);
+    node.work(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
     expect(leaving.seqs).toEqual([]);
   });
@@ -203,7 +203,7 @@ describe("the time of a node", () => {
   it("is not asked for again, at each commit, for live readers that wait for it", () => {
     const node = new Shared();
     const bounds = { pageRecords: 10, pageBytes: 65_536, roundBytes: 8_388_608, stallMs: 30_000 };
-    const fanOut = new FanOut(() => node.node.replica, node.host, bounds);
+    const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);
     const many = Array.from({ length: 200 }, () =>
       Object.assign(new Listener(node.lastIndex), { tenant: "a" }),
     );
@@ -211,10 +211,10 @@ describe("the time of a node", () => {
     for (const listener of many) fanOut.join(listener);
     fanOut.settled();
     using asked = vi.spyOn(RateLimiter.prototype, "mustWait");
-    node.send(appendTo("a"));
+    node.command(appendTo("a"));
     fanOut.settled();
     expect(asked.mock.calls.filter(([tenant]) => tenant === "a")).toEqual([]);
-    node.pass(5_000);
+    node.work(5_000);
     expect(many.map(({ seqs }) => seqs)).toEqual(many.map(() => [0]));
   });
 });
@@ -222,33 +222,33 @@ describe("the time of a node", () => {
 describe("the limits of a tenant", () => {
   it("hold for longer prefixes together, and for no other token, until they are lifted", () => {
     const node = new Shared();
-    expect(node.send(createCommand("a/x/1"), "a/x/")).toBe("created");
-    node.send(limitOf("a/", { logs: 2 }));
-    expect(node.send(createCommand("a/y/1"), "a/y/")).toBe("created");
-    expect(node.send(createCommand("a/x/2"), "a/x/", { logs: 100 })).toBe("logs-limit");
-    expect(node.send(createCommand("a/x/1"), "a/x/")).toBe("created");
-    expect([node.send(createCommand("b/1"), "b/"), node.send(createCommand("a/z"))]).toEqual([
+    expect(node.command(createCommand("a/x/1"), "a/x/")).toBe("created");
+    node.command(limitOf("a/", { logs: 2 }));
+    expect(node.command(createCommand("a/y/1"), "a/y/")).toBe("created");
+    expect(node.command(createCommand("a/x/2"), "a/x/", { logs: 100 })).toBe("logs-limit");
+    expect(node.command(createCommand("a/x/1"), "a/x/")).toBe("created");
+    expect([node.command(createCommand("b/1"), "b/"), node.command(createCommand("a/z"))]).toEqual([
       "created",
       "created",
     ]);
-    node.send(limitOf("a/", {}));
-    expect(node.send(createCommand("a/x/2"), "a/x/")).toBe("created");
+    node.command(limitOf("a/", {}));
+    expect(node.command(createCommand("a/x/2"), "a/x/")).toBe("created");
   });
 
   it("count a log that an append creates, and see the room that a deletion makes", () => {
     const node = new Shared();
-    const append = (name: string) => node.send(appendTo(name, { creates: "typed" }), "n/", { logs: 1 });
+    const append = (name: string) => node.command(appendTo(name, { creates: "typed" }), "n/", { logs: 1 });
     expect(["n/1", "n/2", "n/1"].map(append)).toEqual(["appended", "logs-limit", "appended"]);
-    node.send({ kind: "delete", name: "n/1" });
+    node.command({ kind: "delete", name: "n/1" });
     expect(append("n/2")).toBe("appended");
   });
 
   it("let the appends of one second come at once, and answer a retry of a stored batch", () => {
     const node = new Shared();
     const append = (seq: number) =>
-      node.send(appendTo("a", { producer: { id: "p", epoch: 0, seq } }), "a", { appendsPerSecond: 2 });
+      node.command(appendTo("a", { producer: { id: "p", epoch: 0, seq } }), "a", { appendsPerSecond: 2 });
     expect([0, 1, 2, 1].map(append)).toEqual(["appended", "appended", "appends-limit", "appended"]);
-    node.pass(500);
+    node.work(500);
     expect([2, 3].map(append)).toEqual(["appended", "appends-limit"]);
   });
 
@@ -263,8 +263,8 @@ describe("the limits of a tenant", () => {
 
   it("refuse a new consumer, and let one that exists move", () => {
     const node = new Shared();
-    node.send(consumer("a", "old"));
-    expect(["new", "old"].map((id) => node.send(consumer("a", id), "a", { bytes: 0 }))).toEqual([
+    node.command(consumer("a", "old"));
+    expect(["new", "old"].map((id) => node.command(consumer("a", id), "a", { bytes: 0 }))).toEqual([
       "bytes-limit",
       "consumer",
     ]);
@@ -274,64 +274,64 @@ describe("the limits of a tenant", () => {
     const node = new Shared();
     const batch = appendTo("a", { bytes: 5_000 });
     for (const step of [batch, batch, forkOf("a", "a2"), { kind: "delete", name: "a" } as const])
-      node.send(step);
+      node.command(step);
     expect(node.usage("a")).toMatchObject({ logs: 1, bytes: 2 * ITEM_BYTES + 2 * batch.records.length });
-    node.send({ kind: "trim", name: "a2", before: 1 });
+    node.command({ kind: "trim", name: "a2", before: 1 });
     expect(node.usage("a").bytes).toBe(2 * ITEM_BYTES + batch.records.length);
-    node.send({ kind: "delete", name: "a2" });
+    node.command({ kind: "delete", name: "a2" });
     expect(node.usage("a")).toMatchObject({ logs: 0, bytes: 2 * ITEM_BYTES });
   });
 
   it("count the consumers of a deleted log as long as a fork keeps their rows", () => {
     const node = new Shared();
-    for (const step of [appendTo("a"), consumer("a", "c"), forkOf("a", "a2")]) node.send(step);
+    for (const step of [appendTo("a"), consumer("a", "c"), forkOf("a", "a2")]) node.command(step);
     const { bytes } = node.usage("a");
-    node.send({ kind: "delete", name: "a" });
+    node.command({ kind: "delete", name: "a" });
     expect(node.usage("a").bytes).toBe(bytes);
-    node.send({ kind: "delete", name: "a2" });
+    node.command({ kind: "delete", name: "a2" });
     expect(node.usage("a").bytes).toBe(2 * ITEM_BYTES);
   });
 
   it("give back what retention trims", () => {
     const node = new Shared();
     const retention = { ageMs: 1_000, bytes: null, records: null };
-    node.send(createCommand("c", { settings: { ...plainSettings, retention } }));
-    const append = () => node.send(appendTo("c", { bytes: 5_000 }), "c", { bytes: 8_000 });
+    node.command(createCommand("c", { settings: { ...plainSettings, retention } }));
+    const append = () => node.command(appendTo("c", { bytes: 5_000 }), "c", { bytes: 8_000 });
     expect([append(), append()]).toEqual(["appended", "bytes-limit"]);
     for (let second = 0; second < 5; second += 1) {
       node.fireAlarm(1_000);
-      node.host.flush();
+      node.flush();
     }
     expect(append()).toBe("appended");
   });
 
   it("count many logs in parts, also those that are made meanwhile, and serve others in between", () => {
     const node = new Shared();
-    for (let at = 0; at < 600; at += 1) node.send(createCommand(`m/${at}`));
-    const waiting = node.ask(command(createCommand("m/last"), "m/", { logs: 603 }));
-    for (const name of ["m/00", "m/z"]) expect(node.send(createCommand(name))).toBe("created");
+    for (let at = 0; at < 600; at += 1) node.command(createCommand(`m/${at}`));
+    const waiting = node.send(command(createCommand("m/last"), "m/", { logs: 603 }));
+    for (const name of ["m/00", "m/z"]) expect(node.command(createCommand(name))).toBe("created");
     expect(waiting).toEqual([]);
-    node.pass(10);
+    node.work(10);
     expect(waiting.map(verdict)).toEqual(["created"]);
-    expect(node.send(createCommand("m/more"), "m/", { logs: 603 })).toBe("logs-limit");
+    expect(node.command(createCommand("m/more"), "m/", { logs: 603 })).toBe("logs-limit");
   });
 
   it("see what was freed before a request came, and stop counting although more is freed all the time", () => {
     const node = new Shared();
-    for (let at = 0; at < 600; at += 1) node.send(createCommand(`m/${at}`));
-    node.send(limitOf("m/", { logs: 600 }));
-    const create = (name: string) => node.ask(command(createCommand(name), "m/", { logs: 600 }));
+    for (let at = 0; at < 600; at += 1) node.command(createCommand(`m/${at}`));
+    node.command(limitOf("m/", { logs: 600 }));
+    const create = (name: string) => node.send(command(createCommand(name), "m/", { logs: 600 }));
     const first = create("m/x");
-    node.send({ kind: "delete", name: "m/0" });
-    node.send({ kind: "delete", name: "m/1" });
+    node.command({ kind: "delete", name: "m/0" });
+    node.command({ kind: "delete", name: "m/1" });
     const second = create("m/y");
-    node.pass(50);
+    node.work(50);
     expect([first.length, second.map(verdict)]).toEqual([1, ["created"]]);
-    node.send(createCommand("m/full"));
+    node.command(createCommand("m/full"));
     const third = create("m/z");
     for (let at = 0; at < 20; at += 1) {
-      node.send(createCommand(`m/new-${at}`));
-      node.pass(1);
+      node.command(createCommand(`m/new-${at}`));
+      node.work(1);
     }
     expect(third.map(verdict)).toEqual(["logs-limit"]);
   });
@@ -349,10 +349,10 @@ describe("the limits of a tenant", () => {
     const steps = fc.array(fc.tuple(step, fc.constantFrom("t/", "t/", "")), { minLength: 40, maxLength: 60 });
     const holds = fc.property(steps, (all) => {
       const node = new Shared();
-      node.send(limitOf("t/", { bytes: 8_000 }));
+      node.command(limitOf("t/", { bytes: 8_000 }));
       for (const [sent, tenant] of all) {
         const { bytes } = node.usage("t/");
-        const got = node.send(sent, tenant);
+        const got = node.command(sent, tenant);
         if (sent.kind !== "append" || tenant === "" || got?.startsWith("log-")) continue;
         expect(got).toBe(bytes + sent.records.length > 8_000 ? "bytes-limit" : "appended");
       }
@@ -362,10 +362,14 @@ describe("the limits of a tenant", () => {
 
   it("are not brought back by a late command", () => {
     const node = new Shared();
-    const late = { kind: "command", command: limitOf("a", { logs: 0 }), beganAt: node.host.now() } as const;
-    node.pass(10);
-    node.send(limitOf("a", {}));
-    expect(verdict(node.run(late))).toBe("overtaken");
+    const late = {
+      kind: "command",
+      command: limitOf("a", { logs: 0 }),
+      beganAt: node.machine.now(),
+    } as const;
+    node.work(10);
+    node.command(limitOf("a", {}));
+    expect(verdict(node.ask(late))).toBe("overtaken");
   });
 
   it("hold through a follower, and count what was added while another node led", () => {
@@ -395,17 +399,17 @@ it("a log forgets its deleted forks, but for one that another fork still needs",
   const source = node.lastIndex;
   const remove = (name: string): Command => ({ kind: "delete", name });
   const forksAfter = (...steps: readonly Command[]) => {
-    for (const step of steps) node.send(step);
+    for (const step of steps) node.command(step);
     for (let second = 0; second < 60; second += 1) {
       node.fireAlarm(1_000);
-      node.host.flush();
+      node.flush();
     }
-    return node.host.storage.view(node.lastIndex).forksOf(source);
+    return node.machine.storage.view(node.lastIndex).forksOf(source);
   };
   const forks = [forkOf("a", "x"), forkOf("a", "y"), forkOf("y", "z")];
   expect(forksAfter(appendTo("a"), ...forks, ...["x", "y", "a"].map(remove))).toHaveLength(1);
   const read = page({ at: "earliest" });
-  expect(node.run({ ...read, query: { ...read.query, name: "z" } } as Request)).toMatchObject({
+  expect(node.ask({ ...read, query: { ...read.query, name: "z" } } as Request)).toMatchObject({
     result: { next: 1 },
   });
   expect(forksAfter(remove("z"))).toEqual([]);
@@ -417,10 +421,10 @@ describe("many forks at the end of a long chain", () => {
   /** `before`: where the first log is trimmed. */
   function family(before: number) {
     const node = new Shared();
-    for (const step of [createCommand("f/0"), appendTo("f/0", { count: 2 })]) node.send(step);
-    node.send({ kind: "trim", name: "f/0", before });
+    for (const step of [createCommand("f/0"), appendTo("f/0", { count: 2 })]) node.command(step);
+    node.command({ kind: "trim", name: "f/0", before });
     for (let at = 1; at < depth + width; at += 1)
-      node.send(forkOf(`f/${Math.min(at, depth) - 1}`, `f/${at}`));
+      node.command(forkOf(`f/${Math.min(at, depth) - 1}`, `f/${at}`));
     const looks = vi.spyOn(SqliteView.prototype, "forksOf");
     onTestFinished(() => looks.mockRestore());
     return { node, looks: () => looks.mock.calls.length };
@@ -440,10 +444,10 @@ describe("many forks at the end of a long chain", () => {
 
   it.each([1, depth + width])("are not looked at for each source when %i logs are deleted", (count) => {
     const { node, looks } = family(1);
-    for (let at = 1; at <= count; at += 1) node.send({ kind: "delete", name: `f/${depth + width - at}` });
+    for (let at = 1; at <= count; at += 1) node.command({ kind: "delete", name: `f/${depth + width - at}` });
     for (let second = 0; second < 60; second += 1) {
       node.fireAlarm(1_000);
-      node.host.flush();
+      node.flush();
     }
     expect(looks()).toBeGreaterThan(0);
     expect(looks()).toBeLessThan(5 * (depth + width));
@@ -455,13 +459,13 @@ describe("an alias", () => {
 
   it("counts towards the bytes of the tenant whose prefix its name has, and is refused at the limit", () => {
     const node = new Shared();
-    node.send(createCommand(ALIASES_LOG));
-    node.send(limitOf("t/", { bytes: 2 * ITEM_BYTES }));
-    node.send(alias("u/1"));
-    const verdicts = ["t/1", "t/2", "t/3"].map((name) => node.send(alias(name), "t/"));
+    node.command(createCommand(ALIASES_LOG));
+    node.command(limitOf("t/", { bytes: 2 * ITEM_BYTES }));
+    node.command(alias("u/1"));
+    const verdicts = ["t/1", "t/2", "t/3"].map((name) => node.command(alias(name), "t/"));
     expect(verdicts.map((one) => one === "bytes-limit")).toEqual([false, false, true]);
     expect(node.usage("t/")).toMatchObject({ logs: 0, bytes: 2 * ITEM_BYTES });
-    expect(node.send(createCommand("t/4"), "t/")).toBe("bytes-limit");
+    expect(node.command(createCommand("t/4"), "t/")).toBe("bytes-limit");
   });
 
   it.each([
@@ -470,18 +474,18 @@ describe("an alias", () => {
     ["both", 510, 520],
   ])("is counted once if the %s don't fit into one part", (_, aliases, logs) => {
     const node = new Shared();
-    node.send(createCommand(ALIASES_LOG));
+    node.command(createCommand(ALIASES_LOG));
     // Both kinds of names spread over the same range, so each has names on both sides of the split point.
     const names = (count: number, end: string) =>
       Array.from(
         { length: count },
         (_, at) => `t/${String(Math.floor((at * 999) / (count - 1))).padStart(3, "0")}${end}`,
       );
-    for (const name of names(aliases, "a")) node.ask(command(alias(name)));
-    for (const name of names(logs, "b")) node.ask(command(createCommand(name)));
-    node.pass(10);
+    for (const name of names(aliases, "a")) node.send(command(alias(name)));
+    for (const name of names(logs, "b")) node.send(command(createCommand(name)));
+    node.work(10);
     const first = node.usage("t/");
-    const second = usageOf({ prefix: "t/", after: first.next }, node.host.storage, node.lastIndex);
+    const second = usageOf({ prefix: "t/", after: first.next }, node.machine.storage, node.lastIndex);
     expect([first.next === null, second.next]).toEqual([false, null]);
     expect([first.logs + second.logs, first.bytes + second.bytes]).toEqual([
       logs,

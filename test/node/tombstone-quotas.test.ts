@@ -3,9 +3,8 @@ import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { ITEM_BYTES, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { Node } from "../../src/node/node.ts";
 import { usageOf } from "../../src/node/requests/quotas.ts";
-import { Leader, options } from "./leader.ts";
+import { Leader } from "./leader.ts";
 import { appendTo, everything } from "./storage/fixture.ts";
 
 const quotaBytes = 20 * ITEM_BYTES;
@@ -15,14 +14,14 @@ class Limited extends Leader {
   tail = 0;
 
   constructor() {
-    super([1]);
-    this.send(createCommand("a"));
+    super();
+    this.command(createCommand("a"));
   }
 
   /** Returns the reason of a failure, or "done". */
-  send(command: Command): string {
-    this.host.pass(100);
-    const answer = this.run({
+  command(command: Command): string {
+    this.pass(100);
+    const answer = this.ask({
       kind: "command",
       command,
       tenant: "a",
@@ -36,34 +35,34 @@ class Limited extends Leader {
   collect(): void {
     for (let alarms = 0; alarms < 3; alarms += 1) {
       this.fireAlarm(10_000);
-      this.host.flush();
+      this.flush();
     }
   }
 
   /** Appends a record as a producer, and trims it. */
   produce(id = `${this.tail}`.padStart(255, "0"), seq = 0): string {
-    const verdict = this.send(appendTo("a", { producer: { id, epoch: 0, seq } }));
+    const verdict = this.command(appendTo("a", { producer: { id, epoch: 0, seq } }));
     if (verdict !== "done") return verdict;
     this.tail += 1;
-    this.send({ kind: "trim", name: "a", before: this.tail });
+    this.command({ kind: "trim", name: "a", before: this.tail });
     this.collect();
     return verdict;
   }
 
   get usedBytes(): number {
-    return usageOf({ prefix: "a", after: null }, this.host.storage, everything).bytes;
+    return usageOf({ prefix: "a", after: null }, this.machine.storage, everything).bytes;
   }
 }
 
 describe("producers whose records are trimmed", () => {
   function filled(): Limited {
     const node = new Limited();
-    const empty = node.host.storage.size();
+    const empty = node.machine.storage.size();
     for (let round = 0; round < 100; round += 1) node.produce();
-    node.node = new Node(node.host, options);
+    node.restart();
     node.collect();
     expect(node.produce()).toBe("bytes-limit");
-    expect(node.host.storage.size() - empty).toBeLessThan(2 * quotaBytes);
+    expect(node.machine.storage.size() - empty).toBeLessThan(2 * quotaBytes);
     return node;
   }
 
@@ -73,10 +72,10 @@ describe("producers whose records are trimmed", () => {
     "count until they are forgotten, and %s collects them",
     (way) => {
       const node = filled();
-      if (way === "retention") node.send(createCommand("a", { existing: "set", settings }));
+      if (way === "retention") node.command(createCommand("a", { existing: "set", settings }));
       const usedAfter = (ms: number): number => {
-        node.host.pass(ms);
-        if (way !== "retention") node.send({ kind: "trim", name: "a", before: 0 });
+        node.pass(ms);
+        if (way !== "retention") node.command({ kind: "trim", name: "a", before: 0 });
         expect(node.produce()).toBe("bytes-limit");
         node.collect();
         return node.usedBytes;
@@ -89,7 +88,7 @@ describe("producers whose records are trimmed", () => {
 
   it("count no more once their log is deleted", () => {
     const node = filled();
-    node.send({ kind: "delete", name: "a" });
+    node.command({ kind: "delete", name: "a" });
     expect(node.usedBytes).toBe(ITEM_BYTES);
   });
 

@@ -6,7 +6,7 @@ import type { Request } from "../../src/protocol/transport/requests.ts";
 import { append, create, Leader } from "./leader.ts";
 
 // The program of these tests is a later one, whose deletions need a second format.
-vi.mock("../../src/core/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
+vi.mock("../../src/core/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
 vi.mock("../../src/core/log/format-of.ts", () => ({
   formatOf: ({ kind }: LogEntry) => (kind === "delete" ? 2 : 1),
 }));
@@ -22,31 +22,31 @@ function hearThird(leader: Leader, format: number): void {
 
 describe("while a node knows only the first format,", () => {
   it("a command that needs the second is refused, and taken once the node knows it", () => {
-    const leader = new Leader([1, 2, 3]);
-    leader.run(create);
+    const leader = new Leader({ voters: 3 });
+    leader.ask(create);
     leader.acknowledge();
     hearThird(leader, FIRST_FORMAT);
     const before = leader.node.status()?.lastIndex;
     const refused = { kind: "failure", reason: "upgrade-in-progress" };
-    expect(leader.ask(deletion)).toMatchObject([refused]);
+    expect(leader.send(deletion)).toMatchObject([refused]);
     expect(leader.node.status()?.lastIndex).toBe(before);
 
     hearThird(leader, NEWEST_FORMAT);
-    const deleted = leader.ask(deletion);
-    leader.host.flush();
+    const deleted = leader.send(deletion);
+    leader.flush();
     leader.acknowledge();
     expect(deleted).toMatchObject([{ kind: "outcome", outcome: { kind: "deleted" } }]);
     expect(leader.node.status()?.configuration.format).toBe(NEWEST_FORMAT);
   });
 
   it("all that it knows goes on", () => {
-    const leader = new Leader([1, 2, 3]);
+    const leader = new Leader({ voters: 3 });
     leader.acknowledge();
     hearThird(leader, FIRST_FORMAT);
-    const answers = [create, append()].map((request) => leader.ask(request));
-    leader.host.flush();
+    const answers = [create, append()].map((request) => leader.send(request));
+    leader.flush();
     leader.acknowledge();
-    leader.host.flush();
+    leader.flush();
     leader.acknowledge();
     expect(answers).toMatchObject([[{ kind: "outcome" }], [{ kind: "outcome" }]]);
     expect(leader.node.status()?.configuration.format).toBe(FIRST_FORMAT);

@@ -22,23 +22,23 @@ function verdict(answer: Answer | undefined): string | undefined {
 /** A node with the log "a". Each command takes a moment to reach it. */
 class Distant extends Leader {
   constructor() {
-    super([1]);
-    this.send(createCommand("a"));
+    super();
+    this.command(createCommand("a"));
   }
 
-  override run(request: Request): Answer | undefined {
-    this.host.pass(5);
-    return super.run(request);
+  override ask(request: Request): Answer | undefined {
+    this.pass(5);
+    return super.ask(request);
   }
 
-  send(command: Command, beganAt = this.host.now()): string | undefined {
-    return verdict(this.run({ kind: "command", command, beganAt }));
+  command(command: Command, beganAt = this.machine.now()): string | undefined {
+    return verdict(this.ask({ kind: "command", command, beganAt }));
   }
 
   /** Sends batches whose requests begin together. */
   pipeline(...seqs: readonly number[]): ReadonlySet<string | undefined> {
-    const beganAt = this.host.now();
-    return new Set(seqs.map((seq) => this.send(batch(seq), beganAt)));
+    const beganAt = this.machine.now();
+    return new Set(seqs.map((seq) => this.command(batch(seq), beganAt)));
   }
 }
 
@@ -46,12 +46,12 @@ const allAppended = new Set(["appended"]);
 
 const waysToForget: Readonly<Record<string, (node: Distant) => void>> = {
   "trimmed a week ago": (node) => {
-    node.send({ kind: "trim", name: "a", before: 2 });
-    node.host.pass(PRODUCER_MEMORY_MS);
+    node.command({ kind: "trim", name: "a", before: 2 });
+    node.pass(PRODUCER_MEMORY_MS);
   },
   "deleted and created again": (node) => {
-    node.send({ kind: "delete", name: "a" });
-    node.send(createCommand("a"));
+    node.command({ kind: "delete", name: "a" });
+    node.command(createCommand("a"));
   },
 };
 
@@ -67,16 +67,16 @@ describe.each(Object.entries(waysToForget))("a log that was %s", (_, forget) => 
     "refuses a late $kind from before its producer began again in the same epoch",
     (late) => {
       const node = forgetful();
-      const beganAt = node.host.now();
-      expect(node.send(late)).toBe("producer-sequence-gap");
-      expect([node.send(batch(0)), node.send(batch(1))]).toEqual(["appended", "appended"]);
-      expect([node.send(late, beganAt), node.send(batch(2))]).toEqual(["overtaken", "appended"]);
+      const beganAt = node.machine.now();
+      expect(node.command(late)).toBe("producer-sequence-gap");
+      expect([node.command(batch(0)), node.command(batch(1))]).toEqual(["appended", "appended"]);
+      expect([node.command(late, beganAt), node.command(batch(2))]).toEqual(["overtaken", "appended"]);
     },
   );
 
   it("takes the pipelined batches of a producer that it knows, without a read for each", () => {
     const node = forgetful();
-    node.send(batch(0));
+    node.command(batch(0));
     expect(node.pipeline(1, 2)).toEqual(allAppended);
     const reads = vi.spyOn(SqliteView.prototype, "batchStoredBy");
     expect(node.pipeline(3, 4, 5)).toEqual(allAppended);
@@ -87,9 +87,9 @@ describe.each(Object.entries(waysToForget))("a log that was %s", (_, forget) => 
   it("takes the batches that a session sends right behind the first one", async () => {
     const node = forgetful();
     const askable = {
-      now: () => node.host.now(),
+      now: () => node.machine.now(),
       pause: async () => {},
-      ask: (request: Request) => Promise.resolve().then(() => node.run(request)),
+      ask: (request: Request) => Promise.resolve().then(() => node.ask(request)),
     };
     const appends = new AppendQueue(askable as unknown as AskableNode);
     const answers = await Promise.all([0, 1, 2].map((seq) => appends.append(batch(seq))));

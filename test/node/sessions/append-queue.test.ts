@@ -13,7 +13,7 @@ import type {
   OutcomeAnswer,
   Request,
 } from "../../../src/protocol/transport/requests.ts";
-import { FakeHost } from "../fake-host.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { settled } from "./scene.ts";
 
@@ -30,7 +30,7 @@ const refused: OutcomeAnswer = {
 
 /** A node that answers when the test says so. */
 class SlowNode implements AskableNode {
-  readonly host = new FakeHost();
+  readonly clock = new ScriptedCluster({ regions: [] });
   /** The numbers of records of the appends that each request asks for. */
   readonly asked: number[][] = [];
   readonly beganAt: CommandsRequest["beganAt"][] = [];
@@ -48,11 +48,11 @@ class SlowNode implements AskableNode {
   };
 
   pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.host.after(ms, resolve));
+    return this.clock.world.sleep(ms);
   }
 
   now(): number {
-    return this.host.now();
+    return this.clock.now;
   }
 
   /** Answers the oldest request, one answer each. */
@@ -73,7 +73,7 @@ class SlowNode implements AskableNode {
   }
 
   async pass(ms: number): Promise<void> {
-    this.host.pass(ms);
+    this.clock.pass(ms);
     await settled();
   }
 }

@@ -7,10 +7,10 @@ import { Leader } from "../leader.ts";
 import { appendTo } from "../storage/fixture.ts";
 
 function pageOf(count: number): PageResult {
-  const leader = new Leader([1]);
-  leader.host.flush();
-  leader.run({ kind: "command", command: createCommand("a") });
-  leader.run({ kind: "command", command: appendTo("a", { count }) });
+  const leader = new Leader();
+  leader.flush();
+  leader.ask({ kind: "command", command: createCommand("a") });
+  leader.ask({ kind: "command", command: appendTo("a", { count }) });
   const range = {
     name: "a",
     from: { at: "earliest" },

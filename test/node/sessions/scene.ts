@@ -57,8 +57,8 @@ export class FakeWire implements Wire {
 
 /** A node that leads alone, and sessions at it. */
 export class Scene implements SessionNode {
-  readonly leader = new Leader([1]);
-  readonly fanOut = new FanOut(() => this.leader.node.replica, this.leader.host, {
+  readonly leader = new Leader();
+  readonly fanOut = new FanOut(() => this.leader.node.replica, this.leader.machine, {
     pageRecords: 10,
     pageBytes: 10_000,
     roundBytes: 100_000,
@@ -66,7 +66,7 @@ export class Scene implements SessionNode {
   });
   readonly readerPermits = new PermitPool(100);
   readonly appendPermits = new PermitPool(8_388_608);
-  readonly unread = new Unread<FakeBuffer>(this.leader.host, ({ isReleased }) => isReleased);
+  readonly unread = new Unread<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
   readonly firstSlot = 0;
   readonly lastCall = { ms: 0 };
   readonly logged: object[] = [];
@@ -76,7 +76,7 @@ export class Scene implements SessionNode {
   instead: (request: Request) => Promise<Answer> | null = () => null;
 
   constructor() {
-    this.leader.host.flush();
+    this.leader.flush();
     this.run(createCommand("a"));
   }
 
@@ -88,16 +88,16 @@ export class Scene implements SessionNode {
   #askLeader(request: Request): Promise<Answer> {
     return new Promise((resolve) => {
       this.leader.node.request(request, 5_000, true, resolve);
-      this.leader.host.flush();
+      this.leader.flush();
     });
   }
 
   readonly pause = (ms: number): Promise<void> =>
     new Promise((resolve) => {
-      this.leader.host.after(ms, resolve);
+      this.leader.machine.after(ms, resolve);
     });
 
-  readonly now = (): number => this.leader.host.now();
+  readonly now = (): number => this.leader.machine.now();
 
   charge(tenant: string, ms: number): void {
     this.leader.node.replica?.limiter.charge(tenant, ms);
@@ -113,12 +113,12 @@ export class Scene implements SessionNode {
   }
 
   run(command: Command): void {
-    this.guard(() => this.leader.run({ kind: "command", command }));
+    this.guard(() => this.leader.ask({ kind: "command", command }));
   }
 
   /** Time passes: rounds that are due take place. */
   pass(ms = 1_000): void {
-    this.leader.host.pass(ms);
+    this.leader.pass(ms);
   }
 
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {

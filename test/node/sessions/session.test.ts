@@ -664,7 +664,7 @@ describe("a socket that is one live reader", () => {
     scene.run(appendTo("a", { count: 2 }));
     scene.run({ kind: "close", name: "a", producer: null });
     scene.pass();
-    const timestamp = scene.leader.host.now() - 1_000;
+    const timestamp = scene.leader.machine.now() - 1_000;
     const event = (seq: number) =>
       `id: ${seq + 1}\nevent: record\ndata: {"seq":${seq},"timestamp":${timestamp},"headers":{},"base64":"AAAAAA=="}\n\n`;
     expect(wire.said).toEqual([event(0) + event(1)]);

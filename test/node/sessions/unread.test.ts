@@ -100,7 +100,7 @@ describe("unread bytes", () => {
   });
 
   test("are not counted by a runtime without bufferedAmount", () => {
-    const unread = new Unread(scene.leader.host, () => false);
+    const unread = new Unread(scene.leader.machine, () => false);
     unread.send({ send: () => {}, addEventListener: () => {} }, "a", "x");
     expect(unread.hasRoomForRecords("a")).toBe(true);
   });

@@ -33,6 +33,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   archive: ObjectStore | null;
   readonly clock: WallClock;
   readonly alarm: Alarm;
+  readonly gate: OutputGate;
   readonly trace: RaftTrace | null;
   /** Counts the instances of the object in memory. */
   instance = 0;
@@ -41,7 +42,6 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   protected node: Node | null = null;
   protected readonly haunting: Haunting;
   readonly #world: Surroundings;
-  readonly #gate: OutputGate;
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
 
@@ -53,7 +53,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.faults = new DiskFaults(world);
     this.disk = createDisk(this.faults);
     this.haunting = new Haunting(world);
-    this.#gate = new OutputGate(this.disk, world, (done) => this.step(done));
+    this.gate = new OutputGate(this.disk, world, (done) => this.step(done));
     this.alarm = new Alarm(world, this.clock, () => this.#fire());
     this.#nodeAlarm = this.#loadAlarm();
     const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
@@ -92,14 +92,14 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     const outcome = this.runAndCheck(input);
     this.isInStep = false;
     // What was sent before a failed write still leaves. Only then does the platform end the object.
-    this.#gate.open();
+    this.gate.open();
     if (outcome === "failed") this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
   }
 
   /** Holds an effect until the writes before it are on disk. An old instance has no writes to wait for. */
   leave(effect: () => void): void {
     if (this.haunting.isActive) effect();
-    else this.#gate.leave(effect);
+    else this.gate.leave(effect);
   }
 
   /** Returns a way to run later steps in the instance that is at work now, unless it is gone by then. */
@@ -172,7 +172,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance,
     // where it could write.
     if (this.haunting.isActive) this.after(0, done);
-    else this.#gate.sync(done);
+    else this.gate.sync(done);
   }
 
   after(ms: number, run: () => void): () => void {
@@ -198,7 +198,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   protected forget(): void {
     this.instance += 1;
     this.node = null;
-    this.#gate.crash();
+    this.gate.crash();
   }
 
   /** An event from outside may go to the old instance, if there is one. */

@@ -13,6 +13,8 @@ interface Held {
  * for no others.
  */
 export class OutputGate {
+  /** While this is set, the disk hangs until `flush`. */
+  isManual = false;
   readonly #disk: BaseDisk;
   readonly #world: Surroundings;
   readonly #runStep: (done: () => void) => void;
@@ -24,6 +26,11 @@ export class OutputGate {
     this.#disk = disk;
     this.#world = world;
     this.#runStep = runStep;
+  }
+
+  /** How many callers of `sync` are waiting. */
+  get pendingSyncs(): number {
+    return this.#syncs.length;
   }
 
   leave(effect: () => void): void {
@@ -39,6 +46,15 @@ export class OutputGate {
     this.#release();
     const isIdle = this.#syncs.length === 0 && this.#disk.unsyncedUnits === 0;
     if (this.#flush === null && !isIdle) this.#startFlush();
+  }
+
+  /** The disk finishes all writes so far at once. False: it had nothing to do. */
+  flush(): boolean {
+    this.open();
+    if (this.#flush === null) return false;
+    this.#flush.cancel();
+    this.#flushed(this.#disk.unit);
+    return true;
   }
 
   crash(): void {
@@ -67,6 +83,7 @@ export class OutputGate {
   }
 
   #flushMs(): number {
+    if (this.isManual) return Number.POSITIVE_INFINITY;
     const { random, plan, healed, coverage } = this.#world;
     const { syncMsMin, syncMsMax, stall, stallMsMax } = plan.disk;
     const usual = syncMsMin + random.float() * (syncMsMax - syncMsMin);

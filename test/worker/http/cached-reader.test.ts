@@ -17,7 +17,6 @@ import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
 import { CachedReader } from "../../../src/worker/reading/cached-reader.ts";
 import { FRESH_S, IMMUTABLE_S } from "../../../src/worker/reading/page-cache.ts";
-import { answersOf } from "../../node/fake-host.ts";
 import { readsOfCrowd, withCache } from "../../routing/crowd.ts";
 import { FleetNodes, namesIn } from "../../routing/fleet-nodes.ts";
 import { type Answered, Harness, problem } from "../api/harness.ts";
@@ -401,7 +400,8 @@ describe("with real nodes", () => {
     const node = nodes.cluster.node("main/1");
     const range = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
     const query = { kind: "page", name: "a", ...range, waitMs: 5_000 } as const;
-    const wait = () => answersOf(node, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
+    const wait = () =>
+      nodes.cluster.send("main/1", { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
     const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: PageResult };
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
     const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
