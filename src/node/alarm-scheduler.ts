@@ -2,11 +2,13 @@ import type { Clock } from "../protocol/transport/time.ts";
 import type { NodeDeps } from "./host.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now">;
+
 /** Makes sure that a node's alarm fires when consensus or a background task next needs it. */
 export class AlarmScheduler {
   /** Whether only background tasks kept the shard awake in the last cycle. */
   isKeptAwake = false;
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #clock: Clock;
   readonly #tasks: readonly BackgroundTask[];
   #wasAsleep: boolean;
@@ -15,7 +17,7 @@ export class AlarmScheduler {
   /** Null: no timer stands in for the alarm. */
   #cancelTimer: (() => void) | null = null;
 
-  constructor(deps: NodeDeps, clock: Clock, tasks: readonly BackgroundTask[]) {
+  constructor(deps: Deps, clock: Clock, tasks: readonly BackgroundTask[]) {
     this.#deps = deps;
     this.#clock = clock;
     this.#tasks = tasks;

@@ -3,6 +3,8 @@ import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { NodeDeps } from "./host.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | "enter" | "now">;
+
 /**
  * A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message.
  */
@@ -28,7 +30,7 @@ interface Ping {
  * class: to consensus, a suspicion is an election timeout.
  */
 export class FailureDetector {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #pingMs: number;
   #ping: Ping | null = null;
   /** The node that got the last ping. */
@@ -42,7 +44,7 @@ export class FailureDetector {
   /** When this class last began a campaign, on the clock of consensus. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(deps: NodeDeps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
     this.#pingMs = deps.options.pingMs;
   }

@@ -1,6 +1,6 @@
 import type { Declaration, Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import type { Outcome } from "../core/log/outcome.ts";
-import type { AppendCommand, LogEntry } from "../core/log/types.ts";
+import type { AppendCommand } from "../core/log/types.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import type { Raft } from "../core/raft/raft.ts";
@@ -9,6 +9,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import type { NodeCounters } from "./measures.ts";
+import type { NewEntry, ProposeResult } from "./propose.ts";
 import type { Splits } from "./splits/splits.ts";
 import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
@@ -84,10 +85,8 @@ export interface NodeDeps {
   readonly counters: NodeCounters;
   /** Writes what consensus asks for, so that it can continue. Call it within a cycle. */
   readonly write: () => void;
-  /**
-   * Proposes an entry for which no request waits. Call it within a cycle. False: the leader accepts no more.
-   */
-  readonly propose: (entry: LogEntry) => boolean;
+  /** Appends an entry to the Raft log (see `propose.ts`). Must be called within a cycle. */
+  readonly propose: (entry: NewEntry) => ProposeResult;
   /** Runs an input in the next cycle. */
   readonly enter: (input: () => void) => void;
   /** Milliseconds on the clock of `raft`. */

@@ -48,7 +48,7 @@ export class CycleOutput {
     }
   }
 
-  send({ host, counters }: NodeDeps): void {
+  send({ host, counters }: Pick<NodeDeps, "host" | "counters">): void {
     for (const [to, messages] of this.#byPeer) {
       counters.sent(messages);
       host.send(to, messages);

@@ -5,11 +5,25 @@ import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol
 import type { Boot } from "./storage/contract.ts";
 import type { MemberDeps } from "./wiring.ts";
 
+type Deps = Pick<
+  MemberDeps,
+  | "raft"
+  | "splits"
+  | "options"
+  | "counters"
+  | "load"
+  | "waiting"
+  | "placement"
+  | "growth"
+  | "splitter"
+  | "now"
+>;
+
 /** How many tenants a node reports. Each one adds series to the metrics. */
 const TENANTS_MAX = 20;
 
 /** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
-export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): Status {
+export function statusOf(boot: Boot, member: Deps | null, clock: number): Status {
   const { identity, phase } = boot;
   const state = member?.raft.state;
   const { configuration, configurationIndex } = state ?? identity;
@@ -48,7 +62,7 @@ export function statusOf(boot: Boot, member: MemberDeps | null, clock: number): 
 }
 
 /** Only a leader knows the state of its peers. */
-function peersOf(member: MemberDeps): readonly PeerStatus[] {
+function peersOf(member: Deps): readonly PeerStatus[] {
   const { role, lastIndex, configuration } = member.raft.state;
   if (role.name !== "leader") return [];
   return membersOf(configuration).map((id) => {
@@ -65,7 +79,7 @@ function peersOf(member: MemberDeps): readonly PeerStatus[] {
   });
 }
 
-function loadOf({ raft, load, waiting }: MemberDeps): LoadStatus {
+function loadOf({ raft, load, waiting }: Deps): LoadStatus {
   const { role } = raft.state;
   const readers = Math.max(load.readers.total, waiting.unconfirmed);
   const uncommittedBytes = role.name === "leader" ? role.proposals.bytes : 0;
@@ -73,7 +87,9 @@ function loadOf({ raft, load, waiting }: MemberDeps): LoadStatus {
 }
 
 /** What a member has counted since it started. */
-export function measuresOf(member: MemberDeps): MemberMeasures {
+export function measuresOf(
+  member: Pick<MemberDeps, "raft" | "counters" | "limiter" | "load" | "storage" | "storageLimit">,
+): MemberMeasures {
   const { raft, counters, limiter, load, storage, storageLimit } = member;
   return {
     ...counters.measures(raft.state),

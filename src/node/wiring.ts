@@ -1,8 +1,3 @@
-import { encodeLogEntry } from "../core/log/entry-codec.ts";
-import { formatOf } from "../core/log/format-of.ts";
-import { SHARDS_LOG } from "../core/log/limits.ts";
-import { holds } from "../core/log/slot.ts";
-import type { LogEntry } from "../core/log/types.ts";
 import { Raft } from "../core/raft/raft.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { RateLimiter } from "../protocol/transport/rate-limiter.ts";
@@ -13,6 +8,7 @@ import { FailureDetector } from "./failure-detector.ts";
 import { Handlers } from "./handlers/handlers.ts";
 import type { Host, NodeDeps } from "./host.ts";
 import { NodeCounters } from "./measures.ts";
+import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { RecentEntries, RecentLogs } from "./reading/recent.ts";
 import { Replica } from "./reading/replica.ts";
 import { Load } from "./requests/load.ts";
@@ -49,6 +45,9 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
   counters.watchLeader(raft.state);
+  // Proposals need the quotas and the growth task, which are created below. No constructor proposes.
+  const propose = (entry: NewEntry): ProposeResult =>
+    proposeEntry({ raft, splits, logs, quotas, growth, write: loop.write }, entry);
   const node = { ...loop, host, raft, storage, splits, identity, options, counters, now, propose };
 
   const hints: object = JSON.parse(boot.hints ?? "{}");
@@ -59,12 +58,12 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
     seesAll: () => raft.state.role.name === "leader",
   });
   const quotas = new Quotas(node, logs, limiter, hints);
-  const splitter = new Splitter({ ...node, propose: proposeStep });
+  const splitter = new Splitter(node);
   const background = createTasks(node, hints, splitter, quotas);
   const { storageLimit, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector(node);
-  const handlers = new Handlers({ ...node, logs, replica, storageLimit, proposeTo }, detector, hints);
+  const handlers = new Handlers({ ...node, logs, replica, storageLimit }, detector, hints);
   const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {
@@ -86,35 +85,4 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
     /** The appends of the current cycle that are not decided yet. */
     coalescing: [] as CoalescingAppend[],
   };
-
-  /** A background task must not change a log that a split has moved. */
-  function propose(entry: LogEntry): boolean {
-    const isMoved = "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
-    return isMoved || proposeAny(entry);
-  }
-
-  /** Proposes an entry of the splitter: a step, or the deletion of a log that has moved. */
-  function proposeStep(entry: LogEntry): boolean {
-    if (entry.kind === "metadata") quotas.proposed(SHARDS_LOG, entry);
-    return proposeAny(entry);
-  }
-
-  /** Proposes an entry of a handler. It counts like that of a request, towards quotas and towards a split. */
-  function proposeTo(name: string, entry: LogEntry): boolean {
-    const proposal = raft.propose(encodeLogEntry(entry), formatOf(entry));
-    if (typeof proposal === "string") return false;
-    quotas.proposed(name, entry);
-    if (entry.kind === "append") growth.wrote(1, () => logs.incarnation(name));
-    loop.write();
-    logs.proposed(entry, proposal.index, proposal.term);
-    return true;
-  }
-
-  function proposeAny(entry: LogEntry): boolean {
-    const isTaken = typeof raft.propose(encodeLogEntry(entry), formatOf(entry)) !== "string";
-    if (isTaken && "name" in entry) quotas.proposed(entry.name, entry);
-    loop.write();
-    logs.forget();
-    return isTaken;
-  }
 }

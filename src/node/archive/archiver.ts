@@ -8,10 +8,13 @@ import type { LogView } from "../../core/log/view.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
 import { toStoredBatch } from "../storage/row.ts";
 import { LogScan } from "../tasks/log-scan.ts";
 import { QuietTails } from "../tasks/quiet-tails.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "propose" | "enter" | "now">;
 
 /** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
 const SPARE_BLOCKS_MAX = 8;
@@ -40,7 +43,7 @@ interface Hints {
  * segment counts only once its bytes were read back, and its entry is committed. No request waits for it.
  */
 export class Archiver implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #store: ObjectStore;
   /** The end of the pause after a failure. */
   #dueAt = 0;
@@ -58,7 +61,7 @@ export class Archiver implements BackgroundTask {
    */
   #lastEntry = toIndex(0);
 
-  constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
+  constructor(deps: Deps, store: ObjectStore, hints: Hints) {
     this.#deps = deps;
     this.#store = store;
     this.#tails = new QuietTails(deps.storage);
@@ -186,7 +189,7 @@ export class Archiver implements BackgroundTask {
     // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepState !== null;
     if (isAsleep) raft.wake(this.#deps.now());
-    if (!propose(entry)) {
+    if (mustProposeAgain(propose({ by: "task", name: entry.name, entry }))) {
       this.#end(this.#deps.options.archive.retryMs);
       return;
     }

@@ -6,6 +6,8 @@ import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now">;
+
 interface Hints {
   /** The last entry that was checked for trims and deletions. */
   readonly reclaimer?: Index | null;
@@ -20,7 +22,7 @@ interface Hints {
  * deletions at any member, and asks for no removed object.
  */
 export class Reclaimer implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #store: ObjectStore;
   /** The object names at which scans will begin, because obsolete objects may follow them. */
   readonly #cursors = new Set<string>();
@@ -38,7 +40,7 @@ export class Reclaimer implements BackgroundTask {
    */
   #orphanCursor: string | null = null;
 
-  constructor(deps: NodeDeps, store: ObjectStore, hints: Hints) {
+  constructor(deps: Deps, store: ObjectStore, hints: Hints) {
     this.#seen = hints.reclaimer ?? null;
     this.#deps = deps;
     this.#store = store;

@@ -7,6 +7,7 @@ import type { Outcome } from "../../core/log/outcome.ts";
 import { hasSlot, slotOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import { DELIVERY_MS } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
@@ -87,7 +88,7 @@ function* send(turn: TurnContext, outbox: Outbox) {
  * without its cursor. Returns why it was refused, or `moved` if another shard has the log.
  */
 function* appendHere({ deps, store }: TurnContext, command: AppendCommand): Coroutine<string | null> {
-  const { logs, host, storageLimit, proposeTo } = deps;
+  const { logs, host, storageLimit, propose } = deps;
   for (;;) {
     const { slots } = store;
     if (!hasSlot(slots, slotOf(command.name))) return "moved";
@@ -95,7 +96,9 @@ function* appendHere({ deps, store }: TurnContext, command: AppendCommand): Coro
     const decision = decide(command, logs, now, now, { slots });
     if (decision.kind === "answer") return whyUndelivered(decision.outcome);
     if (!storageLimit.takes(decision.entry, command.records.length, logs)) return "storage-full";
-    if (proposeTo(command.name, decision.entry)) return null;
+    const { entry } = decision;
+    const writes = entry.kind === "append" ? 1 : 0;
+    if (!mustProposeAgain(propose({ by: "handler", name: command.name, entry, writes }))) return null;
     yield;
   }
 }

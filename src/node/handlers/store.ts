@@ -17,20 +17,23 @@ import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { holds, isWhole } from "../../core/log/slot.ts";
 import { createCommand } from "../../core/log/state.ts";
 import { seek } from "../../core/log/sweep.ts";
-import type { LogEntry, LogId } from "../../core/log/types.ts";
+import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { NodeDeps } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
 import type { Replica } from "../reading/replica.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 
 /** What handlers need from their node. */
-export interface HandlerDeps extends NodeDeps {
+export interface HandlerDeps
+  extends Pick<
+    NodeDeps,
+    "host" | "raft" | "storage" | "splits" | "options" | "write" | "propose" | "enter" | "now"
+  > {
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: LogView;
   readonly replica: Replica;
   readonly storageLimit: StorageLimit;
-  /** Proposes an entry of the log with this name. False: the leader accepts none at the moment. */
-  readonly proposeTo: (name: string, entry: LogEntry) => boolean;
 }
 
 /** A stored value, and the index of its entry; 0: there is none. */
@@ -81,15 +84,16 @@ export class HandlerStore {
 
   /** Null removes the value. */
   write(key: string, value: object | null): boolean {
-    const { logs: view, host, proposeTo } = this.#deps;
+    const { logs: view, host, propose } = this.#deps;
     const now = host.now();
     const creation = this.log === null ? decide(createCommand(HANDLERS_LOG), view, now) : null;
-    if (creation?.kind === "propose") proposeTo(HANDLERS_LOG, creation.entry);
+    if (creation?.kind === "propose") propose({ by: "handler", name: HANDLERS_LOG, entry: creation.entry });
     const incarnation = view.incarnation(HANDLERS_LOG);
     if (incarnation === null) return false;
     this.#controls.delete(key);
     const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
-    return proposeTo(HANDLERS_LOG, metadataChange(subject, key, value && encodeValue(value)));
+    const entry = metadataChange(subject, key, value && encodeValue(value));
+    return !mustProposeAgain(propose({ by: "handler", name: HANDLERS_LOG, entry }));
   }
 
   /** The keys with a prefix, in order. */

@@ -14,7 +14,7 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
  * @param withNames whether any reader waits on a name. Otherwise that query is saved
  */
 export function changedIn(
-  { raft, splits, storage }: NodeDeps,
+  { raft, splits, storage }: Pick<NodeDeps, "raft" | "splits" | "storage">,
   after: Index,
   upTo: Index,
   withNames: boolean,

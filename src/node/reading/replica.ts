@@ -14,6 +14,8 @@ import { changedIn, type WatchKey } from "./changes.ts";
 import { resultOf } from "./queries.ts";
 import { RecentLogs } from "./recent.ts";
 
+type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
+
 /** The most logs whose incarnation and tail are remembered for readers. */
 const REMEMBERED_MAX = 100;
 
@@ -23,11 +25,11 @@ export class Replica {
   readonly limiter: RateLimiter;
   /** How many live readers a log has here. The node's `FanOut` sets this, if there is one. */
   readersOf: (log: LogId) => number = () => 0;
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #cache: BlockCache;
   #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
-  constructor(deps: NodeDeps, cache: BlockCache, limiter: RateLimiter) {
+  constructor(deps: Deps, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
     this.#deps = deps;
     this.#cache = cache;

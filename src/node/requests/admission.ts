@@ -3,9 +3,11 @@ import type { Answer, Request } from "../../protocol/transport/requests.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitTurn, failure, type MemberRequest } from "./context.ts";
 import { requestCostMs } from "./load.ts";
-import { serve } from "./serve.ts";
+import { type ServeDeps, serve } from "./serve.ts";
 import { withConsistency } from "./serve-query.ts";
 import { PendingRequest } from "./waiting.ts";
+
+type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm">;
 
 /**
  * Admission control: refuses a request at once, or starts its time limit and queues it for a cycle of
@@ -13,7 +15,7 @@ import { PendingRequest } from "./waiting.ts";
  * when its caller is gone.
  */
 export function admit(
-  deps: MemberDeps,
+  deps: Deps,
   asked: MemberRequest,
   timeoutMs: number,
   mayForward: boolean,
@@ -66,7 +68,7 @@ export function admit(
  * A request waits for its tenant's turn. A query that this node does not forward waits later, when it reads.
  */
 function enterInTurn(
-  deps: MemberDeps,
+  deps: Pick<MemberDeps, "raft" | "limiter" | "enter" | "now">,
   request: Request,
   pending: PendingRequest,
   input: (waitedMs: number) => void,
@@ -93,7 +95,7 @@ function enterInTurn(
  * The caller of a command with an id learns the leader's window.
  */
 function replyTo(
-  { raft, recent }: MemberDeps,
+  { raft, recent }: Pick<MemberDeps, "raft" | "recent">,
   request: Request,
   give: (answer: Answer) => void,
 ): (answer: Answer) => void {

@@ -27,14 +27,19 @@ export interface ServeContext {
 }
 
 /** The answer to a request that failed at this node. */
-export const failure = ({ raft }: MemberDeps, reason: FailureReason): Failure => ({
+export const failure = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReason): Failure => ({
   kind: "failure",
   reason,
   leader: raft.state.leader,
 });
 
 /** Runs `work` once: when it is the tenant's turn, or when the request ends before that. */
-export function awaitTurn(deps: MemberDeps, tenant: string, pending: PendingRequest, work: () => void): void {
+export function awaitTurn(
+  deps: Pick<MemberDeps, "raft" | "limiter">,
+  tenant: string,
+  pending: PendingRequest,
+  work: () => void,
+): void {
   const { ifLate } = pending;
   let isWaiting = true;
   const run = (): void => {
@@ -74,9 +79,14 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   "read-index": "timeout",
 };
 
+export type ForwardDeps = Pick<
+  MemberDeps,
+  "host" | "raft" | "counters" | "detector" | "waiting" | "write" | "enter" | "now"
+>;
+
 /** Forwards a request to the leader, once. */
 export function forward(
-  deps: MemberDeps,
+  deps: ForwardDeps,
   request: LeaderRequest,
   context: ServeContext,
   pending: Pick<PendingRequest, "answer">,
@@ -118,7 +128,7 @@ export function forward(
  * term took its place, and `outcome-unknown` if the time runs out first.
  */
 export function awaitEntry(
-  deps: MemberDeps,
+  deps: Pick<MemberDeps, "raft" | "waiting">,
   index: Index,
   term: Term,
   answer: Answer,
@@ -135,7 +145,7 @@ export function awaitEntry(
  * happened.
  */
 function afterCommit(
-  deps: MemberDeps,
+  deps: Pick<MemberDeps, "raft" | "waiting">,
   { index, term, answer }: Expected,
   give: (answer: Answer) => void,
   unknown: () => Answer,
@@ -155,7 +165,7 @@ function afterCommit(
  * For `asker` and `mayWrite` see `Raft.read`.
  */
 export function confirmLeadership(
-  deps: MemberDeps,
+  deps: Pick<MemberDeps, "raft" | "waiting" | "storageLimit">,
   atLeast: Index,
   pending: Pick<PendingRequest, "answer">,
   then: (index: Index) => void,

@@ -28,6 +28,8 @@ import { toStoredBatch } from "../storage/row.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import { payloadBytes } from "./load.ts";
 
+type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
+
 /** The most names that one step counts. Meanwhile the node does nothing else. */
 const NAMES_MAX = 500;
 
@@ -63,7 +65,7 @@ interface Hints {
  * then only its own entries change a log.
  */
 export class Quotas implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
   readonly #limiter: RateLimiter;
@@ -75,7 +77,7 @@ export class Quotas implements BackgroundTask {
   /** Token buckets, by prefix and rate: how many appends were left, and when. */
   readonly #buckets = new Map<string, { readonly left: number; readonly at: number }>();
 
-  constructor(deps: NodeDeps, view: LogView, limiter: RateLimiter, hints: Hints) {
+  constructor(deps: Deps, view: LogView, limiter: RateLimiter, hints: Hints) {
     this.#view = view;
     this.#deps = deps;
     this.#limiter = limiter;

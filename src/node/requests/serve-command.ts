@@ -3,7 +3,6 @@ import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-a
 import { isHandlerStep } from "../../core/log/decide-restore.ts";
 import type { Proposal } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
-import { formatOf } from "../../core/log/format-of.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
@@ -24,6 +23,22 @@ import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";
 import { type Caller, type Expected, PendingRequest } from "./waiting.ts";
 
+export type CommandDeps = Pick<
+  MemberDeps,
+  | "host"
+  | "raft"
+  | "splits"
+  | "logs"
+  | "coalescing"
+  | "quotas"
+  | "storageLimit"
+  | "handlers"
+  | "placement"
+  | "waiting"
+  | "propose"
+  | "now"
+>;
+
 /** A caller, and its part of the outcome. */
 interface Recipient {
   readonly caller: Caller;
@@ -35,7 +50,7 @@ interface Recipient {
  * decided after the waiting appends. Returns the refusal or failure, if that is known at once.
  */
 export function serveCommand(
-  deps: MemberDeps,
+  deps: CommandDeps,
   command: Command,
   { near, beganAt, slot }: RequestHeader & Pick<CommandRequest, "near" | "beganAt">,
   quotas: readonly Quota[],
@@ -64,7 +79,7 @@ export function serveCommand(
  * Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each
  * node.
  */
-export function serveCoalesced(deps: MemberDeps): void {
+export function serveCoalesced(deps: CommandDeps): void {
   if (deps.coalescing.length === 0) return;
   for (const appends of groupsOf(deps.coalescing.splice(0))) {
     let next = 0;
@@ -82,7 +97,7 @@ export function serveCoalesced(deps: MemberDeps): void {
  * commit.
  */
 function serveAs(
-  deps: MemberDeps,
+  deps: CommandDeps,
   command: Command,
   recipients: readonly Recipient[],
   beganAt?: number,
@@ -93,7 +108,7 @@ function serveAs(
   if (decision.kind === "propose") {
     const isOfHandler = command.kind === "restore" && isHandlerStep(command.step);
     if (isOfHandler) deps.handlers.store?.forgetLetterCounts();
-    return propose(deps, isOfHandler ? HANDLERS_LOG : command.name, decision, recipients);
+    return serveProposal(deps, isOfHandler ? HANDLERS_LOG : command.name, decision, recipients);
   }
   const lack =
     decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
@@ -105,7 +120,7 @@ function serveAs(
 }
 
 /** Why the entry of a dry run would not fit; null: it would. */
-function lackOfSpace(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
+function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
   const fits = deps.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, deps.logs);
   return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
@@ -114,8 +129,8 @@ function lackOfSpace(deps: MemberDeps, entry: LogEntry, quotas: readonly Quota[]
  * Appends an entry to the Raft log. The cycle in `../member.ts` replicates it, and `awaitEntry` in
  * `context.ts` answers the callers.
  */
-function propose(
-  deps: MemberDeps,
+function serveProposal(
+  deps: CommandDeps,
   name: string,
   { entry, outcome }: Proposal,
   recipients: readonly Recipient[],
@@ -125,14 +140,10 @@ function propose(
   if (limit !== null) return failAll(deps, limit, recipients);
   const data = encodeLogEntry(entry);
   const proposal = deps.storageLimit.takes(entry, data.byteLength, deps.logs)
-    ? deps.raft.propose(data, formatOf(entry))
+    ? deps.propose({ by: "request", name, entry, data, writes: recipients.length })
     : "storage-full";
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   const { index, term } = proposal;
-  deps.quotas.proposed(name, entry);
-  deps.growth.wrote(recipients.length, () => ("state" in entry ? entry : deps.logs.incarnation(name)));
-  deps.write();
-  deps.logs.proposed(entry, index, term);
   const isAppend = entry.kind !== "create" && batchOf(entry) !== null;
   const whole = outcome(index, term);
   for (const { caller, of } of recipients) {
@@ -142,7 +153,7 @@ function propose(
   return null;
 }
 
-function failAll(deps: MemberDeps, reason: FailureReason, recipients: readonly Recipient[]): Failure {
+function failAll(deps: CommandDeps, reason: FailureReason, recipients: readonly Recipient[]): Failure {
   const failed = failure(deps, reason);
   for (const { caller } of recipients) caller.pending.answer(failed);
   return failed;
@@ -156,7 +167,7 @@ const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
  * after a failed one.
  */
 export function serveCommands(
-  deps: MemberDeps,
+  deps: CommandDeps,
   request: CommandsRequest,
   quotas: readonly Quota[],
   pending: PendingRequest,

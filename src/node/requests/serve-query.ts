@@ -15,12 +15,16 @@ import type { MemberDeps } from "../wiring.ts";
 import {
   awaitTurn,
   confirmLeadership,
+  type ForwardDeps,
   failure,
   forward,
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
 import type { PendingRequest } from "./waiting.ts";
+
+export type QueryDeps = ForwardDeps &
+  Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit">;
 
 type Asked = RequestHeader & QueryRequest;
 
@@ -38,7 +42,7 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
 /**
  * Serves a query. Any node answers from its own rows, once they reach the index that the request must see.
  */
-export function serveQuery(deps: MemberDeps, request: Asked, context: ServeContext): void {
+export function serveQuery(deps: QueryDeps, request: Asked, context: ServeContext): void {
   const answerFrom = (index: Index): void => answerQuery(deps, request, index, context.pending);
   // An anonymous reader must not make the owner pay for rows.
   const mayWrite = deps.options.writesForReads && !("onlyPublic" in request.query);
@@ -75,7 +79,7 @@ export function serveQuery(deps: MemberDeps, request: Asked, context: ServeConte
  * so each attempt checks again.
  */
 function answerQuery(
-  deps: MemberDeps,
+  deps: QueryDeps,
   request: Asked,
   index: Index,
   pending: PendingRequest,
@@ -93,7 +97,7 @@ function answerQuery(
   else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));
 }
 
-function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): void {
+function answerNow(deps: QueryDeps, request: Asked, pending: PendingRequest): void {
   const { query, tenant = "" } = request;
   deps.limiter.charge(tenant, costMs.request);
   const index = deps.raft.state.commitIndex;
@@ -136,7 +140,7 @@ function answerNow(deps: MemberDeps, request: Asked, pending: PendingRequest): v
  */
 export const CROWD = 1_000;
 
-function isCrowded({ replica, waiting: { tails } }: MemberDeps, { log }: PageResult): boolean {
+function isCrowded({ replica, waiting: { tails } }: QueryDeps, { log }: PageResult): boolean {
   const missing = CROWD - replica.readersOf(log);
   return tails.size >= missing && tails.count((wait) => wait.log === log) >= missing;
 }
@@ -157,7 +161,7 @@ function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): b
  * the empty page. Only the first wait sets the timer.
  */
 function awaitTail(
-  deps: MemberDeps,
+  deps: QueryDeps,
   request: Asked,
   query: PageQuery,
   page: PageResult,

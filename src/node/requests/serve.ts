@@ -23,9 +23,11 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
-import { serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
-import { serveQuery } from "./serve-query.ts";
+import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
+import { type QueryDeps, serveQuery } from "./serve-query.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
+
+export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter">;
 
 /**
  * Serves a request that `admission.ts` has let in, within a cycle. Writes go on in `serve-command.ts`, and
@@ -35,7 +37,7 @@ import type { Expected, PendingRequest } from "./waiting.ts";
  * term. A refusal leaves no entry, so it also waits until a majority has confirmed that this node still led
  * when it decided.
  */
-export function serve(deps: MemberDeps, request: MemberRequest, context: ServeContext): void {
+export function serve(deps: ServeDeps, request: MemberRequest, context: ServeContext): void {
   const { raft } = deps;
   const { pending } = context;
   if (request.kind === "leader") {
@@ -53,7 +55,7 @@ export function serve(deps: MemberDeps, request: MemberRequest, context: ServeCo
 }
 
 /** Names the leader. A leader that is pinged begins a read, because that sends each follower a heartbeat. */
-function serveLeader(deps: MemberDeps, { suspects }: RequestHeader, pending: PendingRequest): void {
+function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: PendingRequest): void {
   const { raft, detector } = deps;
   raft.tickForRequest(deps.now());
   if (suspects?.includes(raft.state.id) && raft.state.role.name === "leader") {
@@ -74,7 +76,7 @@ function serveLeader(deps: MemberDeps, { suspects }: RequestHeader, pending: Pen
  * first to see that.
  */
 function serveReadIndex(
-  deps: MemberDeps,
+  deps: ServeDeps,
   { asker, mayWrite }: RequestHeader & { readonly mayWrite?: true },
   pending: PendingRequest,
 ): void {
@@ -86,7 +88,7 @@ function serveReadIndex(
 }
 
 /** Serves requests that only a leader can serve. */
-function lead(deps: MemberDeps, request: LeaderRequest, context: ServeContext): void {
+function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): void {
   const { pending } = context;
   switch (request.kind) {
     case "command":
@@ -124,7 +126,7 @@ function lead(deps: MemberDeps, request: LeaderRequest, context: ServeContext): 
  * leader may have changed.
  */
 function serveWrite(
-  deps: MemberDeps,
+  deps: ServeDeps,
   request: RequestHeader & (CommandRequest | CommandsRequest),
   context: ServeContext,
 ): void {
@@ -151,7 +153,7 @@ function serveWrite(
 }
 
 /** Whether no other copy of a command can have run. Otherwise this one gets its answer here. */
-function isFirstCopy(deps: MemberDeps, { id, window }: CommandRequest, pending: PendingRequest): boolean {
+function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: PendingRequest): boolean {
   if (id === undefined) return true;
   const awaitCommit = ({ index, term, answer }: Expected): void =>
     awaitEntry(deps, index, term, answer, pending);
@@ -162,7 +164,7 @@ function isFirstCopy(deps: MemberDeps, { id, window }: CommandRequest, pending: 
 }
 
 /** Whether a session's call comes after the one before it. Otherwise it gets its answer here. */
-function isInOrder(deps: MemberDeps, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
+function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
     serveCoalesced(deps);
     if (!deps.recent.isInLog(after, deps.raft.state.currentTerm)) {
@@ -182,7 +184,7 @@ const WAY_MS_MAX = 60_000;
  * recently.
  */
 function lacksDate(
-  { logs, host }: MemberDeps,
+  { logs, host }: ServeDeps,
   { beganAt }: CommandRequest | CommandsRequest,
   commands: readonly Command[],
 ): boolean {
@@ -202,7 +204,7 @@ const needsLeader = (request: Request): boolean =>
  * Begins a leadership transfer. The answer says only that it has begun. Whether leadership moves shows in the
  * status.
  */
-function serveTransfer(deps: MemberDeps, to: NodeId, pending: PendingRequest): void {
+function serveTransfer(deps: ServeDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
   const begun = to === raft.state.id ? "begun" : placement.transfer(to, "request");
   pending.answer(begun === "begun" ? { kind: "transferring" } : failure(deps, begun));
@@ -212,7 +214,7 @@ function serveTransfer(deps: MemberDeps, to: NodeId, pending: PendingRequest): v
  * Changes the members. A refusal is valid only if this node still leads, so a majority must confirm that
  * first.
  */
-function serveMembers(deps: MemberDeps, change: ConfigurationChange, pending: PendingRequest): void {
+function serveMembers(deps: ServeDeps, change: ConfigurationChange, pending: PendingRequest): void {
   const begun = deps.raft.changeMembers(change, deps.now());
   const { configuration, configurationIndex, lastIndex } = deps.raft.state;
   if (begun === "not-leader") pending.answer(failure(deps, begun));
@@ -226,7 +228,7 @@ function serveMembers(deps: MemberDeps, change: ConfigurationChange, pending: Pe
 }
 
 /** Plans or cancels a split. The other steps follow by themselves. */
-function serveSplit(deps: MemberDeps, { cancel }: SplitRequest, pending: PendingRequest): void {
+function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingRequest): void {
   const { splitter, raft } = deps;
   const before = raft.state.lastIndex;
   const at = cancel === undefined ? splitter.plan() : splitter.cancel(cancel);
@@ -242,7 +244,7 @@ function serveSplit(deps: MemberDeps, { cancel }: SplitRequest, pending: Pending
 }
 
 /** An operation may take several entries, and an election may keep only the first ones. */
-function serveHandler(deps: MemberDeps, request: HandlerRequest, pending: PendingRequest): void {
+function serveHandler(deps: ServeDeps, request: HandlerRequest, pending: PendingRequest): void {
   const { raft, handlers } = deps;
   const before = raft.state.lastIndex;
   const answer = handlers.store && operate(deps, handlers.store, request);
@@ -254,7 +256,7 @@ function serveHandler(deps: MemberDeps, request: HandlerRequest, pending: Pendin
 }
 
 /** The wait begins like a linearizable read, so it covers every record that was acknowledged before. */
-function serveIdle(deps: MemberDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
+function serveIdle(deps: ServeDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
   const { raft, host, handlers } = deps;
   confirmLeadership(deps, raft.state.lastIndex, pending, () => {
     pending.ifLate = () => ({ kind: "idle", state: "busy" });

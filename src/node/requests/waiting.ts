@@ -9,6 +9,8 @@ import type { NodeDeps } from "../host.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
 import type { Load } from "./load.ts";
 
+type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
+
 /** A follower waits for the answer to a request that it has forwarded. */
 interface FollowerWait {
   readonly follower: NodeId;
@@ -27,7 +29,7 @@ type ReadWait = (index: Index | null) => void;
  * memory.
  */
 export class Waiting {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   /** Writes that wait for their own entries. */
   readonly entries = new Waits<{ readonly index: Index }>();
   /** Reads that wait for the index that they must see. */
@@ -39,7 +41,7 @@ export class Waiting {
   /** The commit index up to which waits for changed logs were notified. */
   #notifiedIndex: Index = toIndex(0);
 
-  constructor(deps: NodeDeps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
   }
 
@@ -199,7 +201,7 @@ export interface Caller {
   readonly pending: PendingRequest;
 }
 
-interface Deps extends NodeDeps {
+interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "options" | "counters"> {
   readonly load: Load;
   readonly waiting: Waiting;
 }
@@ -211,13 +213,13 @@ interface Deps extends NodeDeps {
  * index. That round tells the leader of the readers, and this node of the commit.
  */
 export class WaitingReaders {
-  readonly #deps: Deps;
+  readonly #deps: ReaderDeps;
   /** Whether live readers follow logs here. */
   #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
   #isReported = false;
 
-  constructor(deps: Deps) {
+  constructor(deps: ReaderDeps) {
     this.#deps = deps;
   }
 

@@ -8,6 +8,8 @@ import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import type { Splitter } from "./splitter.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now">;
+
 /** The load must be over its threshold in this many windows in a row. */
 const WINDOWS = 6;
 /** After a split, the next one waits this many times `afterMs`. */
@@ -35,7 +37,7 @@ interface Hints {
  * works.
  */
 export class Growth implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #splitter: Splitter;
   readonly #limit: StorageLimit;
   /**
@@ -55,7 +57,7 @@ export class Growth implements BackgroundTask {
   #unevenBytes: number;
   #weighing: { readonly halves: Halves; after: string | null } | null = null;
 
-  constructor(deps: NodeDeps, limit: StorageLimit, splitter: Splitter, hints: Hints) {
+  constructor(deps: Deps, limit: StorageLimit, splitter: Splitter, hints: Hints) {
     this.#deps = deps;
     this.#splitter = splitter;
     this.#limit = limit;

@@ -11,7 +11,13 @@ import type { NodeId } from "../../core/raft/types.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
 import type { NodeDeps } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+
+type Deps = Pick<
+  NodeDeps,
+  "host" | "raft" | "storage" | "splits" | "identity" | "options" | "propose" | "enter" | "now"
+>;
 
 /** The most logs that one step of the clearing looks at. */
 const CLEARED_MAX = 100;
@@ -41,7 +47,7 @@ const hasEnded = ({ answer }: Target): boolean => answer !== null && answer.stat
  * say what is left to do.
  */
 export class Splitter implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   /** The term, the split and the step that the fields below are for. */
   #stage = "";
   #targets: readonly Target[] = [];
@@ -52,7 +58,7 @@ export class Splitter implements BackgroundTask {
   #clearedTo: string | null = null;
   #clearedIndex = 0;
 
-  constructor(deps: NodeDeps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
   }
 
@@ -276,8 +282,11 @@ export class Splitter implements BackgroundTask {
     if (commitIndex < this.#clearedIndex) return;
     const names = storage.names({ prefix: "", after: this.#clearedTo, limit: CLEARED_MAX, upTo });
     const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
-    for (const head of storage.heads(names, upTo))
-      if (!holds(slots, head.incarnation) && !propose(deletion({ ...head, view, now: host.now() }))) return;
+    for (const head of storage.heads(names, upTo)) {
+      if (holds(slots, head.incarnation)) continue;
+      const entry = deletion({ ...head, view, now: host.now() });
+      if (mustProposeAgain(propose({ by: "splitter", name: head.incarnation.name, entry }))) return;
+    }
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
     this.#clearedIndex = raft.state.lastIndex;
     if (names.length < CLEARED_MAX) this.#write(at, "cleared");
@@ -296,6 +305,7 @@ export class Splitter implements BackgroundTask {
     // If a damaged column hides a step, the decision would write that step again.
     storage.steps();
     const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
-    return decision.kind === "answer" || propose(decision.entry);
+    if (decision.kind === "answer") return true;
+    return !mustProposeAgain(propose({ by: "splitter", name: command.name, entry: decision.entry }));
   }
 }

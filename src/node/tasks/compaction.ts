@@ -4,6 +4,8 @@ import type { NodeDeps } from "../host.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "write" | "enter" | "now">;
+
 /** How often a node checks for entries that call for compaction, ms. */
 const CHECK_EVERY_MS = 10_000;
 
@@ -19,7 +21,7 @@ const REMOVAL_PAUSE = 1 / 50;
  * have replaced many bytes of states and metadata.
  */
 export class Compaction implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #limit: StorageLimit;
   readonly #trailing: TrailingEntries;
   /** The index up to which no obsolete rows are left. */
@@ -30,7 +32,7 @@ export class Compaction implements BackgroundTask {
   /** Whether a timer waits for the next removal of obsolete rows. */
   #isRemoving = false;
 
-  constructor(deps: NodeDeps, limit: StorageLimit) {
+  constructor(deps: Deps, limit: StorageLimit) {
     this.#deps = deps;
     this.#limit = limit;
     this.#trailing = new TrailingEntries(deps.options.trailingBytes);

@@ -5,6 +5,8 @@ import type { JoinRequest } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "splits" | "identity" | "write" | "enter" | "now">;
+
 /**
  * The pause after an attempt is one election timeout, and doubles with each further attempt, at most this
  * often.
@@ -17,7 +19,7 @@ const DOUBLINGS_MAX = 9;
  * that change, so nothing here is stored.
  */
 export class Replacer implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   /**
    * The attempts since the last calm time. Successes count too: the new nodes may fail one after the other.
    */
@@ -27,7 +29,7 @@ export class Replacer implements BackgroundTask {
   /** Whether this leader has seen a replacement in flight, and has not left tombstones since. */
   #owesTombstones = false;
 
-  constructor(deps: NodeDeps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
   }
 

@@ -2,6 +2,8 @@ import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options" | "now">;
+
 /** The rows of one check in a quiet shard. */
 const ROWS_MIN = 16;
 /** The most rows of one check, and of one second. Faster heartbeats make the checks smaller. */
@@ -24,7 +26,7 @@ const EVERY_HEARTBEATS = 2;
  * read: see `Node.noteDamage`.
  */
 export class Scrubber implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   #dueAt = 0;
   #hasSlept: boolean;
   /**
@@ -36,7 +38,7 @@ export class Scrubber implements BackgroundTask {
    */
   #passEnd = toIndex(0);
 
-  constructor(deps: NodeDeps) {
+  constructor(deps: Deps) {
     this.#deps = deps;
     this.#hasSlept = deps.raft.state.sleepState !== null;
   }

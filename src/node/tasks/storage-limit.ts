@@ -12,6 +12,8 @@ import type { Ballast } from "../storage/database.ts";
 import { ROW_BYTES } from "../storage/row.ts";
 import type { BackgroundTask } from "./task.ts";
 
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;
+
 /** The reserve's share of the storage. */
 const RESERVE_SHARE = 0.25;
 /** The largest reserve, bytes. It has space for entries in flight, and for entries that free storage. */
@@ -47,7 +49,7 @@ export class StorageLimit implements BackgroundTask {
   /** Whether the last batch or new log was refused for lack of space. */
   #isFull = false;
 
-  constructor({ raft, storage, host: { ballast }, options }: NodeDeps, hints: Hints) {
+  constructor({ raft, storage, host: { ballast }, options }: Deps, hints: Hints) {
     this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
     this.#reserveBytes = Math.min(options.storageBytesMax * RESERVE_SHARE, RESERVE_BYTES_MAX);

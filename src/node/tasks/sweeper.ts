@@ -2,9 +2,12 @@ import { sweep } from "../../core/log/sweep.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
 import { LogScan } from "./log-scan.ts";
 import { QuietTails } from "./quiet-tails.ts";
 import type { BackgroundTask } from "./task.ts";
+
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "now">;
 
 /** How often a leader checks logs, ms. */
 const INTERVAL_MS = 1_000;
@@ -21,7 +24,7 @@ interface Hints {
  * every request.
  */
 export class Sweeper implements BackgroundTask {
-  readonly #deps: NodeDeps;
+  readonly #deps: Deps;
   readonly #scan: LogScan;
   readonly #tails: QuietTails;
   #dueAt = 0;
@@ -30,7 +33,7 @@ export class Sweeper implements BackgroundTask {
   /** The end of the log when this pass began. */
   #passEnd: Index;
 
-  constructor(deps: NodeDeps, hints: Hints) {
+  constructor(deps: Deps, hints: Hints) {
     this.#deps = deps;
     this.#tails = new QuietTails(deps.storage);
     this.#scan = new LogScan(deps.storage, hints.sweeperScanTo);
@@ -69,7 +72,7 @@ export class Sweeper implements BackgroundTask {
       const subject = { incarnation, view, now: host.now() };
       if (sweep({ ...subject, tail: this.#tails.get(incarnation.id, view) }) === null) return true;
       const entry = sweep({ ...subject, tail: view.tail(incarnation.id) });
-      return entry === null || propose(entry);
+      return entry === null || !mustProposeAgain(propose({ by: "task", name: incarnation.name, entry }));
     };
     for (const log of changed) if (!page.some(({ id }) => id === log.id) && !check(log)) return;
     for (const log of page) {

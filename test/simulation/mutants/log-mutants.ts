@@ -238,9 +238,9 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "what is remembered of a log outlives a sweep",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
-    file: "src/node/wiring.ts",
-    original: "    loop.write();\n    logs.forget();\n    return isTaken;",
-    fault: "    loop.write();\n    return isTaken;",
+    file: "src/node/propose.ts",
+    original: "    logs.forget();\n",
+    fault: "",
   },
   {
     name: "an append overtakes the one before it",

@@ -48,9 +48,9 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: the sweeper ends logs that have moved",
-    file: "src/node/wiring.ts",
-    original: "isMoved || proposeAny(entry)",
-    fault: "proposeAny(entry)",
+    file: "src/node/propose.ts",
+    original: 'if (isMoved) return "moved";',
+    fault: "",
     seed: 34,
   },
   {

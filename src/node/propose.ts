@@ -1,0 +1,68 @@
+// The only place where a node proposes a change to a log. Requests, handlers and background tasks all come
+// through here, so the state that a leader derives from its entries (quotas, load, cached logs) misses none.
+
+import { encodeLogEntry } from "../core/log/entry-codec.ts";
+import { formatOf } from "../core/log/format-of.ts";
+import { holds } from "../core/log/slot.ts";
+import type { LogEntry } from "../core/log/types.ts";
+import type { Incarnation } from "../core/log/view.ts";
+import type { Raft } from "../core/raft/raft.ts";
+import type { RecentLogs } from "./reading/recent.ts";
+import type { Splits } from "./splits/splits.ts";
+
+interface Deps {
+  readonly raft: Raft;
+  readonly splits: Splits;
+  readonly write: () => void;
+  readonly logs: RecentLogs;
+  readonly quotas: { proposed(name: string, entry: LogEntry): void };
+  readonly growth: { wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void };
+}
+
+/** An entry that the leader wants to append to the Raft log. */
+export interface NewEntry {
+  readonly by: "request" | "handler" | "task" | "splitter";
+  /** The name of the log that the entry changes. */
+  readonly name: string;
+  readonly entry: LogEntry;
+  /** The encoded entry, if the caller already has it. */
+  readonly data?: Uint8Array;
+  /** How many writes the entry adds to the load that triggers a split. Defaults to 0. */
+  readonly writes?: number;
+}
+
+/**
+ * The entry's index and term, or why it was not appended. `moved` means that a task's entry was dropped
+ * because its log now belongs to another shard.
+ */
+export type ProposeResult = ReturnType<Raft["propose"]> | "moved";
+
+/** Whether Raft rejected the entry for now, so that the caller has to try again later. */
+export const mustProposeAgain = (result: ProposeResult): boolean =>
+  typeof result === "string" && result !== "moved";
+
+/** Appends an entry to the leader's log and writes it, so that the next decision already sees it. */
+export function proposeEntry(deps: Deps, { by, name, entry, data, writes = 0 }: NewEntry): ProposeResult {
+  const { raft, splits, logs, quotas, growth, write } = deps;
+  // After a split, the rows of the logs that moved stay here until the splitter deletes them. A task that
+  // scans the rows still finds such a log, and might expire it although it is in use in the other shard.
+  const isMoved = by === "task" && "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
+  if (isMoved) return "moved";
+
+  const result = raft.propose(data ?? encodeLogEntry(entry), formatOf(entry));
+  const isAppended = typeof result !== "string";
+  if (isAppended) {
+    // The quotas compare the entry with the logs as they were before it, so this precedes the write.
+    quotas.proposed(name, entry);
+    if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
+  }
+  if (by === "task" || by === "splitter") {
+    // Background work decides on the rows instead of the cached logs, so it simply invalidates the cache.
+    write();
+    logs.forget();
+  } else if (isAppended) {
+    write();
+    logs.proposed(entry, result.index, result.term);
+  }
+  return result;
+}
