@@ -18,25 +18,14 @@ const probed = () => api.nodes.probed.map(({ node }) => node);
 const ids = ({ json }: { json: { members: { id: number }[] } }) => json.members.map(({ id }) => id);
 
 describe("once all members were replaced", () => {
-  beforeEach(async () => {
-    await replaceAll(1, 2, 3);
-    await replaceAll(4, 5, 6);
-  });
-
-  test("requests go to the present ones", async () => {
-    await api.appendRecords("a", { data: "x" });
-    api.nodes.asked.length = 0;
-    expect(await api.appendRecords("a", { data: "y" })).toMatchObject({ status: 200 });
-    expect(await api.read("a")).toMatchObject({ status: 200, json: { tail: 2 } });
-    expect(asked()).toEqual([7, 7]);
-  });
+  beforeEach(() => replaceAll(1, 2, 3));
 
   test("an isolate that knows only the first ones finds them, and makes no client wait", async () => {
     api = api.sibling();
     api.nodes.asked.length = 0;
     api.nodes.probed.length = 0;
     expect(await api.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });
-    expect([probed(), asked()]).toEqual([[1, 7], [7]]);
+    expect([probed(), asked()]).toEqual([[1, 4], [4]]);
     expect(api.slept).toEqual([]);
     const reader = api.sibling();
     const near = { latitude: "-34", longitude: "151" };
@@ -49,6 +38,21 @@ describe("once all members were replaced", () => {
     const read = () => reader.send("GET", "/v1/logs/a");
     for (const answer of await Promise.all([read(), read()])) expect(answer).toMatchObject({ status: 200 });
     expect(reader.slept).toEqual([]);
+  });
+});
+
+describe("once all members were replaced twice", () => {
+  beforeEach(async () => {
+    await replaceAll(1, 2, 3);
+    await replaceAll(4, 5, 6);
+  });
+
+  test("requests go to the present ones", async () => {
+    await api.appendRecords("a", { data: "x" });
+    api.nodes.asked.length = 0;
+    expect(await api.appendRecords("a", { data: "y" })).toMatchObject({ status: 200 });
+    expect(await api.read("a")).toMatchObject({ status: 200, json: { tail: 2 } });
+    expect(asked()).toEqual([7, 7]);
   });
 
   test("an append enters near one of the present ones, once they are known", async () => {
@@ -70,7 +74,7 @@ describe("once all members were replaced", () => {
   test("an isolate that knows only the first ones knows how the present ones are", async () => {
     const status = await api.sibling().send("GET", "/v1/cluster");
     expect(ids(status)).toEqual([7, 8, 9]);
-    expect(status.json).toMatchObject({ leader: 7, configuration: { index: 40, voters: [7, 8, 9] } });
+    expect(status.json).toMatchObject({ leader: 7, configuration: { index: 9, voters: [7, 8, 9] } });
   });
 
   test("leadership moves between the present ones", async () => {
@@ -90,7 +94,7 @@ describe("once all members were replaced", () => {
   test("the bootstrap has nothing to do, and those that were removed may forget all", async () => {
     api = api.sibling();
     await api.bootstrap();
-    for (const id of [1, 2]) api.nodes.loseStorage(`main/${id}`);
+    for (const id of [1, 2]) api.cluster.wipe(`main/${id}`);
     api.nodes.down.add("main/2");
     await api.bootstrap();
     api.nodes.down.clear();
@@ -99,7 +103,7 @@ describe("once all members were replaced", () => {
   });
 
   test("a present one that lost its storage is not set up again", async () => {
-    api.nodes.loseStorage("main/8");
+    api.cluster.wipe("main/8");
     await expect(api.bootstrap()).rejects.toMatchObject({
       kind: "node-lost",
       options: { members: { nodes: [8] } },
@@ -113,16 +117,7 @@ describe("once all members were replaced", () => {
 
 describe("a member that was not told of the last change", () => {
   test("is asked for the one before, and so on, until the present members are found", async () => {
-    const absent = (...nodes: number[]) => {
-      api.nodes.down.clear();
-      for (const id of nodes) api.nodes.down.add(`main/${id}`);
-    };
-    await replaceAll(1, 2, 3);
-    absent(1, 2, 3);
-    await replaceAll(4, 5, 6);
-    absent(1, 2, 3, 4, 5, 6);
-    await replaceAll(7, 8, 9);
-    absent();
+    for (const id of [1, 4, 7]) expect((await replaceAll(id, id + 1, id + 2)).status).toBe(202);
     const sibling = api.sibling();
     sibling.nodes.probed.length = 0;
     expect(await sibling.appendRecords("a", { data: "x" })).toMatchObject({ status: 200 });

@@ -1,14 +1,11 @@
-import { setImmediate } from "node:timers/promises";
 import { formatOffset, parseOffset } from "../../src/protocol/http/stream-offset.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
-import type { AnswerOf } from "../../src/protocol/transport/answers.ts";
-import type { NodeAddress, Request as NodeRequest, Reply } from "../../src/protocol/transport/requests.ts";
 import { createApi } from "../../src/routing/context.ts";
-import type { AskOptions, World } from "../../src/routing/world.ts";
+import type { World } from "../../src/routing/world.ts";
 import { SimulatedCache } from "../../src/tools/strict/cache.ts";
 import { answerMiss, type PageCache } from "../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../src/worker/timberline.ts";
-import { FakeNodes } from "../worker/api/fake-nodes.ts";
+import { newNodes } from "../worker/api/harness.ts";
 
 /** The context of a Worker that exports the cache's entrypoint. The entrypoint has an isolate of its own. */
 export function withCache(world: World, env: Partial<Env>, cache = new SimulatedCache(world.now)) {
@@ -18,32 +15,6 @@ export function withCache(world: World, env: Partial<Env>, cache = new Simulated
     purge: async (tag) => void (await cache.purge({ tags: [tag] })),
   };
   return { exports: { TimberlineCache }, waitUntil: () => {} } as unknown as ExecutionContext;
-}
-
-/** Nodes that count their reads, and let a read wait for the next command. */
-class WaitingNodes extends FakeNodes {
-  reads = 0;
-  #changed = Promise.withResolvers<void>();
-  /** The replies since the last command. A crowd asks the same again and again. */
-  readonly #replies = new Map<string, Promise<unknown>>();
-
-  override async ask<R extends NodeRequest>(to: NodeAddress, request: R, options: AskOptions) {
-    const asked: NodeRequest = request;
-    if (asked.kind === "leader") return super.ask(to, request, options);
-    if (asked.kind !== "query") {
-      const reply = await super.ask(to, request, options);
-      this.#replies.clear();
-      this.#changed.resolve();
-      this.#changed = Promise.withResolvers();
-      return reply;
-    }
-    this.reads += 1;
-    if (asked.query.kind === "page" && asked.query.waitMs > 0) await this.#changed.promise;
-    const key = JSON.stringify(asked.query);
-    const reply = this.#replies.get(key) ?? super.ask(to, request, options);
-    this.#replies.set(key, reply);
-    return reply as Promise<Reply<AnswerOf<R>>>;
-  }
 }
 
 /** A long poll of each API from a record on, and where its answer says to continue. */
@@ -72,8 +43,9 @@ export interface Crowd {
  * many reads reached a node. Throws unless each live reader gets each record, alone and in order.
  */
 export async function readsOfCrowd({ readers, records, protocol, isCached }: Crowd): Promise<number> {
-  const nodes = new WaitingNodes();
-  const world = { nodes: () => nodes, now: () => nodes.clock, random: () => 0.5, sleep: async () => {} };
+  // A node would refuse most of a large crowd, and their retries would count too.
+  const nodes = newNodes({ requestsMax: 2 * readers, readersMax: readers });
+  const { world } = nodes;
   const env = { TIMBERLINE_LOCAL: "on" };
   const [app, execution] = [createWholeApp(createApi(world)), withCache(world, env)];
   const send = async (path: string, init?: RequestInit) =>
@@ -88,13 +60,14 @@ export async function readsOfCrowd({ readers, records, protocol, isCached }: Cro
   await send("stream/a", { method: "PUT", headers });
   // The first read loads its route.
   await send(protocol === "native" ? "logs/a/records" : "stream/a");
-  nodes.reads = 0;
+  nodes.asked.length = 0;
+  let reads = 0;
   for (let seq = 0; seq < records; seq += 1) {
     const polled = Promise.all(Array.from({ length: readers }, () => poll(seq)));
-    await setImmediate();
-    nodes.clock += 500;
+    await world.sleep(500);
     await send("stream/a", { method: "POST", headers, body: `record ${seq}` });
     await polled;
+    reads += nodes.asked.splice(0).filter(({ request }) => request.kind === "query").length;
   }
-  return nodes.reads;
+  return reads;
 }

@@ -13,6 +13,8 @@ const waits = [
 async function withNodeCutOff(): Promise<Streams> {
   const api = new Streams();
   await api.put("a", plain, "x");
+  // Only the reader of a quiet log opens a watch.
+  api.cluster.pass(1_000);
   api.nodes.faults.set("main/3", ["not-leader"]);
   api.nodes.asked.length = 0;
   return api;

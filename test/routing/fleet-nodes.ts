@@ -9,7 +9,7 @@ import { TransportError } from "../../src/protocol/transport/transport-error.ts"
 import type { AskOptions, Nodes, World } from "../../src/routing/world.ts";
 import type { MemoryBucket } from "../node/memory-bucket.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { Harness } from "../worker/api/harness.ts";
+import { Harness, type Vars } from "../worker/api/harness.ts";
 
 /** Something that happens once: just before the first matching call arrives, or while its answer is on the way. */
 interface Event {
@@ -52,10 +52,8 @@ export class FleetNodes implements Pick<Nodes, "ask" | "status" | "prepare" | "s
   }
 
   /** The API in a new isolate, on the clock of the nodes. */
-  isolate(...settings: ConstructorParameters<typeof Harness>): Harness {
-    const { now } = this.world;
-    const clock = { get: now, set: (at: number) => this.cluster.pass(at - now()) };
-    return Object.defineProperties(new Harness(...settings), { nodes: { value: this }, now: clock });
+  isolate(vars?: Vars): Harness {
+    return new Harness(vars, this as unknown as Harness["nodes"]);
   }
 
   async ask<R extends Request>(to: NodeAddress, request: R, asked: AskOptions): Promise<Reply<AnswerOf<R>>> {

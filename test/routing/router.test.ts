@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Fault } from "../worker/api/fake-nodes.ts";
+import type { CallFault } from "../simulation/scripted/nodes.ts";
 import { Harness, problem, withLog } from "../worker/api/harness.ts";
 
 const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
@@ -16,18 +16,18 @@ beforeEach(async () => {
 const route = () =>
   api.nodes.asked.map(({ node, options }) => (options.mayForward ? `${node}` : `direct ${node}`));
 const tail = async () => (await api.read("a")).json.tail;
-const fail = (node: number, ...faults: Fault[]) => api.nodes.faults.set(`main/${node}`, faults);
+const fail = (node: number, ...faults: CallFault[]) => api.nodes.faults.set(`main/${node}`, faults);
 
 describe("an append goes", () => {
   test("to the last known leader", async () => {
-    api.nodes.leaders.set("main", 3);
+    api.cluster.makeLeader(3);
     await api.append("a", body);
     await api.append("a", body);
     expect(route()).toEqual(["direct 1", "direct 3", "direct 3"]);
     expect(api.slept).toEqual([]);
   });
 
-  test.each<Fault>(["not-leader", "superseded", "timeout", "upgrade-in-progress"])(
+  test.each<CallFault>(["not-leader", "superseded", "timeout", "upgrade-in-progress"])(
     "on to another node, as it did not happen: %s",
     async (fault) => {
       fail(1, fault);
@@ -38,13 +38,16 @@ describe("an append goes", () => {
   );
 
   test("once more to the same nodes, when an election is over", async () => {
-    api.nodes.leaders.set("main", null);
-    onFirstSleep(api, () => api.nodes.leaders.set("main", 2));
+    api.nodes.leaderless.add("main");
+    api.onNextSleep(() => {
+      api.nodes.leaderless.clear();
+      api.cluster.makeLeader(2);
+    });
     expect(await api.append("a", body)).toMatchObject({ status: 200 });
     expect(api.slept).toHaveLength(1);
   });
 
-  test.each<Fault>(["lost-after", "lost-before", "outcome-unknown"])(
+  test.each<CallFault>(["lost-after", "lost-before", "outcome-unknown"])(
     "nowhere else once it may have happened: %s",
     async (fault) => {
       fail(1, fault);
@@ -55,7 +58,7 @@ describe("an append goes", () => {
     },
   );
 
-  test.each<Fault>(["lost-after", "lost-before", "outcome-unknown"])(
+  test.each<CallFault>(["lost-after", "lost-before", "outcome-unknown"])(
     "on, with a producer, even so: %s",
     async (fault) => {
       fail(1, fault);
@@ -76,7 +79,7 @@ describe("an append goes", () => {
   test("without delay to the leader that a node names, and slowly in a circle", async () => {
     fail(1, "not-leader", "not-leader", "not-leader");
     fail(2, "not-leader", "not-leader", "not-leader");
-    api.nodes.leaders.set("main", 2);
+    api.cluster.makeLeader(2);
     expect(await api.append("a", body)).toMatchObject({ status: 200 });
     expect(route()[1]).toBe("direct 2");
     expect(api.slept.length).toBe(route().length - 2);
@@ -89,15 +92,15 @@ describe("an append goes", () => {
     api.nodes.asked.length = 0;
     await api.append("a", body);
     expect(api.nodes.probed).toMatchObject([{ node: 2, request: { suspects: [1] } }]);
-    api.now += 1_000;
+    api.cluster.pass(1_000);
     await api.append("a", body);
     await api.append("a", body);
     expect(route()).toEqual(["2", "direct 1", "direct 1"]);
   });
 
   test("to the lost node only once, while the others serve", async () => {
+    api.cluster.makeLeader(3);
     api.nodes.down.add("main/1");
-    api.nodes.leaders.set("main", 3);
     expect(await api.append("a", body)).toMatchObject(problem(503, "outcome-unknown"));
     for (let count = 1; count <= 4; count += 1)
       expect(await api.append("a", body)).toMatchObject({ status: 200 });
@@ -108,7 +111,7 @@ describe("an append goes", () => {
     const five = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam,enam,weur,eeur,apac" });
     await five.send("PUT", "/v1/logs/a");
     const isolate = five.sibling();
-    five.nodes.leaders.set("main", 4);
+    five.cluster.makeLeader(4);
     for (const node of [1, 2]) five.nodes.down.add(`main/${node}`);
     for (let count = 1; count <= 3; count += 1)
       expect(await isolate.append("a", body)).toMatchObject({ status: 200 });
@@ -143,28 +146,28 @@ describe("an append goes", () => {
 
 describe("the deadline", () => {
   test("ends the wait for nodes of an older version", async () => {
-    for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(50).fill("upgrade-in-progress"));
+    for (const node of [1, 2, 3]) fail(node, ...Array<CallFault>(50).fill("upgrade-in-progress"));
     const old = await api.append("a", body, {}, "?timeout_ms=700");
     expect(old).toMatchObject(problem(503, "upgrade-in-progress"));
     expect(old.headers.get("Retry-After")).toBe("1");
   });
 
   test("ends the search for a leader", async () => {
-    api.nodes.leaders.set("main", null);
+    api.nodes.leaderless.add("main");
     const none = await api.append("a", body, {}, "?timeout_ms=700");
     expect(none).toMatchObject(problem(503, "no-leader"));
     expect(none.headers.get("Retry-After")).toBe("1");
-    expect(api.now).toBe(700);
+    expect(api.elapsedMs).toBe(700);
     for (const { options } of api.nodes.asked) expect(options.timeoutMs).toBeLessThanOrEqual(700);
     expect(await tailOnceLed()).toBe(0);
   });
 
   test("is ten seconds unless it is given, and never forgets that it may have happened", async () => {
     fail(2, "lost-after");
-    api.nodes.leaders.set("main", 2);
-    onFirstSleep(api, () => api.nodes.leaders.set("main", null));
+    api.cluster.makeLeader(2);
+    api.onNextSleep(() => api.nodes.leaderless.add("main"));
     expect(await api.append("a", body, producer)).toMatchObject(problem(503, "outcome-unknown"));
-    expect(api.now).toBe(10_000);
+    expect(api.elapsedMs).toBe(10_000);
     expect(await tailOnceLed()).toBe(1);
   });
 
@@ -175,7 +178,7 @@ describe("the deadline", () => {
   });
 
   const tailOnceLed = () => {
-    api.nodes.leaders.set("main", 1);
+    api.nodes.leaderless.clear();
     return tail();
   };
 });
@@ -245,7 +248,7 @@ describe("an append says near which member it entered", () => {
     const [asked] = api.nodes.asked;
     expect({ ...asked?.request, id: undefined }).toEqual({
       kind: "command",
-      beganAt: 0,
+      beganAt: api.cluster.now,
       command: expect.anything(),
       ...near,
     });
@@ -262,14 +265,14 @@ describe("a read goes", () => {
     [{}, 2],
     [undefined, 2],
   ])("from %j to node %i", async (cf, node) => {
-    api.nodes.leaders.set("main", 2);
+    api.cluster.makeLeader(2);
     await api.append("a", body);
     api.nodes.asked.length = 0;
     await api.send("GET", "/v1/logs/a/records", { cf });
     expect(route()).toEqual([`${node}`]);
   });
 
-  test.each<Fault>([
+  test.each<CallFault>([
     "lost-before",
     "lost-after",
     "not-leader",
@@ -285,10 +288,10 @@ describe("a read goes", () => {
     expect(route()).toEqual(["1", "2"]);
   });
 
-  test.each<Fault>(["busy", "too-many-requests", "too-many-readers"])(
+  test.each<CallFault>(["busy", "too-many-requests", "too-many-readers"])(
     "nowhere once all nodes have enough to do: %s",
     async (fault) => {
-      for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(20).fill(fault));
+      for (const node of [1, 2, 3]) fail(node, ...Array<CallFault>(20).fill(fault));
       const full = await api.read("a");
       expect(full).toMatchObject(problem(429, "too-many-requests"));
       expect(full.headers.get("Retry-After")).toBe("1");
@@ -297,10 +300,11 @@ describe("a read goes", () => {
   );
 
   test("to a node that did not answer only after a probe, for which no read waits", async () => {
+    api.cluster.makeLeader(2);
     api.nodes.down.add("main/1");
     for (let count = 1; count <= 3; count += 1) expect(await api.read("a")).toMatchObject({ status: 200 });
     api.nodes.down.clear();
-    api.now += 1_000;
+    api.cluster.pass(1_000);
     await Promise.all([api.read("a"), api.read("a")]);
     expect(api.nodes.probed).toMatchObject([{ node: 1 }]);
     await api.read("a");
@@ -315,7 +319,7 @@ describe("a read goes", () => {
   });
 
   test("nowhere once all copies are damaged", async () => {
-    for (const node of [1, 2, 3]) fail(node, ...Array<Fault>(20).fill("unreadable"));
+    for (const node of [1, 2, 3]) fail(node, ...Array<CallFault>(20).fill("unreadable"));
     expect(await api.read("a", "?timeout_ms=400")).toMatchObject(problem(503, "unreadable"));
   });
 
@@ -328,14 +332,6 @@ describe("a read goes", () => {
   test("to no node for ever", async () => {
     for (const node of [1, 2, 3]) api.nodes.down.add(`main/${node}`);
     expect(await api.read("a", "?timeout_ms=400")).toMatchObject(problem(503, "no-leader"));
-    expect(api.now).toBe(400);
+    expect(api.elapsedMs).toBe(400);
   });
 });
-
-function onFirstSleep(api: Harness, run: () => void): void {
-  const push = api.slept.push.bind(api.slept);
-  api.slept.push = (ms) => {
-    if (api.slept.length === 0) run();
-    return push(ms);
-  };
-}

@@ -1,7 +1,7 @@
 import { sign } from "hono/jwt";
 import { beforeEach, describe, expect, test } from "vitest";
 import { slotOf } from "../../src/core/log/slot.ts";
-import { type Harness, problem } from "../worker/api/harness.ts";
+import { Harness, problem } from "../worker/api/harness.ts";
 import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
@@ -55,7 +55,9 @@ describe("a session", () => {
   });
 
   test("needs no leader for a log that exists, and its problem names the cluster", async () => {
-    for (const shard of ["main", "main~8"]) api.nodes.leaders.set(shard, null);
+    api.cluster.untilAsleep();
+    api.cluster.network.passes = () => false;
+    for (const shard of ["main", "main~8"]) api.cluster.stop(`${shard}/1`);
     expect((await opened("/v1/sessions?log=copy"))?.shard).toBe("main~8");
     for (const id of [1, 2, 3]) api.nodes.socketFaults.set(`main~8/${id}`, 404);
     for (const log of ["copy", "other"])
@@ -66,9 +68,7 @@ describe("a session", () => {
 
   test("does not show a tenant where the logs of others are", async () => {
     const secret = "a secret of a good length, for tests";
-    const guarded = Object.assign(new Streams({ TIMBERLINE_JWT_SECRET: secret, TIMBERLINE_SHARDS: "2" }), {
-      nodes: api.nodes,
-    });
+    const guarded = new Harness({ TIMBERLINE_JWT_SECRET: secret, TIMBERLINE_SHARDS: "2" }, api.nodes);
     const token = await sign({ actions: ["read"], prefix: "s", exp: Date.now() / 1_000 + 60 }, secret);
     const headers = { ...upgrade, Authorization: `Bearer ${token}` };
     expect((await opened("/v1/sessions?log=copy", headers, guarded))?.shard).toBe("main");
@@ -103,23 +103,14 @@ describe.each(["source", "copy"])("a reader of %s", (log) => {
 });
 
 test("a long poll whose log moves waits on a watch in the new shard, and in no node", async () => {
-  const { nodes } = api;
-  const [ask, socket] = [nodes.ask.bind(nodes), nodes.socket.bind(nodes)];
-  const splitPoints = [{ at: 0x8000, regions: ["wnam", "enam", "weur"] }];
-  // Until the first watch is open, `main` seems to be the only shard.
-  nodes.ask = async (node, request, options) => {
-    const isSplit = nodes.sockets.length > 0;
-    const { answer } = await ask(isSplit ? node : { ...node, shard: "main~8" }, request, options);
-    return { answer: isSplit ? { ...answer, splitPoints } : answer, members: null };
-  };
-  nodes.socket = async (node, opening) => {
-    const response = await socket(node, opening);
-    const watch = nodes.sockets[0]?.socket;
-    if (watch) watch.accept = () => watch.dispatchEvent(new MessageEvent("message", { data: "moved" }));
-    return response;
-  };
+  api = new Streams();
+  const { nodes, cluster } = api;
+  await api.put("source", plain, "first");
+  // Only the reader of a quiet log opens a watch at once.
+  cluster.pass(1_000);
   nodes.asked.length = 0;
-  expect(await api.sibling().read("source", "?from=1&wait=5000")).toMatchObject({ status: 200 });
+  api.onNextSleep(() => cluster.send(1, { kind: "split" }));
+  expect(await api.read("source", "?from=1&wait=30000")).toMatchObject({ status: 200 });
   expect(nodes.sockets.map(({ shard }) => shard)).toEqual(["main", "main~8"]);
   for (const { request } of nodes.asked) expect(request).toMatchObject({ query: { waitMs: 0 } });
 });

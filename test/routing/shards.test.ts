@@ -5,9 +5,10 @@ import { createCommand } from "../../src/core/log/state.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
-import { Harness, problem, type Vars } from "../worker/api/harness.ts";
+import { Harness, oneRegion, problem, type Vars } from "../worker/api/harness.ts";
 
 const eight: Vars = { TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "8" };
+const eightNodes: Vars = { ...eight, ...oneRegion };
 
 /** The shard of `main` that has the slot of a name. */
 const homeOf = (name: string): string => shardNameAt("main", slotOf(name) - (slotOf(name) % (SLOTS / 8)));
@@ -33,8 +34,8 @@ async function askedDuring(api: Harness, work: () => Promise<unknown>): Promise<
   return api.nodes.asked.map(({ shard }) => shard);
 }
 
-async function withRecord(name: string): Promise<Harness> {
-  const api = new Harness(eight);
+async function withRecord(name: string, vars = eight): Promise<Harness> {
+  const api = new Harness(vars);
   await put(api, name);
   await api.appendRecords(name, { data: "first" });
   return api;
@@ -53,14 +54,16 @@ describe("a cluster with eight shards", () => {
 
   test("costs a new isolate one more call, which needs no leader", async () => {
     const api = (await withRecord(a)).sibling();
-    api.nodes.leaders.set("main", null);
+    api.cluster.isolate(1, 2, 3);
+    api.cluster.restart(1);
+    expect(api.cluster.leader()).toBeNull();
     expect(await askedDuring(api, () => dataOf(api, a))).toEqual(["main", homeOf(a)]);
     expect(await askedDuring(api, () => dataOf(api, a))).toEqual([homeOf(a)]);
   });
 
   test("serves the other shards while one has no leader", async () => {
     const api = await withRecord(a);
-    api.nodes.leaders.set(homeOf(b), null);
+    api.nodes.leaderless.add(homeOf(b));
     expect(await put(api, b)).toMatchObject(problem(503, "no-leader"));
     expect((await api.appendRecords(a, { data: "x" })).status).toBe(200);
     expect(await api.send("GET", "/v1/logs")).toMatchObject(problem(503, "no-leader"));
@@ -85,10 +88,7 @@ test.each([
   async (first, later) => {
     const before = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: first });
     for (const name of names) await put(before, name);
-    const after = () =>
-      Object.assign(new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: later }), {
-        nodes: before.nodes,
-      });
+    const after = () => new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: later }, before.nodes);
     for (const name of names) expect((await put(after(), name)).status).toBe(200);
     expect((await after().send("GET", "/v1/logs")).json.logs).toHaveLength(8);
     await after().bootstrap();
@@ -112,7 +112,7 @@ test("the pages of a list have each log once, in order, however the logs are spr
       fc.uniqueArray(name, { maxLength: 80 }),
       fc.integer({ min: 1, max: 50 }),
       async (all, limit) => {
-        const api = new Harness(eight);
+        const api = new Harness(eightNodes);
         for (const one of all) await put(api, one);
         const listed: string[] = [];
         for (let cursor: string | null = ""; cursor !== null; ) {
@@ -187,7 +187,7 @@ describe("a fork whose name belongs to another shard", () => {
   test("is made by one of several requests that want the name at once, in any order of their calls", async () => {
     await fc.assert(
       fc.asyncProperty(fc.scheduler(), async (scheduler) => {
-        const api = await withRecord(a);
+        const api = await withRecord(a, eightNodes);
         await put(api, c);
         const ask = api.nodes.ask.bind(api.nodes);
         api.nodes.ask = (...args) => scheduler.schedule(Promise.resolve()).then(() => ask(...args));
@@ -211,13 +211,14 @@ describe("a fork whose name belongs to another shard", () => {
     const api = await withRecord(a);
     await fork(api, b, a);
     const { nodes } = api;
-    const { shards } = createApi({
-      nodes: () => nodes,
-      now: () => 0,
-      random: () => 0,
-      sleep: async () => {},
-    });
-    const call = { env: eight as Env, nodes, deadline: 10_000, beganAt: null, location: null };
+    const { shards } = createApi(nodes.world);
+    const call = {
+      env: eight as Env,
+      nodes,
+      deadline: api.cluster.now + 10_000,
+      beganAt: null,
+      location: null,
+    };
     const main = firstShard(call.env);
     const ask = nodes.ask.bind(nodes);
     nodes.ask = (address, request, options) => {

@@ -10,7 +10,7 @@ import { SMALL_BYTES } from "../../../src/worker/http/account.ts";
 import { heldBytesOf } from "../../../src/worker/http/held-bytes.ts";
 import { answerMiss } from "../../../src/worker/reading/page-cache.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
-import { FakeNodes } from "../../worker/api/fake-nodes.ts";
+import { newNodes } from "../../worker/api/harness.ts";
 import {
   admin,
   anonymous,
@@ -37,22 +37,20 @@ const copies = 4;
 /** What may go uncounted, bytes: far less than one page or body for each request. */
 const uncountedMax = copies * SMALL_BYTES + 2 * text.length;
 
-/** Nodes whose calls wait until the test lets them go on. */
-class SlowNodes extends FakeNodes {
-  waiting: (() => void)[] | null = null;
+const nodes = newNodes();
+/** The calls to nodes that wait until the test lets them go on. Null: calls don't wait. */
+let heldCalls: (() => void)[] | null = null;
+const ask = nodes.ask.bind(nodes);
+nodes.ask = async (address, request, options) => {
+  if (heldCalls !== null) await new Promise<void>((resolve) => heldCalls?.push(resolve));
+  return ask(address, request, options).finally(() => nodes.asked.splice(0));
+};
 
-  override ask: FakeNodes["ask"] = async (address, request, options) => {
-    if (this.waiting !== null) await new Promise<void>((resolve) => this.waiting?.push(resolve));
-    return super.ask(address, request, options).finally(() => this.asked.splice(0));
-  };
-}
-
-const nodes = new SlowNodes();
-const env = vars as Env;
-let now = 0;
-const api = createApi({ nodes: () => nodes, now: () => now, random: () => 0.5, sleep: () => setImmediate() });
+// The nodes share this heap, so one is enough.
+const env = { ...vars, TIMBERLINE_REGIONS: "wnam" } as Env;
+const api = createApi(nodes.world);
 const app = createWholeApp(api);
-const cache = new SimulatedCache(() => now);
+const cache = new SimulatedCache(nodes.world.now);
 const TimberlineCache = {
   fetch: (request: Request) => cache.fetch(request, () => answerMiss(request, env, api, async () => null)),
   purge: async () => {},
@@ -69,6 +67,10 @@ const send: Send = async ({ path, body, ...init }) => {
   return app.fetch(new Request(`http://log.test${path}`, { ...init, ...streamed }), env, execution);
 };
 
+function dropCaches(): void {
+  for (const machine of nodes.cluster.machines) machine.dropCaches();
+}
+
 function uncounted(): number {
   const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
   return heap + buffers - heldBytesOf(api).total;
@@ -79,9 +81,10 @@ let atRest = 0;
 
 /** The most bytes that copies of a request hold and nobody pays for: during each call to a node, and while their readers pause. */
 async function mostUncounted(probe: Probe, sendOne = send): Promise<number> {
-  now += 3_000;
+  nodes.cluster.pass(3_000);
   let most = 0;
   const look = (): void => {
+    dropCaches();
     // A full collection is slow, and is needed only if the memory with its garbage is too much.
     const isWithin = (): boolean => uncounted() - atRest <= uncountedMax;
     if (!isWithin()) collectGarbage({ type: "minor" });
@@ -94,6 +97,7 @@ async function mostUncounted(probe: Probe, sendOne = send): Promise<number> {
   if (most === 0) return 0;
   // Loaded code and cached pages stay.
   await setImmediate();
+  dropCaches();
   collectGarbage();
   atRest = uncounted();
   return most - atRest;
@@ -101,7 +105,7 @@ async function mostUncounted(probe: Probe, sendOne = send): Promise<number> {
 
 async function inFlight(request: () => Promise<Response>, look: () => void): Promise<void> {
   const waiting: (() => void)[] = [];
-  nodes.waiting = waiting;
+  heldCalls = waiting;
   const answers: Response[] = [];
   for (let at = 0; at < copies; at += 1) void request().then((answer) => answers.push(answer));
   while (answers.length < copies) {
@@ -109,10 +113,10 @@ async function inFlight(request: () => Promise<Response>, look: () => void): Pro
     if (waiting.length > 0) look();
     for (const goOn of waiting.splice(0)) goOn();
   }
-  nodes.waiting = null;
+  heldCalls = null;
   look();
   const readers = answers.flatMap(({ body }) => body?.getReader() ?? []);
-  // A fake node sends nothing over a socket.
+  // The events from a socket have no end, so reading them might never return.
   if (nodes.sockets.splice(0).length === 0) {
     for (const reader of readers) await skip(reader, 1.5 * text.length);
     await setImmediate();

@@ -13,7 +13,7 @@ import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
-import { Harness } from "../../worker/api/harness.ts";
+import { Harness, oneRegion } from "../../worker/api/harness.ts";
 
 /** A file that lasts until the end of the test. */
 export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
@@ -25,7 +25,7 @@ export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
 }
 
 export const clusterWith = (shards: number): Harness =>
-  new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: `${shards}` });
+  new Harness({ ...oneRegion, TIMBERLINE_SHARDS: `${shards}` });
 
 /** The first name with this beginning that belongs to the k-th of four shards. */
 export function nameIn(k: number, beginning: string): string {

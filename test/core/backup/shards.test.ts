@@ -223,9 +223,8 @@ describe("a backup of several shards", () => {
     );
     for (const wrong of [[tuesday], [monday, wednesday]])
       await expect(stepsIn(wrong)).rejects.toThrow("It continues a backup");
-    original.nodes.clock += 1;
     const other = clusterWith(4);
-    other.nodes.clock = original.nodes.clock;
+    other.cluster.pass(original.elapsedMs + 1);
     await expect(backedUp(other, await shardsInFile(monday))).rejects.toThrow("another backup");
   });
 });
@@ -292,12 +291,12 @@ describe("a request with steps for several shards", () => {
     await api.send("GET", "/v1/logs");
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = (...args) => {
-      api.now += 500;
+      api.cluster.pass(500);
       return ask(...args);
     };
-    const before = api.now;
+    const before = api.cluster.now;
     expect(await send(api, forks)).toMatchObject({ status: 200, json: { done: expect.any(Number) } });
-    expect(api.now - before).toBeLessThan(10_000);
+    expect(api.cluster.now - before).toBeLessThan(10_000);
   });
 
   test("begins a fork after the earlier steps of its source, and before the later ones", async () => {
@@ -315,10 +314,10 @@ describe("a request with steps for several shards", () => {
   test("fails while a shard has no leader, and can be sent again", async () => {
     const api = clusterWith(4);
     await api.send("GET", "/v1/logs");
-    api.nodes.leaders.set("main~4", null);
+    api.nodes.leaderless.add("main~4");
     const steps = [begin(a), begin(b), begin(fork, b)];
     expect(await send(api, steps)).toMatchObject(problem(503, "no-leader"));
-    api.nodes.leaders.set("main~4", 2);
+    api.nodes.leaderless.clear();
     expect((await send(api, steps)).status).toBe(204);
   });
 });

@@ -37,6 +37,10 @@ export class UnsyncedDatabase extends NodeDatabase {
     this.markDurable(this.#written);
   }
 
+  forgetReads(): void {
+    this.#reads.clear();
+  }
+
   protected override exec(query: string, bindings: Parameters<NodeDatabase["exec"]>[1]): Rows {
     if (this.isOpen) return super.exec(query, bindings);
     if (!this.#reads.has(query) && !isRead(query)) return this.#asUnit(() => super.exec(query, bindings));

@@ -17,16 +17,21 @@ export function simulateGlobals(world: SplitWorld): () => void {
       randomUUID: () => `${word()}-${word()}`,
       getRandomValues: (words: Uint32Array) => Object.assign(words, words.map(word)),
     }),
-    replace(globalThis, {
-      ...timersOf(world),
-      Response: UpgradingResponse,
-      WebSocketPair: SocketPair,
-      WebSocketRequestResponsePair: class {},
-    }),
+    replace(globalThis, timersOf(world)),
+    simulateWebSockets(),
   ];
   return () => {
     for (const restore of undo) restore();
   };
+}
+
+/** Adds the globals that a node needs to accept a WebSocket. Returns a function that undoes it. */
+export function simulateWebSockets(): () => void {
+  return replace(globalThis, {
+    Response: UpgradingResponse,
+    WebSocketPair: SocketPair,
+    WebSocketRequestResponsePair: class {},
+  });
 }
 
 function replace(target: object, values: object): () => void {

@@ -6,6 +6,8 @@ type Listener = (event: { readonly data: Frame }) => void;
 /** One end of a WebSocket, with the methods that the client, the Worker and a node use. */
 export class SimulatedSocket {
   readyState: number = WebSocket.OPEN;
+  /** The code that this end was closed with. */
+  closed: number | null = null;
   /** Carries a frame to the other end. Whoever connects the ends sets it. */
   transmit: (frame: Frame) => void = () => {};
   readonly #listeners: Record<string, Listener[]> = {};
@@ -27,9 +29,10 @@ export class SimulatedSocket {
     if (this.readyState === WebSocket.OPEN) this.transmit(message);
   }
 
-  close(): void {
+  close(code = 1005): void {
     if (this.readyState !== WebSocket.OPEN) return;
     this.readyState = WebSocket.CLOSING;
+    this.closed = code;
     this.transmit(null);
   }
 

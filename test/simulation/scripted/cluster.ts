@@ -99,6 +99,14 @@ export class ScriptedCluster {
     return answers;
   }
 
+  /** Transfers the leadership of its shard to this node. */
+  makeLeader(name: NodeName): void {
+    const { shard, id } = this.machine(name);
+    this.ask(`${shard}/${this.leader(shard)}`, { kind: "transfer", to: id });
+    this.until(() => this.leader(shard) === id);
+    this.pass(0);
+  }
+
   // Time
 
   /** Runs everything that happens in the next `ms`. */
@@ -138,6 +146,11 @@ export class ScriptedCluster {
       () => this.#step(end),
     );
     this.world.scheduler.now = Math.max(end, this.world.scheduler.now);
+  }
+
+  /** Runs until no node has work left, such as a compaction. It needs the option `sleepAfterMs`. */
+  untilAsleep(): void {
+    this.until(() => this.machines.every((machine) => machine.status?.asleep !== false));
   }
 
   // Faults

@@ -34,6 +34,12 @@ export class ScriptedMachine extends Machine {
     if (this.alarm.at !== null) this.alarm.set(this.alarm.at);
   }
 
+  /** Frees the rows that only the simulator keeps in the heap, for tests that measure memory. */
+  dropCaches(): void {
+    this.disk.storage.appended.clear();
+    this.database.forgetReads();
+  }
+
   /** Gives it an archive. Each answer is an event of the instance that made the call. */
   useArchive(bucket: ObjectStore): void {
     const asEvent = <Result extends unknown[]>(done: (...result: Result) => void) => {

@@ -19,6 +19,8 @@ const graceMs = 10;
 export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire {
   /** What does not pass is lost, and its caller times out. Only applies between nodes. */
   passes: Filter = () => true;
+  /** Nodes that are cut off from all others, whatever `passes` says. */
+  readonly down = new Set<string>();
   /** The one-way delay between nodes with different ids, which are in different regions. */
   latencyMs = 0;
   /** In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them. */
@@ -86,7 +88,8 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
 
   /** What a node had in flight to other nodes is lost when it stops. */
   protected isCut(from: Machine | null, to: Machine | null): boolean {
-    return from !== null && to !== null && !from.isUp;
+    if (from === null || to === null) return false;
+    return !from.isUp || this.down.has(from.name) || this.down.has(to.name);
   }
 
   protected drawLatencyMs(): number {

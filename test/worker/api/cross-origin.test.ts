@@ -209,8 +209,8 @@ describe("a page of an origin of TIMBERLINE_CORS_ORIGINS can read", () => {
     const response = await api.request("GET", "/v1/logs/a/records", { headers });
     expect(response.headers.get("Access-Control-Allow-Origin")).toBe(ours);
     expect(listed(response, "Vary")).toContain("origin");
-    api.nodes.sockets[0]?.socket.say("id: 1\n\n");
-    api.nodes.sockets[0]?.socket.end();
+    await api.send("POST", "/v1/logs/a/close", { headers: bearer });
+    await api.cluster.wait(1_000);
     expect(await response.text()).toContain("id: 1");
   });
 
@@ -240,7 +240,7 @@ describe("a page of an origin of TIMBERLINE_CORS_ORIGINS can read", () => {
 
   test("that the server is at fault, or can't serve now", async () => {
     const api = await withRecords();
-    api.nodes.leaders.set("main", null);
+    api.cluster.stop(1);
     const absent = await fromPage(api, "GET", "/readyz", bearer);
     expect(absent).toMatchObject(problem(503, "no-leader"));
     expectShared(absent);

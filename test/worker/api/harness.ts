@@ -2,14 +2,16 @@ import { Hono } from "hono";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import type { Answer } from "../../../src/protocol/transport/requests.ts";
+import { type NodeOptions, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import type { Answer, Request as NodeRequest } from "../../../src/protocol/transport/requests.ts";
 import { bootstrap } from "../../../src/routing/bootstrap.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { firstShard } from "../../../src/routing/shard.ts";
 import type { AppEnv } from "../../../src/worker/http/request-context.ts";
 import { createWholeApp, mounted, type ServerOptions } from "../../../src/worker/timberline.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { expectDocumented } from "./documented-problems.ts";
-import { FakeNodes } from "./fake-nodes.ts";
 
 /** What a test sets of the environment. */
 export type Vars = Partial<Omit<Env, "TIMBERLINE_NODES">>;
@@ -27,31 +29,47 @@ export interface Answered {
   readonly json: any;
 }
 
-/** The API over fake nodes; its clock moves only when the API sleeps. */
+/** A local cluster with one node in each shard, for tests that make many shards and crash none. */
+export const oneRegion = { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam" };
+
+/** Nodes with the options of a deployment, which the Worker has yet to set up. */
+export function newNodes(options: Partial<NodeOptions> = {}): ScriptedNodes {
+  return new ScriptedNodes(new ScriptedCluster({ regions: [], options: { ...optionsFrom({}), ...options } }));
+}
+
+/** One isolate of the real Worker, in front of a `ScriptedCluster`. */
 export class Harness {
-  readonly nodes = new FakeNodes();
+  readonly nodes: ScriptedNodes;
+  readonly cluster: ScriptedCluster;
+  /** The length of each sleep that this isolate has begun, ms. */
   readonly slept: number[] = [];
-  now = 0;
   /** The runtime's context of each request. */
   execution: ExecutionContext | undefined;
   /** Where the API is reached. */
   #root = "http://timberline.localhost";
   #prefix = "";
+  readonly #onSleep: (() => void)[] = [];
   readonly #vars: Vars;
   #app: Pick<Hono<AppEnv>, "fetch" | "request" | "routes">;
 
-  constructor(vars: Vars = { TIMBERLINE_LOCAL: "on" }) {
+  constructor(vars: Vars = { TIMBERLINE_LOCAL: "on" }, nodes = newNodes()) {
     this.#vars = vars;
+    this.nodes = nodes;
+    this.cluster = nodes.cluster;
     const api = createApi({
-      nodes: () => this.nodes,
-      now: () => this.now,
-      random: () => 0.5,
-      sleep: async (ms) => {
+      ...nodes.world,
+      sleep: (ms, signal) => {
         this.slept.push(ms);
-        this.now += ms;
+        for (const run of this.#onSleep.splice(0)) run();
+        return nodes.world.sleep(ms, signal);
       },
     });
     this.#app = createWholeApp(api);
+  }
+
+  /** The simulated time since the cluster was made. */
+  get elapsedMs(): number {
+    return Math.floor(this.cluster.world.scheduler.now);
   }
 
   /** What the router has, middleware included. */
@@ -59,15 +77,19 @@ export class Harness {
     return this.#app.routes;
   }
 
+  /** Calls `run` when this isolate next begins to sleep, as it does before it tries again. */
+  onNextSleep(run: () => void): void {
+    this.#onSleep.push(run);
+  }
+
   /** Another isolate: it sees the same nodes and remembers nothing. */
   sibling(): Harness {
-    const other = new Harness(this.#vars);
-    return Object.assign(other, { nodes: this.nodes });
+    return new Harness(this.#vars, this.nodes);
   }
 
   /** The same isolate after a deployment has changed these variables. */
   deployed(vars: Vars): Harness {
-    const other = Object.assign(new Harness({ ...this.#vars, ...vars }), { nodes: this.nodes });
+    const other = new Harness({ ...this.#vars, ...vars }, this.nodes);
     other.#app = this.#app;
     other.execution = this.execution;
     return other;
@@ -127,7 +149,7 @@ export class Harness {
   /** What only another API asks for, at the leader of `main`. */
   async command(command: Command): Promise<Answer> {
     const options = { timeoutMs: 1_000, mayForward: true, knownIndex: toIndex(0) };
-    const node = { shard: "main", id: this.nodes.leaders.get("main") ?? 1, region: "wnam" };
+    const node = { shard: "main", id: this.cluster.leader() ?? 1, region: "wnam" };
     return (await this.nodes.ask(node, { kind: "command", command }, options)).answer;
   }
 
@@ -157,6 +179,12 @@ export async function withLog(log = "a"): Promise<Harness> {
   const harness = new Harness();
   await harness.send("PUT", `/v1/logs/${encodeURIComponent(log)}`);
   return harness;
+}
+
+/** The same request, but a node answers it at once even if its page is empty. */
+export function withoutWait<R extends NodeRequest>(request: R): R {
+  const isPage = request.kind === "query" && request.query.kind === "page";
+  return isPage ? { ...request, query: { ...request.query, waitMs: 0 } } : request;
 }
 
 /** The shape of a problem, for `toMatchObject`. */

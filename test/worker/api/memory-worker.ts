@@ -5,11 +5,13 @@ import { parentPort, workerData } from "node:worker_threads";
 import { framed } from "../../../scripts/bench/framed.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
+import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { RESTORE_BODY_BYTES_MAX } from "../../../src/worker/api/cluster/restore.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
-import { FakeNodes } from "./fake-nodes.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 
 /** Does what a client may do, within the memory of this thread. First it says what; null: that was all. */
 
@@ -39,32 +41,35 @@ function fitsIsolate(): boolean {
 let hasFitted = true;
 const wasted: unknown[] = [];
 
-/** The memory is checked whenever a request waits for a node. The rows are in SQLite, and do not count. */
-class WatchedNodes extends FakeNodes {
-  override ask: FakeNodes["ask"] = async (address, request, options) => {
-    for (let at = 0; waste !== null && at < isolateMb; at += 1)
-      wasted.push(waste === "bytes" ? new Uint8Array(mebibyte) : new Array(mebibyte / 8).fill(0.5));
-    const reply = await super.ask(address, request, options);
-    hasFitted &&= fitsIsolate();
-    this.asked.length = 0;
-    return reply;
-  };
-}
+const env = { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: "wnam" } as Env;
+const nodes = new ScriptedNodes(new ScriptedCluster({ regions: ["wnam"], options: optionsFrom({}) }));
+const app = createWholeApp(createApi(nodes.world));
 
-const nodes = new WatchedNodes();
-const world = { nodes: () => nodes, now: () => 0, random: () => 0.5, sleep: async () => {} };
-const app = createWholeApp(createApi(world));
+// The memory is checked whenever a request waits for the node. The node's own memory counts too, but not its
+// rows, which are in SQLite.
+const ask = nodes.ask.bind(nodes);
+nodes.ask = async (address, request, options) => {
+  for (let at = 0; waste !== null && at < isolateMb; at += 1)
+    wasted.push(waste === "bytes" ? new Uint8Array(mebibyte) : new Array(mebibyte / 8).fill(0.5));
+  const reply = await ask(address, request, options);
+  // An alarm that is due only fires if some time passes.
+  nodes.cluster.pass(1);
+  nodes.cluster.machine(1).dropCaches();
+  hasFitted &&= fitsIsolate();
+  nodes.asked.length = 0;
+  return reply;
+};
 
 async function send(method: string, path: string, type: string, body: BodyInit): Promise<number> {
   const request = new Request(`http://localhost${path}`, { method, headers: { "Content-Type": type }, body });
-  const response = await app.fetch(request, { TIMBERLINE_LOCAL: "on" } as Env);
+  const response = await app.fetch(request, env);
   await response.body?.cancel();
   return response.status;
 }
 
 /** Takes the first piece of an answer: a page is one piece, and so are the first events of a stream. */
 async function read(path: string, accept: string): Promise<number> {
-  const response = await app.request(path, { headers: { Accept: accept } }, { TIMBERLINE_LOCAL: "on" });
+  const response = await app.request(path, { headers: { Accept: accept } }, env);
   const reader = response.body?.getReader();
   await reader?.read();
   await reader?.cancel();
@@ -73,7 +78,7 @@ async function read(path: string, accept: string): Promise<number> {
 
 /** Reads an answer to its end, and keeps none of it. Returns its length, bytes. */
 async function drain(path: string): Promise<number> {
-  const response = await app.request(path, {}, { TIMBERLINE_LOCAL: "on" });
+  const response = await app.request(path, {}, env);
   assert.equal(response.status, 200);
   let bytes = 0;
   for await (const { length } of response.body ?? []) bytes += length;

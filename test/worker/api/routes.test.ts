@@ -140,7 +140,7 @@ describe("health", () => {
   describe("is readiness, for a client without a token,", () => {
     let api: Harness;
     const readiness = async (): Promise<number> => {
-      api.now += 1_000;
+      api.cluster.pass(1_000);
       return (await api.send("GET", "/readyz")).status;
     };
     beforeEach(async () => {
@@ -150,7 +150,8 @@ describe("health", () => {
     test("once a leader serves", async () => {
       await api.bootstrap();
       expect(await api.send("GET", "/readyz")).toMatchObject({ status: 200, json: { status: "ready" } });
-      api.nodes.leaders.set("main", null);
+      api.cluster.isolate(1, 2, 3);
+      api.cluster.restart(1);
       expect(await readiness()).toBe(503);
       expect(await api.send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
     });
@@ -174,7 +175,8 @@ describe("health", () => {
     test("which is not asked for again within a second", async () => {
       await api.bootstrap();
       expect(await readiness()).toBe(200);
-      api.nodes.leaders.set("main", null);
+      api.cluster.isolate(1, 2, 3);
+      api.cluster.restart(1);
       expect((await api.send("GET", "/readyz")).status).toBe(200);
       expect(await readiness()).toBe(503);
     });
@@ -208,11 +210,19 @@ describe("a local crash", () => {
 
   test("hits the leader, if asked to, and waits for the next one", async () => {
     await api.send("PUT", "/v1/logs/a");
-    api.nodes.leaders.set("main", 3);
-    expect(await api.send("POST", "/v1/local/nodes/leader/abort")).toMatchObject(problem(503, "no-leader"));
+    api.cluster.makeLeader(3);
+    const crash = () => api.send("POST", "/v1/local/nodes/leader/abort");
+    expect((await crash()).json).toEqual({ crashed: 3, leader: api.cluster.leader(), term: 3 });
     expect(api.nodes.aborted).toEqual([3]);
-    api.nodes.leaders.set("main", null);
-    expect(await api.send("POST", "/v1/local/nodes/leader/abort")).toMatchObject(problem(503, "no-leader"));
+  });
+
+  test("fails if no next leader is elected, or if there is no leader to crash", async () => {
+    await api.send("PUT", "/v1/logs/a");
+    api.cluster.network.passes = () => api.nodes.aborted.length === 0;
+    const crash = () => api.send("POST", "/v1/local/nodes/leader/abort");
+    expect(await crash()).toMatchObject(problem(503, "no-leader"));
+    expect(await crash()).toMatchObject(problem(503, "no-leader"));
+    expect(api.nodes.aborted).toEqual([1]);
   });
 
   test("needs a node", async () => {

@@ -46,9 +46,9 @@ test.each([
     for (const other of [admin, await tenant("b")])
       expect((await api.append("b", record, other)).status).toBe(200);
     expect(api.slept).toEqual([]);
-    const [ask, beganAt] = [vi.spyOn(api.nodes, "ask"), api.now];
+    const [ask, beganAt] = [vi.spyOn(api.nodes, "ask"), api.cluster.now];
     expect((await api.append("a", record, await tenant("a"))).status).toBe(200);
-    expect(api.now - beganAt).toBeGreaterThan(500);
+    expect(api.cluster.now - beganAt).toBeGreaterThan(500);
     expect(ask.mock.lastCall?.[1]).toMatchObject({ beganAt });
   },
 );
@@ -100,12 +100,12 @@ test.each([
 describe("an anonymous reader", () => {
   const from = (address: string) => ({ "CF-Connecting-IP": address });
 
-  /** Reads a public page of 1 MB. The clock stands still, as if all requests came at once. */
+  /** Reads a public page of 1 MB. No sleep takes time, as if all requests came at once. */
   async function publicPage() {
     const api = new Harness({ ...vars, TIMBERLINE_PUBLIC_LOGS: "on", TIMBERLINE_TENANT_QUOTA: "0.05" });
     await api.sendJson("PUT", "/v1/logs/a", { public: true }, admin);
     await api.append("a", "x".repeat(1_000_000), { ...admin, "Content-Type": "text/plain" });
-    Object.defineProperty(api, "now", { get: () => 0, set: () => {} });
+    vi.spyOn(api.nodes.world, "sleep").mockResolvedValue();
     return async (headers: Record<string, string>) =>
       (await api.send("GET", "/v1/logs/a/records", { headers })).status;
   }

@@ -229,7 +229,7 @@ describe("a signed token", () => {
   test("tells the nodes whose permits its requests take, and ends a long poll with itself", async () => {
     const api = await withLogs();
     const exp = now + 60;
-    api.now = (exp + CLOCK_TOLERANCE_S - 3) * 1_000;
+    api.cluster.pass((exp + CLOCK_TOLERANCE_S - 3) * 1_000 - api.cluster.now);
     api.nodes.asked.length = 0;
     api.nodes.refuseSockets();
     const path = "/v1/logs/a%2Fx/records?from=tail&wait=20000";

@@ -12,14 +12,13 @@ import type { LogSubscriber } from "../../../src/node/reading/replica.ts";
 import { CROWD } from "../../../src/node/requests/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
-import type { Nodes } from "../../../src/routing/world.ts";
 import { SimulatedCache } from "../../../src/tools/strict/cache.ts";
 import { limits } from "../../../src/tools/strict/rules.ts";
 import { CachedReader } from "../../../src/worker/reading/cached-reader.ts";
 import { FRESH_S, IMMUTABLE_S } from "../../../src/worker/reading/page-cache.ts";
 import { readsOfCrowd, withCache } from "../../routing/crowd.ts";
-import { FleetNodes, namesIn } from "../../routing/fleet-nodes.ts";
-import { type Answered, Harness, problem } from "../api/harness.ts";
+import { namesIn } from "../../routing/fleet-nodes.ts";
+import { type Answered, Harness, problem, withoutWait } from "../api/harness.ts";
 
 const vars = {
   TIMBERLINE_ADMIN_TOKEN: "admin",
@@ -41,12 +40,7 @@ let cache: SimulatedCache;
 
 function begin(harness: Harness): void {
   api = harness;
-  const world = {
-    nodes: () => api.nodes as Nodes,
-    now: () => api.now,
-    random: () => 0.5,
-    sleep: async () => {},
-  };
+  const { world } = api.nodes;
   cache = new SimulatedCache(world.now);
   api.execution = withCache(world, vars, cache);
 }
@@ -68,7 +62,7 @@ const dataOf = ({ json }: Answered): unknown =>
 const namesOfEvents = (text: string): string => text.match(/(?<=^(?:id|event): ).*/gm)?.join(" ") ?? "";
 
 function pass(seconds = FRESH_S): void {
-  api.now += seconds * 1_000;
+  api.cluster.pass(seconds * 1_000);
 }
 
 /** Where the pages begin that the nodes are asked for meanwhile. */
@@ -145,6 +139,8 @@ describe("a page at the tail", () => {
   });
 
   test("that is empty too early makes its reader pause, and never beyond its wait", async () => {
+    const ask = api.nodes.ask.bind(api.nodes);
+    api.nodes.ask = (to, request, options) => ask(to, withoutWait(request), options);
     await cached("from=3&wait=30000");
     await cached("from=3&wait=300");
     expect(api.slept).toEqual([FRESH_S * 1_000, 300]);
@@ -191,10 +187,10 @@ describe("an immutable page", () => {
   });
 
   test("ends with its log's time", async () => {
-    await put("timed", { expires_at: api.nodes.clock + 60_000 });
+    await put("timed", { expires_at: api.cluster.now + 60_000 });
     await append("timed", "0", "1", "2");
     await cached(immutable, "timed");
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
     pass();
     expect(await cached(immutable, "timed")).toMatchObject(problem(404, "log-not-found"));
   });
@@ -220,13 +216,7 @@ describe("an immutable page", () => {
   test("is not served under another name of the cluster", async () => {
     const renamed = { ...vars, TIMBERLINE_CLUSTER: "second" };
     api = api.deployed(renamed);
-    const world = {
-      nodes: () => api.nodes as Nodes,
-      now: () => api.now,
-      random: () => 0.5,
-      sleep: async () => {},
-    };
-    api.execution = withCache(world, renamed, cache);
+    api.execution = withCache(api.nodes.world, renamed, cache);
     expect(await cached(immutable)).toMatchObject(problem(404, "log-not-found"));
   });
 
@@ -371,19 +361,17 @@ test("a client without a token waits for the snapshot that covers a trim, if the
   expect(seen).toEqual([0, 1, 2, "caught up", "before 4", 4]);
 });
 
-describe("with real nodes", () => {
-  let nodes: FleetNodes;
-  beforeEach(() => {
-    nodes = new FleetNodes({ requestsMax: CROWD, readersMax: CROWD });
-    begin(nodes.isolate());
-  });
+describe("on a local cluster", () => {
+  beforeEach(() => begin(new Harness()));
 
   test("an immutable page follows its log through a split", async () => {
     const [log = ""] = namesIn(3);
     await put(log, {});
     await append(log, "0", "1", "2");
     await cached("from=0&limit=2", log);
-    nodes.split();
+    await api.send("POST", "/v1/cluster/shards/0/splits");
+    api.cluster.untilAsleep();
+    expect(api.cluster.leader("main~8")).not.toBeNull();
     await losePurges();
     pass();
     expect(dataOf(await cached("from=0&limit=2", log))).toEqual(["0", "1"]);
@@ -397,12 +385,12 @@ describe("with real nodes", () => {
     const hintOf = async (log: string) =>
       (await get(`logs/${log}/records`)).headers.get("Timberline-Crowded");
     for (const log of ["a", "b"]) await put(log, {});
-    const node = nodes.cluster.node("main/1");
+    const node = api.cluster.node(1);
     const range = { from: { at: "tail" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
     const query = { kind: "page", name: "a", ...range, waitMs: 5_000 } as const;
-    const wait = () =>
-      nodes.cluster.send("main/1", { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
-    const { result } = nodes.query("main/1", { ...query, waitMs: 0 }) as { result: PageResult };
+    const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
+    const wait = () => api.cluster.send(1, request);
+    const { result } = api.cluster.ask(1, withoutWait(request)) as { result: PageResult };
     const options = { pageRecords: 1, pageBytes: 1, roundBytes: 1, stallMs: 1 };
     const fanOut = new FanOut(() => node.replica, { now: () => 0, after: () => () => {} }, options);
     for (let at = 0; at < CROWD / 2; at += 1) fanOut.join({ position: { log: result.log } } as LogSubscriber);

@@ -102,7 +102,7 @@ test.each([longRead, liveEvents])("the second page of %s waits for the tenant's 
   const ask = api.nodes.ask.bind(api.nodes);
   const askedAt: number[] = [];
   api.nodes.ask = (address, request, options) => {
-    askedAt.push(api.now);
+    askedAt.push(api.cluster.now);
     return ask(address, request, options);
   };
   expect((await answer.text()).length).toBeGreaterThan(2 * recordBytes);
@@ -157,7 +157,7 @@ test("the permits of requests that run no more code expire", async () => {
   const api = await withStreams();
   const cut = await stall(api, wholeQuota);
   expect(await api.send("GET", page, { headers: a })).toMatchObject(refused);
-  api.now += 30_000;
+  api.cluster.pass(30_000);
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
   await cut();
 });
@@ -168,7 +168,7 @@ test.each([
 ])("an answer %s", async (_, reads, status) => {
   const api = await withStreams();
   const reader = (await api.request("GET", page, { headers: a })).body?.getReader();
-  api.now += 60_000;
+  api.cluster.pass(60_000);
   if (reads) await reader?.read();
   const cut = await stall(api, allButOnePage);
   expect((await api.send("GET", page, { headers: a })).status).toBe(status);
@@ -188,13 +188,17 @@ test("an answer to HEAD holds no permit", async () => {
 test("unread events of a log hold a permit, and their stream ends before the first event without room", async () => {
   const api = await withStreams();
   const cut = await stall(api, allButOnePage);
-  const events = await api.request("GET", "/v1/logs/a/records", {
+  await api.send("PUT", "/v1/logs/a-empty", { headers: admin });
+  const events = await api.request("GET", "/v1/logs/a-empty/records", {
     headers: { ...a, Accept: "text/event-stream" },
   });
+  // The node would wait for credit after one large event, so the test sends them in its place.
   const socket = api.nodes.sockets.at(-1)?.socket;
-  for (const event of [record, record, "later"]) socket?.say(event);
+  for (const event of [record, record, "later"]) socket?.receive(new TextEncoder().encode(event));
   expect(await api.send("GET", page, { headers: a })).toMatchObject(refused);
-  expect((await events.text()).length).toBe("retry: 500\n\n".length + recordBytes);
+  expect((await events.text()).replace(record, "…")).toBe(
+    'retry: 500\n\nevent: caught-up\ndata: {"next":0}\n\n…',
+  );
   expect((await api.send("GET", page, { headers: a })).status).toBe(200);
   await cut();
 });

@@ -132,7 +132,7 @@ describe("a producer", () => {
     const trim = { headers: json, body: '{"before":2}' };
     expect(await api.send("POST", "/v1/logs/a/trim", trim)).toMatchObject({ status: 200 });
     await api.put("b");
-    api.nodes.compact("main");
+    api.cluster.untilAsleep();
     const again = await api.post("a", "x", by("p", 0, 0));
     expect(endOf(again)).toMatchObject({ status: 204, next: 2, closed: false });
     expect(progressOf(again.headers)).toEqual({ epoch: "0", seq: "1" });
@@ -145,7 +145,7 @@ describe("a producer", () => {
     await api.post("a", "y", { ...by("p", 0, 1), ...closing });
     await api.send("POST", "/v1/logs/a/trim", { headers: json, body: '{"before":2}' });
     await api.put("b");
-    api.nodes.compact("main");
+    api.cluster.untilAsleep();
     const again = await api.post("a", "x", by("p", 0, 0));
     expect(endOf(again)).toMatchObject({ status: 204, next: 2, closed: true });
     const other = await api.close("a", by("p", 0, 0));

@@ -90,11 +90,11 @@ describe("a stream that is created", () => {
   test("is gone when it has expired, and only reading postpones that", async () => {
     const api = new Streams();
     await api.put("a", { ...plain, "Stream-TTL": "60" }, "x");
-    api.nodes.clock += 50_000;
+    api.cluster.pass(50_000);
     expect(await api.get("a", "?offset=now")).toMatchObject({ status: 200 });
-    api.nodes.clock += 50_000;
+    api.cluster.pass(50_000);
     expect(await api.head("a")).toMatchObject({ status: 200 });
-    api.nodes.clock += 50_000;
+    api.cluster.pass(50_000);
     expect(await api.head("a")).toMatchObject({ status: 404 });
     expect(await api.get("a")).toMatchObject(problem(404, "log-not-found"));
   });

@@ -28,13 +28,21 @@ describe("a long poll", () => {
     expect(answer).toMatchObject({ status: 200, text: "x" });
     expect(endOf(answer)).toMatchObject({ next: 1, upToDate: true, closed: false });
     expect(answer.headers.get("Stream-Cursor")).toMatch(/^[0-9]+$/);
-    expect(api.now).toBe(0);
+    expect(api.elapsedMs).toBe(0);
   });
 
-  test("returns records that arrive while it waits", async () => {
+  test.each([
+    ["in a node", 500, 0],
+    ["on a watch", 5_000, 1],
+  ])("returns records that arrive while it waits %s", async (_, afterMs, watches) => {
     const api = await withStream();
-    api.meanwhile.push(() => api.post("a", "y"));
-    expect(await api.get("a", `?offset=now${longPoll}`)).toMatchObject({ status: 200, text: "y" });
+    // The first read loads its route, which takes real time.
+    await api.get("a");
+    const poll = api.get("a", `?offset=now${longPoll}`);
+    await api.nodes.world.sleep(afterMs);
+    await api.post("a", "y");
+    expect(await poll).toMatchObject({ status: 200, text: "y" });
+    expect([api.elapsedMs, api.nodes.sockets.length]).toEqual([afterMs, watches]);
   });
 
   test("ends empty when its time is over, with a cursor other than the old one", async () => {
@@ -44,7 +52,7 @@ describe("a long poll", () => {
     expect(endOf(answer)).toMatchObject({ next: 1, upToDate: true, closed: false });
     expect(Number(answer.headers.get("Stream-Cursor"))).toBeGreaterThan(7);
     expect(answer.headers.get("Cache-Control")).toBe("no-store");
-    expect(api.now).toBe(LONG_POLL_MS);
+    expect(api.elapsedMs).toBe(LONG_POLL_MS);
   });
 
   test("continues to wait if the stream changed without new records", async () => {
@@ -61,10 +69,10 @@ describe("a long poll", () => {
       ...{ status: 204, next: 1 },
       ...{ upToDate: true, closed: true },
     });
-    const { now } = api;
+    const { now } = api.cluster;
     expect(endOf(await api.get("a", from(1, longPoll)))).toMatchObject({ status: 204, closed: true });
     expect(endOf(await api.get("a", from(0, longPoll)))).toMatchObject({ status: 200, closed: true });
-    expect(api.now).toBe(now);
+    expect(api.cluster.now).toBe(now);
   });
 
   test("returns the last record together with the closing", async () => {
@@ -89,12 +97,6 @@ describe("a long poll", () => {
 
   test("keeps a stream alive that would expire before its wait is over", async () => {
     const api = await withStream({ ...plain, "Stream-TTL": "4" });
-    for (let at = 0; at < 12; at++) {
-      api.meanwhile.push(async () => {
-        api.nodes.clock += 2_000;
-        api.now += 2_000;
-      });
-    }
     expect(await api.get("a", from(1, longPoll))).toMatchObject({ status: 204 });
     expect(await api.head("a")).toMatchObject({ status: 200 });
   });
@@ -117,10 +119,10 @@ describe.each([
 ])("%s without new records", (_, path, lastsMs) => {
   /** How long each of its calls has waited in a node. */
   async function waitsOf(api: Streams): Promise<readonly number[]> {
-    const began = api.now;
+    const began = api.cluster.now;
     api.nodes.asked.length = 0;
     expect((await api.send("GET", path)).status).toBeLessThan(300);
-    expect(api.now - began).toBe(lastsMs);
+    expect(api.cluster.now - began).toBe(lastsMs);
     return api.nodes.asked.map(({ request }) =>
       request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0,
     );
@@ -128,6 +130,7 @@ describe.each([
 
   test("reads once, waits on one watch, and closes it", async () => {
     const api = await withStream();
+    api.cluster.pass(1_000);
     expect(await waitsOf(api)).toEqual([0]);
     expect(api.nodes.sockets).toMatchObject([
       { opening: { kind: "watch", position: { next: 1 } }, socket: { closed: 1000 } },
@@ -136,7 +139,6 @@ describe.each([
 
   test("waits a second in the node if the log has just changed", async () => {
     const api = await withStream();
-    api.now = api.nodes.clock;
     expect(await waitsOf(api)).toEqual([0, 1_000]);
   });
 
@@ -147,20 +149,20 @@ describe.each([
   });
 });
 
-test("both ways to follow a stream end when the token expires", async () => {
+test.each([
+  ["-1&live=sse", 200, ["data:x"]],
+  [`now${longPoll}`, 204, null],
+])("a read from %s ends when its token expires", async (offset, expectedStatus, data) => {
   const secret = "a-secret";
   const exp = Math.floor(Date.now() / 1_000) + 10;
   const token = await sign({ actions: ["admin", "read"], prefix: "", exp }, secret, "HS256");
   const api = new Streams({ TIMBERLINE_JWT_SECRET: secret });
   const headers = { Authorization: `Bearer ${token}` };
   await api.put("a", { ...plain, ...headers }, "x");
-  api.now = exp * 1_000 - 10_000;
-  const { status, text } = await api.get("a", `?offset=-1&live=sse&access_token=${token}`);
-  expect([status, text.match(/^data:x$/gm)]).toEqual([200, ["data:x"]]);
-  expect(api.now).toBe((exp + CLOCK_TOLERANCE_S) * 1_000);
-  api.now = exp * 1_000 - 10_000;
-  expect(await api.get("a", `?offset=now${longPoll}`, headers)).toMatchObject({ status: 204 });
-  expect(api.now).toBe((exp + CLOCK_TOLERANCE_S) * 1_000);
+  api.cluster.pass(exp * 1_000 - 10_000 - api.cluster.now);
+  const { status, text } = await api.get("a", `?offset=${offset}&access_token=${token}`);
+  expect([status, text.match(/^data:x$/gm)]).toEqual([expectedStatus, data]);
+  expect(api.cluster.now).toBe((exp + CLOCK_TOLERANCE_S) * 1_000);
 });
 
 describe("server-sent events", () => {
@@ -241,7 +243,7 @@ describe("server-sent events", () => {
     const { text } = await api.get("a", `?offset=now${sse}`);
     expect(text.match(/event: control/g)?.length).toBeGreaterThan(3);
     expect(text).not.toContain("event: data");
-    expect(api.now).toBe(60_000);
+    expect(api.elapsedMs).toBe(60_000);
   });
 
   test("have cursors above the reader's, which never go back", async () => {

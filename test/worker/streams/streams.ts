@@ -1,38 +1,34 @@
 import { formatOffset, parseOffset } from "../../../src/protocol/http/stream-offset.ts";
-import type { Request } from "../../../src/protocol/transport/requests.ts";
-import { type Answered, Harness, type Vars } from "../api/harness.ts";
+import { waitMsOf } from "../../../src/routing/node-calls.ts";
+import { socketIn } from "../../simulation/cluster/socket.ts";
+import { type Answered, Harness, type Vars, withoutWait } from "../api/harness.ts";
 import { expectDocumented } from "./documented.ts";
 
 type Headers = Record<string, string>;
 
-/** The Durable Streams API over fake nodes. If a node is asked to wait for records, it waits and the time passes. */
+/** A `Harness` with the requests of the Durable Streams API. */
 export class Streams extends Harness {
-  /** Actions of other clients while a node waits. */
+  /** What other clients do while a reader waits. Each action ends one wait, and is over before the next read. */
   readonly meanwhile: (() => Promise<unknown>)[] = [];
 
   constructor(vars?: Vars) {
     super(vars);
-    const answer = this.nodes.ask.bind(this.nodes);
+    const ask = this.nodes.ask.bind(this.nodes);
     this.nodes.ask = async (address, request, options) => {
-      await this.#wait(request);
-      return answer(address, request, options);
+      const action = waitMsOf(request) > 0 && this.meanwhile.shift();
+      if (!action) return ask(address, request, options);
+      await action();
+      // A follower learns of the commit only with a later heartbeat.
+      if (address.id !== this.cluster.leader()) this.cluster.pass(1_000);
+      return ask(address, withoutWait(request), options);
     };
     const open = this.nodes.socket.bind(this.nodes);
     this.nodes.socket = async (address, opening) => {
       const response = await open(address, opening);
-      const socket = this.nodes.sockets.at(-1)?.socket;
       // A watch fires at once if others have something to do. They do it when the node is asked.
-      if (socket !== undefined && this.meanwhile.length > 0) socket.accept = () => socket.say("changed");
+      if (this.meanwhile.length > 0) socketIn(response)?.receive("changed");
       return response;
     };
-  }
-
-  async #wait(request: Request): Promise<void> {
-    if (request.kind === "query" && request.query.kind === "page" && request.query.waitMs > 0) {
-      const other = this.meanwhile.shift();
-      await other?.();
-      this.now += other === undefined ? request.query.waitMs : 1;
-    }
   }
 
   put(name: string, headers: Headers = {}, body?: BodyInit): Promise<Answered> {

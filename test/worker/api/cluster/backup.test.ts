@@ -31,17 +31,22 @@ describe("a backup", () => {
   test("has a head, the rows and an end, at the newest index", async () => {
     const [head, rows, end] = await backup();
     expect(head).toEqual({ kind: "head", shard: "main", since: expect.any(Number) });
-    expect(rows).toMatchObject({ kind: "rows", after: 0, upTo: 2, entries: [{ index: 1 }, { index: 2 }] });
-    expect(end).toEqual({ kind: "end", index: 2, at: api.now, slots: { from: 0, until: 0x1_0000 } });
+    expect(rows).toMatchObject({
+      kind: "rows",
+      after: 0,
+      upTo: 3,
+      entries: [{ index: 1 }, { index: 2 }, { index: 3 }],
+    });
+    expect(end).toEqual({ kind: "end", index: 3, at: api.cluster.now, slots: { from: 0, until: 0x1_0000 } });
   });
 
   test("names the time of the cluster's first backup, by which clusters are told apart", async () => {
     const [head] = await backup();
-    api.nodes.clock += 5_000;
+    api.cluster.pass(5_000);
     await api.appendRecords("a", { data: "y" });
     expect((await backup())[0]).toEqual(head);
     const other = new Harness();
-    other.nodes.clock = api.nodes.clock;
+    other.cluster.pass(api.elapsedMs);
     await other.send("PUT", "/v1/logs/a");
     const answer = await other.request("GET", "/v1/cluster/backup");
     expect((await sectionsIn(answer))[0]).not.toEqual(head);
@@ -53,7 +58,7 @@ describe("a backup", () => {
       if (request.kind !== "command") return ask(address, request, options);
       return { answer: { kind: "failure", reason: "storage-full", leader: 1 }, members: null };
     });
-    expect(await backup()).toMatchObject([{ since: 0 }, { upTo: 2 }, { index: 2 }]);
+    expect(await backup()).toMatchObject([{ since: 0 }, { upTo: 3 }, { index: 3 }]);
   });
 
   test("reads pages from other nodes if one fails, but never one that is older", async () => {
@@ -61,16 +66,16 @@ describe("a backup", () => {
     for (const record of large) await api.appendRecords("a", record);
     api.nodes.asked.length = 0;
     api.nodes.faults.set("main/1", ["lost-before", "unreadable", "timeout"]);
-    expect((await backup()).at(-1)).toMatchObject({ index: 6 });
+    expect((await backup()).at(-1)).toMatchObject({ index: 7 });
     const asked = api.nodes.asked.flatMap(({ request }) => (request.kind === "query" ? request : []));
     const [first, ...later] = asked.filter(({ query }) => query.kind === "rows");
     expect(first).toMatchObject({ consistency: "linearizable" });
-    expect(later.at(-1)).toMatchObject({ consistency: "local", minIndex: 6 });
+    expect(later.at(-1)).toMatchObject({ consistency: "local", minIndex: 7 });
   });
 
   test("does not go on beyond its end", async () => {
-    const beyond = await api.send("GET", "/v1/cluster/backup?after=3");
-    expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("2") }));
+    const beyond = await api.send("GET", "/v1/cluster/backup?after=4");
+    expect(beyond).toMatchObject(problem(400, "invalid-request", { detail: expect.stringContaining("3") }));
   });
 
   test("has no shard that the cluster lacks", async () => {

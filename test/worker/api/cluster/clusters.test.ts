@@ -5,7 +5,8 @@ import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
 import { namesIn } from "../../../routing/fleet-nodes.ts";
-import { Harness, problem } from "../harness.ts";
+import { Harness, newNodes, problem } from "../harness.ts";
+import { report } from "./four-shards.ts";
 
 let api: Harness;
 beforeEach(() => {
@@ -55,7 +56,7 @@ describe("bootstrap", () => {
 
   test("of a cluster that runs sets no lost node up again", async () => {
     await api.bootstrap();
-    api.nodes.loseStorage("main/2");
+    api.cluster.wipe("main/2");
     await refusedAs("node-lost");
     expect((await api.send("GET", "/v1/cluster")).json.members[1]).toMatchObject({ state: "absent" });
   });
@@ -115,7 +116,7 @@ describe("the cluster", () => {
 
   test("serves on with a node that lost its storage, and does not set it up again", async () => {
     await api.send("PUT", "/v1/logs/a");
-    api.nodes.loseStorage("main/3");
+    api.cluster.wipe("main/3");
     const location = { latitude: "50", longitude: "4" };
     expect(await api.send("GET", "/v1/logs/a", { cf: location })).toMatchObject({ status: 200 });
     // Not what its leader still believes of its log.
@@ -135,7 +136,7 @@ describe("the cluster", () => {
 
 describe("a shard whose nodes have all lost their storage", () => {
   const wipe = (shard: string): void => {
-    for (const id of [1, 2, 3]) api.nodes.loseStorage(`${shard}/${id}`);
+    for (const id of [1, 2, 3]) api.cluster.wipe(`${shard}/${id}`);
   };
 
   test.each([
@@ -159,7 +160,7 @@ describe("a shard whose nodes have all lost their storage", () => {
       await api.bootstrap();
       await api.send("PUT", `/v1/logs/${name}`);
       await api.sendJson("POST", `/v1/cluster/members?shard=${id}`, { remove: [1] });
-      api.nodes.loseStorage(`${other}/1`);
+      api.cluster.wipe(`${other}/1`);
       wipe(lost);
       expect(await api.sibling().send("GET", `/v1/logs/${name}`)).toMatchObject({ status: 200 });
     },
@@ -179,7 +180,7 @@ describe("a shard whose nodes have all lost their storage", () => {
     const start = vi.spyOn(api.nodes, "start").mockRejectedValue(new TransportError("lost"));
     await refusedAs("cluster-incomplete");
     start.mockRestore();
-    api.nodes.loseStorage("main/3");
+    api.cluster.wipe("main/3");
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({ status: 201 });
   });
 
@@ -237,26 +238,33 @@ describe("a shard whose nodes have all lost their storage", () => {
 });
 
 describe("the status of a cluster", () => {
-  const member = (id: number, region: string) => ({ id, region, suffrage: "voter", match_index: 1, lag: 0 });
+  const member = (id: number, region: string) => ({ id, region, suffrage: "voter", match_index: 4, lag: 0 });
 
   test("is that of its members, as they and their leader say", async () => {
+    api = new Harness(undefined, newNodes({ sleepAfterMs: 0 }));
     await api.send("PUT", "/v1/logs/a");
-    api.nodes.leaders.set("main", 2);
+    api.cluster.makeLeader(2);
+    const transferredAt = api.cluster.now;
+    const nearNode2 = { latitude: "40.7", longitude: "-74" };
+    await api.send("POST", "/v1/logs/a/records", { body: "x", cf: nearNode2 });
+    api.cluster.pass(api.cluster.options.writers.windowMs + 5);
     api.nodes.down.add("main/3");
+    // Distinct numbers show that no two fields are mixed up.
+    const counters = { alarms: 1, calls: 2, rows: 3 };
+    report(api, "main", { counters, load: { requests: 1, readers: 2, queuedBytes: 3, uncommittedBytes: 4 } });
     const { status, json } = await api.send("GET", "/v1/cluster");
     expect(status).toBe(200);
-    const counters = { alarms: 1, calls: 2, rows: 3 };
     const awake = { corrupt_entries: 0, format: NEWEST_FORMAT, asleep: false, counters };
     const load = { requests: 1, waiting_readers: 2, queued_bytes: 3, uncommitted_bytes: 4 };
-    const indexes = { commit_index: 1, last_index: 1, last_term: 1, snapshot_index: 0 };
-    const started = { state: "started", term: 1, clock: api.nodes.clock, ...indexes, ...awake, ...load };
+    const indexes = { commit_index: 4, last_index: 4, last_term: 2, snapshot_index: 0 };
+    const started = { state: "started", term: 2, clock: api.cluster.now, ...indexes, ...awake, ...load };
     const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
-      ...{ name: "main", leader: 2, term: 1, commit_index: 1, asleep: false },
+      ...{ name: "main", leader: 2, term: 2, commit_index: 4, asleep: false },
       ...{
         storage_full: false,
         follows_writers: true,
-        last_transfer: { to: 2, cause: "request", at: api.nodes.clock },
+        last_transfer: { to: 2, cause: "request", at: transferredAt },
       },
       configuration: {
         ...{ index: 0, state: "stable", fault_tolerance: 1 },
@@ -285,28 +293,27 @@ describe("the status of a cluster", () => {
   });
 
   test("wakes a follower if the leader has died in the cluster's sleep, and only then", async () => {
-    await api.send("PUT", "/v1/logs/a");
-    api.nodes.leaders.set("main", 1);
-    api.nodes.asleep.add("main/1").add("main/2").add("main/3");
-    const woken = async (path: string) => {
+    const woken = async (path: string, ...dead: number[]) => {
+      api = new Harness();
+      await api.send("PUT", "/v1/logs/a");
+      api.cluster.untilAsleep();
+      for (const id of dead) api.cluster.stop(id);
       api.nodes.asked.length = 0;
       await api.send("GET", path);
       return api.nodes.asked.filter(({ request }) => request.kind === "read-index").map(({ node }) => node);
     };
     expect(await woken("/v1/cluster")).toEqual([]);
-    api.nodes.down.add("main/1");
-    expect(await woken("/v1/cluster")).toEqual([2]);
-    expect(await woken("/metrics")).toEqual([2]);
-    api.nodes.down.add("main/3");
-    expect(await woken("/v1/cluster")).toEqual([]);
+    expect(await woken("/v1/cluster", 1)).toEqual([2]);
+    expect(await woken("/metrics", 1)).toEqual([2]);
+    expect(await woken("/v1/cluster", 1, 3)).toEqual([]);
   });
 
   test("is asleep once all that answer sleep", async () => {
     await api.send("PUT", "/v1/logs/a");
     const asleep = async () => (await api.send("GET", "/v1/cluster")).json.asleep;
-    api.nodes.asleep.add("main/1").add("main/2");
+    api.cluster.until(() => api.cluster.machines.filter(({ status }) => status?.asleep).length === 2);
     expect(await asleep()).toBe(false);
-    api.nodes.asleep.add("main/3");
+    api.cluster.untilAsleep();
     expect(await asleep()).toBe(true);
     api.nodes.down.add("main/3");
     expect(await asleep()).toBe(true);
@@ -319,7 +326,7 @@ describe("leadership", () => {
 
   test("goes to the member that is asked for, and appends follow it", async () => {
     await api.bootstrap();
-    expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3, term: 1 } });
+    expect(await move('{"node":3}')).toMatchObject({ status: 200, json: { leader: 3, term: 2 } });
     expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(3);
   });
 
@@ -349,10 +356,11 @@ describe("leadership", () => {
   test("is asked for a few times only, each time when the leader has aborted the last one", async () => {
     await api.bootstrap();
     api.nodes.asked.length = 0;
-    api.nodes.refusesTransfers = true;
+    api.cluster.network.passes = (_from, _to, messages) =>
+      messages.every(({ type }) => type !== "TimeoutNow");
     expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
     expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
-    expect(api.now).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
+    expect(api.elapsedMs).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
   });
 
   test("says at every place what is wrong with a body", async () => {

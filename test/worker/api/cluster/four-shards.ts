@@ -17,7 +17,7 @@ export function logIn(id: string): string {
   }
 }
 
-/** Adds facts to the status of each node of a shard. Fake nodes don't split, so only this makes them tell of splits. */
+/** Adds facts to the status of each node of a shard. */
 export function report({ nodes }: Harness, shard: string, facts: Partial<Status>): void {
   const statusOf = nodes.status.bind(nodes);
   nodes.status = async (address) => {
@@ -26,8 +26,18 @@ export function report({ nodes }: Harness, shard: string, facts: Partial<Status>
   };
 }
 
-/** Stops a majority of a shard, so that it has no leader. */
+/** Takes these nodes of a shard off the network. */
 export function stop({ nodes }: Harness, shard: string, ...ids: readonly number[]): void {
   for (const id of ids) nodes.down.add(`${shard}/${id}`);
-  nodes.leaders.set(shard, null);
+}
+
+/** Resolves as soon as a Worker asks a node of this shard for its status. */
+export function statusAsked({ nodes }: Harness, shard: string): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const statusOf = nodes.status.bind(nodes);
+  nodes.status = (address) => {
+    if (address.shard === shard) resolve();
+    return statusOf(address);
+  };
+  return promise;
 }

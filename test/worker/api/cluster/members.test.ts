@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { Harness, problem } from "../harness.ts";
+import { Harness, newNodes, problem } from "../harness.ts";
+import { refuseChanges } from "./refused-changes.ts";
 
 let api: Harness;
 beforeEach(async () => {
@@ -66,28 +67,28 @@ describe("a change of members", () => {
 
   test("sets up nodes that know their cluster, and are no members of it yet", async () => {
     await remove(3);
-    api.nodes.membership.isQuick = false;
     await change({ add: [{ region: "oc" }] });
     const identity = (await api.nodes.status({ shard: "main", id: 4, region: "oc" }))?.identity;
     expect(identity).toMatchObject({
       ...{ shard: "main", id: 4, region: "oc", regions: ["wnam", "enam", "weur"] },
-      ...{ configuration: { voters: [1, 2], learners: [] }, configurationIndex: 20 },
+      ...{ configuration: { voters: [1, 2], learners: [] }, configurationIndex: 3 },
     });
   });
 });
 
 describe("while new members catch up", () => {
   beforeEach(async () => {
-    await api.send("PUT", "/v1/logs/a");
-    await api.send("PUT", "/v1/logs/b");
-    api.nodes.membership.isQuick = false;
+    api = new Harness(undefined, newNodes({ appendBytesMax: 1 }));
+    for (const log of ["a", "b", "c"]) await api.send("PUT", `/v1/logs/${log}`);
+    // The new node gets one entry at a time, and none after the second.
+    api.cluster.network.passes = (_, to) => to !== "main/4" || api.cluster.node(4).status()?.lastIndex !== 2;
     await change({ add: [{ region: "oc" }], remove: [1] });
   });
 
   test("the status says how far they are", async () => {
     const { configuration, members } = await status();
     expect(configuration).toMatchObject({ state: "learning", learners: [4], leaving: [1] });
-    expect(members[3]).toMatchObject({ suffrage: "learner", match_index: 1, lag: 1, caught_up: false });
+    expect(members[3]).toMatchObject({ suffrage: "learner", match_index: 2, lag: 3, caught_up: false });
     expect(members[0]).not.toHaveProperty("caught_up");
   });
 
@@ -119,15 +120,15 @@ describe("while new members catch up", () => {
 describe("a change that expects a configuration", () => {
   test("happens once", async () => {
     expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject({ status: 202 });
-    const stale = problem(412, "stale-configuration", { configuration: { index: 20 } });
+    const stale = problem(412, "stale-configuration", { configuration: { index: 4 } });
     expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject(stale);
     expect(await change({ remove: [4], expected_index: 0 })).toMatchObject(stale);
     expect(await members()).toEqual([1, 2, 3, 4]);
-    expect(await change({ remove: [4], expected_index: 20 })).toMatchObject({ status: 202 });
+    expect(await change({ remove: [4], expected_index: 4 })).toMatchObject({ status: 202 });
   });
 
   test("is not tried anew when another one overtakes it", async () => {
-    api.nodes.membership.refusals.push(null, "stale-configuration");
+    refuseChanges(api, null, "stale-configuration");
     expect(await change({ add: [{ region: "oc" }], expected_index: 0 })).toMatchObject(
       problem(412, "stale-configuration"),
     );
@@ -136,13 +137,13 @@ describe("a change that expects a configuration", () => {
 
 describe("a change that does not come about", () => {
   test("is tried anew when another one overtakes it", async () => {
-    api.nodes.membership.refusals.push(null, "stale-configuration");
+    refuseChanges(api, null, "stale-configuration");
     expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [4] } });
     expect(await members()).toEqual([1, 2, 3, 4]);
   });
 
   test("leaves nodes that the next one takes, if it has the same location for them", async () => {
-    api.nodes.membership.refusals.push(null, "change-in-progress");
+    refuseChanges(api, null, "change-in-progress");
     expect(await change({ add: [{ region: "oc" }] })).toMatchObject(
       problem(409, "members-change-in-progress"),
     );
@@ -153,9 +154,9 @@ describe("a change that does not come about", () => {
   });
 
   test("waits until the leader is ready", async () => {
-    api.nodes.membership.refusals.push("not-ready", "not-ready", null, "not-ready");
+    refuseChanges(api, "not-ready", "not-ready", null, "not-ready");
     expect(await change({ add: [{ region: "oc" }] })).toMatchObject({ status: 202, json: { added: [4] } });
-    api.nodes.membership.refusals.push(...Array(1_000).fill("not-ready"));
+    refuseChanges(api, ...Array(1_000).fill("not-ready"));
     const late = await remove(4, "?timeout_ms=500");
     expect(late).toMatchObject(problem(503, "unavailable"));
     expect(late.headers.get("Retry-After")).toBe("1");
@@ -172,7 +173,7 @@ describe("a change that does not come about", () => {
 
   test("may have happened when its answer is lost, which shows in the status", async () => {
     await change({ remove: [3] });
-    api.nodes.leaders.set("main", 2);
+    api.cluster.makeLeader(2);
     await change({ add: [{ region: "oc" }] });
     expect(await lastChangeLost()).toMatchObject(problem(503, "outcome-unknown"));
     expect(await members()).toEqual([1, 2, 4, 5]);
@@ -206,7 +207,7 @@ describe("a change that does not come about", () => {
   });
 
   test("would leave voters of whom too few answer", async () => {
-    api.nodes.membership.refusals.push(null, "no-quorum");
+    refuseChanges(api, null, "no-quorum");
     expect(await remove(1)).toMatchObject(problem(503, "members-silent"));
     expect(await members()).toEqual([1, 2, 3]);
   });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { EXPIRES_AT_MAX, RESTORED_SEQ_MAX, TTL_SECONDS_MAX } from "../../../../src/core/log/limits.ts";
 import { pack } from "../../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../../src/core/log/records.ts";
-import { Harness } from "../harness.ts";
+import { Harness, newNodes, oneRegion } from "../harness.ts";
 
 /** Small numbers, the largest ones that are allowed, and sometimes one more. */
 const upTo = (max: number) =>
@@ -71,7 +71,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
   const steps = fc.constantFrom(0, RESTORED_SEQ_MAX - 4, RESTORED_SEQ_MAX).chain(stepsAt);
   await fc.assert(
     fc.asyncProperty(steps, async (all) => {
-      const api = new Harness();
+      const api = new Harness(oneRegion, newNodes({ trailingEntries: 0 }));
       await api.send("PUT", "/v1/logs/a");
       for (const one of all) {
         const body = new Uint8Array(pack([{ kind: "restore", from: "file", ...one }]));
@@ -79,7 +79,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
         expect(status).toBeLessThan(500);
         if (status === 204) done.add(one.step.kind);
       }
-      api.nodes.compact("main");
+      api.cluster.untilAsleep();
       for (const name of ["b", "c"]) {
         expect((await api.appendRecords(name, { data: "x" })).status).toBeLessThan(500);
         expect((await api.read(name)).status).toBeLessThan(500);

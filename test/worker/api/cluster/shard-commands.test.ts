@@ -7,10 +7,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Program } from "../../../tools/cli/program.ts";
 import type { Harness } from "../harness.ts";
 import { fourShards, report, stop } from "./four-shards.ts";
+import { refuseChanges } from "./refused-changes.ts";
 
-vi.setConfig({ testTimeout: 60_000 });
-
-/** The command line, with fake nodes behind its address. They fail on demand, and cost less than twelve real ones. */
+/** The command line, with this Worker behind its address. */
 async function programFor(api: Harness): Promise<Program> {
   const server = createServer(async (request, response) => {
     const init = { body: (await text(request)) || null, headers: { "Content-Type": "application/json" } };
@@ -39,7 +38,7 @@ test("`members move` replaces a region in all shards, and a second run does what
   const api = await fourShards();
   const program = await programFor(api);
   for (const shard of ["main", "main~4", "main~8", "main~c"]) api.nodes.down.add(`${shard}/3`);
-  api.nodes.membership.refusals.push("change-in-progress");
+  refuseChanges(api, "change-in-progress");
   const first = await program.run("members", "move", "weur", "eeur");
   expect(first).toMatchObject({ code: 1, stderr: expect.stringContaining("Run the same command again") });
   expect(first.stdout.match(/^Shard \w: The voters are 1, 2, 4 now/gm)).toHaveLength(3);

@@ -1,7 +1,7 @@
 import { describe, expect, test, vi } from "vitest";
 import { ITEM_BYTES } from "../../../../src/core/log/metadata.ts";
-import { Harness, problem } from "../harness.ts";
-import { fourShards, logIn, stop } from "./four-shards.ts";
+import { Harness, oneRegion, problem } from "../harness.ts";
+import { fourShards, logIn, statusAsked, stop } from "./four-shards.ts";
 
 const cluster = "/v1/cluster";
 const ids = ["0", "4", "8", "c"];
@@ -10,7 +10,7 @@ const idsIn = ({ json }: { readonly json: { readonly shards?: readonly { readonl
 
 /** A new isolate with another value of `TIMBERLINE_SHARDS`. */
 const configured = ({ nodes }: Harness, TIMBERLINE_SHARDS: string) =>
-  Object.assign(new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS }), { nodes });
+  new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS }, nodes);
 
 describe("the status", () => {
   test("shows the first shard and a summary of each, or only the shard that is named", async () => {
@@ -64,11 +64,12 @@ describe("the status", () => {
   test("gives the other shards their time while a node of the first one hangs", async () => {
     const api = await fourShards();
     api.nodes.hanging.add("main/1");
+    const begun = statusAsked(api, "main");
     const status = vi.spyOn(api.nodes, "status");
     vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
     try {
       const answer = api.send("GET", cluster);
-      await vi.waitFor(() => expect(status).toHaveBeenCalled(), { interval: 0, timeout: 30_000 });
+      await begun;
       await vi.advanceTimersByTimeAsync(4_000);
       expect(status.mock.calls.map(([node]) => node.shard)).toContain("main~c");
       await vi.advanceTimersByTimeAsync(10_000);
@@ -151,17 +152,11 @@ describe("a tenant", () => {
 
   test("gets its limits in each shard that has a leader, and the answer names the others", async () => {
     const api = await fourShards();
-    api.nodes.leaders.set("main", null);
-    // The clock of the harness moves as soon as one shard waits, so that shard must come last.
-    const ask = api.nodes.ask.bind(api.nodes);
-    api.nodes.ask = async (...asked) => {
-      if (asked[0].shard === "main") await new Promise((resolve) => setTimeout(resolve));
-      return ask(...asked);
-    };
+    api.nodes.leaderless.add("main");
     const detail = expect.stringMatching(/old limits: 0\. Send the same request again/);
     expect(await limit(api, "log")).toMatchObject(problem(503, "cluster-incomplete", { detail }));
     expect(storing(api)).toEqual(["main~4", "main~8", "main~c"]);
-    api.nodes.leaders.set("main", 1);
+    api.nodes.leaderless.clear();
     expect((await limit(api.sibling(), "log")).status).toBe(200);
     expect(storing(api)).toEqual(["main", "main~4", "main~8", "main~c"]);
   });
@@ -174,7 +169,7 @@ describe("a tenant", () => {
   });
 
   test("with endless logs can't make a page of tenants pass the bound on calls", async () => {
-    const api = new Harness({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "16" });
+    const api = new Harness({ ...oneRegion, TIMBERLINE_SHARDS: "16" });
     await api.bootstrap();
     for (let at = 0; at < 20; at += 1) await limit(api, `t${at}`);
     const ask = api.nodes.ask.bind(api.nodes);

@@ -1,33 +1,49 @@
 import { expect, test, vi } from "vitest";
 import { shardNameAt } from "../../../../src/core/log/slot.ts";
-import { bootstrapIdentity } from "../../../../src/core/raft/configuration.ts";
-import { toIndex } from "../../../../src/core/raft/types.ts";
 import { bootstrap } from "../../../../src/routing/bootstrap.ts";
 import { shardOf } from "../../../../src/routing/shard.ts";
 import { Harness, problem } from "../harness.ts";
-import { report, stop } from "./four-shards.ts";
+import { report, statusAsked, stop } from "./four-shards.ts";
 
 const cluster = "/v1/cluster";
 const regions = ["oc", "apac", "eeur"];
-const origin = { shard: "main", index: toIndex(1), members: [] };
 const nodesAt = (at: number) => shardOf(shardNameAt("main", at), regions).members;
 
-/** A new isolate of `main`, from which shard 8 has split off, and from that shard c. Only shard 8 knows of c. */
-async function afterSplits(isInitialized = true): Promise<Harness> {
+const stepOf = ({ cluster }: Harness, shard: string) =>
+  cluster.node(`${shard}/${cluster.leader(shard)}`).status()?.split?.step;
+
+/** Splits a shard up to the moment at which its new nodes are about to be initialized. */
+function beginSplit(api: Harness, shard: string): void {
+  api.cluster.ask(`${shard}/${api.cluster.leader(shard)}`, { kind: "split" });
+  api.cluster.until(() => stepOf(api, shard) === "bootstrapping");
+}
+
+function split(api: Harness, shard: string): void {
+  beginSplit(api, shard);
+  api.cluster.until(() => stepOf(api, shard) === undefined);
+  api.cluster.pass(5_000);
+}
+
+/** An isolate of `main`, from which shard 8 has split off. The isolate knows nothing of that. */
+async function afterSplit(): Promise<Harness> {
   const api = new Harness();
   await api.bootstrap();
-  for (const node of [0x8000, 0xc000].flatMap(nodesAt)) {
-    await api.nodes.prepare(node, { ...bootstrapIdentity(node.shard, node.id, regions), origin });
-    if (isInitialized || node.shard === "main~8") await api.nodes.start(node);
-  }
-  const splitPoints = [0x8000, 0xc000].map((at) => ({ at, regions }));
-  report(api, "main", { splitPoints: splitPoints.slice(0, 1) });
-  report(api, "main~8", { splitPoints });
-  return api.sibling();
+  split(api, "main");
+  return api;
+}
+
+/** The same after shard c has split off from shard 8. Only shard 8 knows of c. */
+async function afterSplits(): Promise<Harness> {
+  const api = await afterSplit();
+  split(api, "main~8");
+  return api;
 }
 
 test("a new isolate finds the shards of all generations, in their own regions", async () => {
-  const api = await afterSplits();
+  const api = await afterSplit();
+  const add = regions.map((region) => ({ region }));
+  await api.sibling().sendJson("POST", `${cluster}/members?shard=8`, { add, remove: [1, 2, 3] });
+  split(api, "main~8");
   expect((await api.send("GET", cluster)).json.shards).toMatchObject(["0", "8", "c"].map((id) => ({ id })));
   expect(api.nodes.touched.get("main~c/1")).toBe("oc");
   expect((await api.sibling().send("GET", "/metrics")).text).toContain('timberline_shards{cluster="main"} 3');
@@ -47,14 +63,11 @@ test("a shard is found while none of its ancestors has a leader", async () => {
 test("a node that hangs takes no time from the shards that have split off", async () => {
   const api = await afterSplits();
   api.nodes.hanging.add("main/3").add("main~8/3");
-  api.nodes.touched.clear();
+  const reached = statusAsked(api, "main~c");
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   try {
     const answer = api.send("GET", `${cluster}?timeout_ms=60000`);
-    await vi.waitFor(() => expect(api.nodes.touched.has("main~c/1")).toBe(true), {
-      interval: 1,
-      timeout: 30_000,
-    });
+    await reached;
     await vi.advanceTimersByTimeAsync(60_000);
     expect((await answer).json.shards).toMatchObject([1, 1, 1].map((leader) => ({ leader })));
   } finally {
@@ -63,18 +76,21 @@ test("a node that hangs takes no time from the shards that have split off", asyn
 });
 
 test("the moment before a shard's initialization is no outage, but a shard that stays uninitialized is one", async () => {
-  const api = await afterSplits(false);
+  const api = await afterSplit();
+  beginSplit(api, "main~8");
+  api.cluster.isolate("main~c/1", "main~c/2", "main~c/3");
+  api.cluster.pass(0);
   expect(await api.sibling().send("GET", "/readyz")).toMatchObject(problem(503, "no-leader"));
-  vi.spyOn(api.slept, "push").mockImplementation(() => {
-    for (const node of nodesAt(0xc000)) void api.nodes.start(node);
-    return 0;
+  api.onNextSleep(() => {
+    api.cluster.heal();
+    api.cluster.until(() => api.cluster.leader("main~c") !== null);
   });
   expect((await api.send("GET", "/readyz")).status).toBe(200);
 });
 
 test("nothing starts empty nodes in a shard that was split off and has lost its storage", async () => {
   const api = await afterSplits();
-  for (const id of [1, 2, 3]) api.nodes.loseStorage(`main~c/${id}`);
+  for (const id of [1, 2, 3]) api.cluster.wipe(`main~c/${id}`);
   await api.bootstrap();
   const added = await api.sendJson("POST", `${cluster}/members?shard=c`, { add: [{ region: "oc" }] });
   expect(added.status).toBe(503);

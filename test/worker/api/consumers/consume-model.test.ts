@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import type { ConsumerState } from "../../../../src/client/consumer.ts";
 import { pause } from "../../../../src/client/pause.ts";
-import { type Harness, withLog } from "../harness.ts";
+import { Harness, oneRegion } from "../harness.ts";
 import { type Fault, inTime, until, Worker } from "./worker.ts";
 
 const tail = 30;
@@ -48,7 +48,8 @@ class History {
 async function run(draw: () => number): Promise<void> {
   // The client's pauses must come from the seed too, or a failure could not be seen again.
   vi.spyOn(Math, "random").mockImplementation(() => draw() / 100);
-  const api = await withLog();
+  const api = new Harness(oneRegion);
+  await api.send("PUT", "/v1/logs/a");
   await api.appendRecords("a", ...Array.from({ length: tail }, (_, json) => ({ json })));
   const history = new History(api);
   const stop = new AbortController();
@@ -68,7 +69,7 @@ async function run(draw: () => number): Promise<void> {
     // The machine sleeps, and the cluster does not.
     const sleepMs = draw() === 0 ? 3_000 : 0;
     vi.setSystemTime(Date.now() + sleepMs);
-    api.nodes.clock += sleepMs;
+    api.cluster.pass(sleepMs);
     return history.positions.at(-1) === tail;
   });
   const reason = new Error("evening");

@@ -105,7 +105,7 @@ it("the position is stored and the lease is prolonged while the work goes on", a
 it("a worker waits for another one, until that ends or dies", async () => {
   for (const end of [() => other({ position: 4, ...lease(0) }), async () => {}]) {
     await other(lease(30_000));
-    const beganAt = api.nodes.clock;
+    const beganAt = api.cluster.now;
     let first: number | null = null;
     const work = async () => {
       for await (const { seq } of worker.consume(10)) {
@@ -114,12 +114,12 @@ it("a worker waits for another one, until that ends or dies", async () => {
       }
     };
     const ended = work();
-    await until(api, () => api.nodes.clock - beganAt > 20_000);
+    await until(api, () => api.cluster.now - beganAt > 20_000);
     expect(first).toBeNull();
     await end();
     await inTime(api, ended);
     expect(first).toBe(4);
-    expect(api.nodes.clock - beganAt).toBeLessThan(35_000);
+    expect(api.cluster.now - beganAt).toBeLessThan(35_000);
   }
 });
 
@@ -146,7 +146,7 @@ it("a worker that slept while another one took over leaves its position alone, a
       if (seq === 2) {
         // The whole machine stands still, but for the clock.
         vi.setSystemTime(Date.now() + 60_000);
-        api.nodes.clock += 60_000;
+        api.cluster.pass(60_000);
         await other({ position: 5, ...lease(5_000) });
       }
       if (seq === 8) break;
@@ -161,7 +161,7 @@ it("a worker that also slept while its lease was prolonged gets no record before
   const request = api.request.bind(api);
   const sleep = () => {
     vi.setSystemTime(Date.now() + 60_000);
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
   };
   const work = async () => {
     for await (const { seq } of worker.consume(10)) {
@@ -203,7 +203,7 @@ it("a commit that arrives after another worker's changes nothing", async () => {
     if (seq < 2) continue;
     worker.faults.push("late", "late", "late");
     const committed = records.commit();
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
     await other({ position: 7, ...lease(30_000) });
     expect(await inTime(api, committed)).toBe(false);
     break;

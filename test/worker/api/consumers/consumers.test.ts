@@ -91,7 +91,7 @@ describe("a lease", () => {
   const held = (holder: string | null, until: number | null) => problem(409, "lease-held", { holder, until });
 
   test("keeps all others out until it is over", async () => {
-    const until = api.nodes.clock + 10_000;
+    const until = api.cluster.now + 10_000;
     expect((await put(lease("h"))).json.lease).toEqual({ holder: "h", until });
     for (const body of [lease("other"), { position: 1 }, { position: 1, holder: "other" }, lease("other", 0)])
       expect(await put(body)).toMatchObject(held("h", until));
@@ -99,9 +99,9 @@ describe("a lease", () => {
       position: 5,
       lease: { holder: "h", until },
     });
-    api.nodes.clock = until - 1;
+    api.cluster.pass(until - 1 - api.cluster.now);
     expect(await put(lease("other"))).toMatchObject(held("h", until));
-    api.nodes.clock = until;
+    api.cluster.pass(until - api.cluster.now);
     expect((await put({ position: 6, ...lease("other") })).json).toMatchObject({
       position: 6,
       lease: { holder: "other", until: until + 10_000 },
@@ -112,8 +112,8 @@ describe("a lease", () => {
 
   test("is prolonged, and given back, by its holder", async () => {
     await put(lease("h"));
-    api.nodes.clock += 9_000;
-    const until = api.nodes.clock + 20_000;
+    api.cluster.pass(9_000);
+    const until = api.cluster.now + 20_000;
     expect((await put(lease("h", 20_000))).json.lease).toEqual({ holder: "h", until });
     expect((await put({ position: 2, ...lease("h", 0) })).json).toMatchObject({ position: 2, lease: null });
     expect((await put({ position: 3 })).status).toBe(200);
@@ -127,7 +127,7 @@ describe("a lease", () => {
 
   test("that is over allows no move, though no other client has taken it", async () => {
     await put(lease("h"));
-    api.nodes.clock += 10_000;
+    api.cluster.pass(10_000);
     for (const holder of [{ holder: "h" }, lease("h", 0)])
       expect(await put({ position: 5, ...holder })).toMatchObject(held(null, null));
     expect((await get()).json).toMatchObject({ position: 0, lease: { holder: "h" } });
@@ -158,14 +158,14 @@ describe("a consumer's deletion", () => {
     expect((await get()).json.version).toBe(version);
     expect((await remove("?holder=h")).status).toBe(204);
     await put(lease("h"));
-    api.nodes.clock += 10_000;
+    api.cluster.pass(10_000);
     expect((await remove()).status).toBe(204);
     expect(await get()).toMatchObject(missing);
   });
 
   test("finds none that another one has deleted meanwhile", async () => {
     await put(lease("h", 1));
-    api.nodes.clock += 1;
+    api.cluster.pass(1);
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (node, request, options) => {
       const isRelease = request.kind === "command" && request.command.kind === "consumer";
@@ -180,7 +180,7 @@ describe("a consumer's deletion", () => {
 
   test("does not take with it what was written meanwhile", async () => {
     await put(lease("h", 1));
-    api.nodes.clock += 1;
+    api.cluster.pass(1);
     const ask = api.nodes.ask.bind(api.nodes);
     api.nodes.ask = async (node, request, options) => {
       const isDeletion = request.kind === "command" && request.command.kind === "metadata";

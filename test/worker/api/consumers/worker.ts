@@ -61,7 +61,7 @@ export class Worker {
 export async function until(api: Harness, isSo: () => boolean): Promise<void> {
   for (let steps = 0; !isSo(); steps++) {
     if (steps > 10_000) throw new Error(`it never came to: ${isSo}`);
-    api.nodes.clock += 50;
+    api.cluster.pass(50);
     await vi.advanceTimersByTimeAsync(50);
   }
 }

@@ -1,4 +1,5 @@
 /** How the client and the routes spread a request over shards. The leaders' answers are scripted. */
+
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../../../src/client/index.ts";
 import { type Letter, letterId } from "../../../../src/core/handlers/state.ts";
@@ -10,6 +11,7 @@ import type {
 } from "../../../../src/protocol/transport/handlers.ts";
 import type { Answer } from "../../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
+import { epochMs } from "../../../simulation/world/wall-clock.ts";
 import { fourShards } from "../cluster/four-shards.ts";
 import { problem } from "../harness.ts";
 
@@ -66,11 +68,12 @@ const unknownOutcome = { problem: { kind: "outcome-unknown" } };
 
 describe("a change", () => {
   test("has one stamp for all shards, above each of theirs", async () => {
+    const future = epochMs + 9_000;
     const { handler, sent } = await scripted({
-      describe: (shard) => ({ changedAt: shard === 2 ? 9_000 : 0, isDeclared: true }),
+      describe: (shard) => ({ changedAt: shard === 2 ? future : 0, isDeclared: true }),
     });
     await handler.pause();
-    expect(sent("pause")).toEqual(shards.map((_, shard) => ({ kind: "pause", at: 9_001, shard })));
+    expect(sent("pause")).toEqual(shards.map((_, shard) => ({ kind: "pause", at: future + 1, shard })));
   });
 
   test.each<[object, Serve<"describe">]>([

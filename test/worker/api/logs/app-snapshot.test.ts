@@ -25,7 +25,7 @@ describe("a snapshot", () => {
     expect((await save("before=2", "first")).json).toEqual({ before: 2, stored: true });
     for (const before of [1, 2])
       expect((await save(`before=${before}`)).json).toEqual({ before: 2, stored: false });
-    expect(await saved()).toEqual({ before: 2, timestamp: api.nodes.clock, json: "first" });
+    expect(await saved()).toEqual({ before: 2, timestamp: api.cluster.now, json: "first" });
     expect((await save("before=4")).json).toEqual({ before: 4, stored: true });
   });
 
@@ -43,7 +43,7 @@ describe("a snapshot", () => {
   });
 
   test("whose trim finds no leader is reported as an unknown outcome", async () => {
-    const leader = `main/${api.nodes.leaders.get("main")}`;
+    const leader = `main/${api.cluster.leader()}`;
     for (const node of ["main/1", "main/2", "main/3"])
       api.nodes.faults.set(node, [...(node === leader ? [undefined] : []), ...Array(200).fill("not-leader")]);
     expect(await save("before=2&trim=true")).toMatchObject(problem(503, "outcome-unknown"));

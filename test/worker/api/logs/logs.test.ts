@@ -18,8 +18,8 @@ describe("a log", () => {
 
   test("is described, and by HEAD in headers alone", async () => {
     await api.send("PUT", "/v1/logs/a");
-    const { clock: created_at } = api.nodes;
-    api.nodes.clock += 10;
+    const created_at = api.cluster.now;
+    api.cluster.pass(10);
     await api.appendRecords("a", { data: "x" });
     const { status, json, headers } = await api.send("GET", "/v1/logs/a");
     expect(status).toBe(200);
@@ -51,14 +51,14 @@ describe("a log", () => {
       expect(Object.fromEntries(answer)).toMatchObject({
         etag: '"1"',
         "timberline-tail": "1",
-        "timberline-index": "2",
+        "timberline-index": "3",
       });
     }
   });
 
   test("has one shape: after a PUT, alone, and in a list", async () => {
     const expectOneShape = async (body: object) => {
-      api.nodes.clock += 10;
+      api.cluster.pass(10);
       const { created: _, ...log } = (await api.sendJson("PUT", "/v1/logs/a", body)).json;
       expect((await api.send("GET", "/v1/logs/a")).json).toEqual(log);
       expect((await api.send("GET", "/v1/logs")).json.logs).toEqual([log]);

@@ -144,7 +144,7 @@ describe("an event stream", () => {
     api = new Harness({ TIMBERLINE_JWT_SECRET: secret });
     await api.send("PUT", "/v1/logs/a", { headers });
     vi.useFakeTimers();
-    api.now = (exp + CLOCK_TOLERANCE_S) * 1_000 - 60_000;
+    api.cluster.pass((exp + CLOCK_TOLERANCE_S) * 1_000 - 60_000 - api.cluster.now);
     const response = await api.request("GET", "/v1/logs/a/records", { headers });
     expect(api.nodes.sockets).toMatchObject([
       { opening: { grant: { expiresAt: (exp + CLOCK_TOLERANCE_S) * 1_000 } } },
@@ -154,7 +154,7 @@ describe("an event stream", () => {
     expect(api.nodes.sockets[0]?.socket.closed).toBeNull();
     vi.advanceTimersByTime(1);
     expect(api.nodes.sockets[0]?.socket.closed).toBe(1000);
-    expect(await text).toMatch(/^retry: 500\n\n(: nothing yet\n\n)*$/);
+    expect(await text).toMatch(/^retry: 500\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
   });
 });
 
@@ -166,9 +166,9 @@ describe("a live reader over a WebSocket", () => {
     expect(positions.map((position) => position?.next)).toEqual([0, 1, 2, 3]);
     expect(positions[0]).toMatchObject({
       name: "a",
-      log: 1,
+      log: 2,
       credit: READER_CREDIT,
-      minIndex: 2,
+      minIndex: 3,
       stalledAt: null,
     });
     expect(api.nodes.sockets[0]?.opening).toMatchObject({ kind: "follow", cluster: "main" });
@@ -210,9 +210,11 @@ describe("events", () => {
     expect(response.headers.get("Timberline-Tail")).toBe("2");
     const [opened] = api.nodes.sockets;
     expect(opened?.opening).toMatchObject({ kind: "events", protocol: null, position: { next: 1 } });
-    opened?.socket.say("id: 2\n\n");
-    opened?.socket.end();
-    expect(await response.text()).toBe("retry: 500\n\nid: 2\n\n");
+    api.cluster.restart(opened?.node ?? 0);
+    api.cluster.pass(0);
+    expect(await response.text()).toMatch(
+      /^retry: 500\n\nid: 2\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
+    );
   });
 
   test.each([
@@ -221,8 +223,9 @@ describe("events", () => {
   ])("from %s begin with an id, so that a reader that reconnects skips nothing", async (from, id) => {
     await api.appendRecords("a", { data: "0" }, { data: "1" });
     const response = await ask(`?from=${from}`);
-    api.nodes.sockets[0]?.socket.end();
-    expect(await response.text()).toBe(`retry: 500\nid: ${id}\n\n`);
+    await api.send("POST", "/v1/logs/a/close");
+    await api.cluster.wait(1_000);
+    expect(await response.text()).toMatch(new RegExp(`^retry: 500\nid: ${id}\n\n`));
   });
 
   test("are not opened for a request of headers alone", async () => {

@@ -17,7 +17,7 @@ describe("a page", () => {
   test("gives each record in the form it was given in", async () => {
     const { status, json, headers } = await api.read("dir/a", "?limit=3");
     expect(status).toBe(200);
-    const { clock: timestamp } = api.nodes;
+    const timestamp = api.cluster.now;
     expect(json).toEqual({
       records: [
         { seq: 0, timestamp, headers: { k: "v" }, data: "0" },
@@ -27,7 +27,7 @@ describe("a page", () => {
       ...{ next: 3, tail: 5, complete: false, closed: false },
     });
     expect(Object.fromEntries(headers)).toMatchObject({
-      "timberline-index": "3",
+      "timberline-index": "4",
       "timberline-next": "3",
       "timberline-tail": "5",
       "timberline-complete": "false",
@@ -173,7 +173,7 @@ describe("a page from a time", () => {
   beforeAll(async () => {
     api = await withLog();
     for (const [at, time] of times.entries()) {
-      api.nodes.clock = time;
+      api.cluster.pass(time - api.cluster.now);
       await api.appendRecords("a", { data: `${at}` }, { data: `${at}` });
     }
   });
@@ -241,12 +241,13 @@ describe("what a read asks of a node", () => {
   test("is whether there is anything, before it waits for it at what was seen", async () => {
     await api.appendRecords("a", { data: "0" });
     api.nodes.asked.length = 0;
+    api.cluster.pass(1_000);
     api.nodes.refuseSockets();
     await api.read("a", "?from=tail&wait=20000&timeout_ms=1000");
     const [look, wait] = api.nodes.asked;
     expect(look?.request).toMatchObject({ query: { from: { at: "tail" }, waitMs: 0 } });
     const query = { from: { at: "seq", seq: 1 }, waitMs: 20_000 };
-    expect(wait?.request).toMatchObject({ query, consistency: "local", minIndex: 2 });
+    expect(wait?.request).toMatchObject({ query, consistency: "local", minIndex: 3 });
     expect(wait?.options.timeoutMs).toBe(20_500);
   });
 
@@ -278,7 +279,7 @@ describe("what a read asks of a node", () => {
     const refused = await api.read("a", "?timeout_ms=300");
     expect(refused).toMatchObject(problem(503, "no-leader"));
     expect(refused.headers.get("Retry-After")).toBe("1");
-    expect(api.now).toBe(300);
+    expect(api.elapsedMs).toBe(300);
   });
 });
 

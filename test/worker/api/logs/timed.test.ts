@@ -25,7 +25,7 @@ const reads: readonly (readonly [string, Record<string, string>])[] = [
 describe("a log with a time to live", () => {
   test("lives on as long as it is read", async () => {
     for (const [path, headers] of [...reads, ...reads]) {
-      api.nodes.clock += 60_000;
+      api.cluster.pass(60_000);
       expect((await api.send("GET", path, { headers })).status).toBe(200);
     }
     expect(renewals()).toEqual(Array(8).fill(true));
@@ -33,21 +33,21 @@ describe("a log with a time to live", () => {
 
   test("or written", async () => {
     for (let i = 0; i < 3; i++) {
-      api.nodes.clock += 60_000;
+      api.cluster.pass(60_000);
       expect((await api.appendRecords("a", { data: "x" })).status).toBe(200);
     }
-    api.nodes.clock += 200_000;
+    api.cluster.pass(200_000);
     expect(await api.appendRecords("a", { data: "x" })).toMatchObject(missing);
   });
 
   test("but not for being looked at", async () => {
     for (const method of ["GET", "HEAD"]) {
-      api.nodes.clock += 55_000;
+      api.cluster.pass(55_000);
       expect((await api.send(method, "/v1/logs/a")).status).toBe(200);
       expect((await api.send("GET", "/v1/logs/a/consumers")).status).toBe(200);
     }
     expect(renewals()).toEqual(Array(4).fill(false));
-    api.nodes.clock += 1;
+    api.cluster.pass(1);
     expect((await api.send("HEAD", "/v1/logs/a")).status).toBe(404);
   });
 
@@ -57,7 +57,7 @@ describe("a log with a time to live", () => {
     ["/v1/logs/a/consumers", {}],
     ["/v1/logs/a/consumers/c", {}],
   ] as const)("is not there any more once it is over: %s %j", async (path, headers) => {
-    api.nodes.clock += 111_000;
+    api.cluster.pass(111_000);
     expect(await api.send("GET", path, { headers })).toMatchObject(missing);
     expect(await api.send("PUT", "/v1/logs/a")).toMatchObject({
       status: 201,
@@ -68,11 +68,11 @@ describe("a log with a time to live", () => {
   test("is not confirmed to a client that has cached a page of it", async () => {
     const path = "/v1/logs/a/records?from=0&limit=1";
     const headers = { "If-None-Match": (await api.send("GET", path)).headers.get("ETag") ?? "" };
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
     expect((await api.send("GET", path, { headers })).status).toBe(304);
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
     expect((await api.send("GET", path, { headers })).status).toBe(304);
-    api.nodes.clock += 111_000;
+    api.cluster.pass(111_000);
     expect(await api.send("GET", path, { headers })).toMatchObject(missing);
   });
 
@@ -83,8 +83,8 @@ describe("a log with a time to live", () => {
     const waits = api.nodes.asked.map(({ request }) =>
       request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : request.kind,
     );
-    expect(waits).toEqual([0, "command"]);
-    expect(api.slept.at(-1)).toBe(1_500);
+    expect(waits).toEqual([0, "command", 1_000]);
+    expect(api.elapsedMs).toBe(1_500);
   });
 
   test("is not waited for anew when the node is lost during the wait", async () => {
@@ -93,8 +93,8 @@ describe("a log with a time to live", () => {
     const ends: number[] = [];
     vi.spyOn(api.nodes, "ask").mockImplementation(async (to, request, options) => {
       const waitMs = request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
-      if (waitMs === 0 || ends.push(api.now + waitMs) > 1) return ask(to, request, options);
-      api.now += 600;
+      if (waitMs === 0 || ends.push(api.elapsedMs + waitMs) > 1) return ask(to, request, options);
+      api.cluster.pass(600);
       throw new TransportError("lost");
     });
     await api.read("b", "?wait=30000");
@@ -103,19 +103,18 @@ describe("a log with a time to live", () => {
 });
 
 test("a log that expires does so, read or not", async () => {
-  await api.sendJson("PUT", "/v1/logs/b", { expires_at: api.nodes.clock + 1_000 });
+  await api.sendJson("PUT", "/v1/logs/b", { expires_at: api.cluster.now + 1_000 });
   await api.appendRecords("b", { data: "x" });
-  api.nodes.clock += 999;
+  api.cluster.pass(999);
   expect((await api.read("b")).json.records).toHaveLength(1);
-  api.nodes.clock += 1;
+  api.cluster.pass(1);
   expect(await api.read("b")).toMatchObject(missing);
   expect(await api.send("DELETE", "/v1/logs/b")).toMatchObject(missing);
 });
 
 test("a log that would be over at once is not made", async () => {
-  api.now = api.nodes.clock;
   const over = problem(400, "invalid-body", { detail: expect.stringContaining("expires_at") });
-  expect(await api.sendJson("PUT", "/v1/logs/b", { expires_at: api.nodes.clock })).toMatchObject(over);
+  expect(await api.sendJson("PUT", "/v1/logs/b", { expires_at: api.cluster.now })).toMatchObject(over);
   expect(await api.send("GET", "/v1/logs/b")).toMatchObject(missing);
 });
 
@@ -133,7 +132,7 @@ test("an event stream keeps its log, as polls would", async () => {
     headers: { Accept: "text/event-stream" },
   });
   for (let i = 0; i < 3; i++) {
-    api.nodes.clock += 60_000;
+    api.cluster.pass(60_000);
     await vi.advanceTimersByTimeAsync(50_000);
   }
   expect((await api.send("GET", "/v1/logs/a/records")).status).toBe(200);
