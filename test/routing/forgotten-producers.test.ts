@@ -4,19 +4,20 @@ import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
-import { FleetNodes } from "./fleet-nodes.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
+import { newIsolate, runningNodes } from "./running-nodes.ts";
 
 const path = "/v1/logs/a";
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 
-const sendJson = (to: string, body: object) => nodes.isolate().sendJson("POST", to, body);
+const sendJson = (to: string, body: object) => newIsolate(nodes).sendJson("POST", to, body);
 
 /** Each batch fills a segment. Returns the position of the batch, or the status of its refusal. */
 async function send(seq: number): Promise<string> {
   const tuple = { "Producer-Id": "sensor", "Producer-Epoch": "0", "Producer-Seq": `${seq}` };
   const body = JSON.stringify({ records: [{ data: ".".repeat(700) }] });
-  const { status, json } = await nodes.isolate().append("a", body, tuple);
+  const { status, json } = await newIsolate(nodes).append("a", body, tuple);
   return status < 300 ? `${json.duplicate ? "was at" : "at"} ${json.start}` : `${status}`;
 }
 
@@ -28,16 +29,16 @@ async function lead(node: number): Promise<void> {
 
 /** Makes the nodes compact, without a trim of the log. */
 async function compact(): Promise<void> {
-  await nodes.isolate().send("PUT", "/v1/logs/other");
-  await nodes.isolate().send("DELETE", "/v1/logs/other");
+  await newIsolate(nodes).send("PUT", "/v1/logs/other");
+  await newIsolate(nodes).send("DELETE", "/v1/logs/other");
   nodes.cluster.pass(12_000);
 }
 
 /** Three batches are trimmed. Their producer's last row stays. */
 beforeEach(async () => {
   const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600 };
-  nodes = new FleetNodes({ archive }, new MemoryBucket());
-  await nodes.isolate().sendJson("PUT", path, { archive: { after_bytes: 1 } });
+  nodes = runningNodes({ options: { archive }, archive: new MemoryBucket() });
+  await newIsolate(nodes).sendJson("PUT", path, { archive: { after_bytes: 1 } });
   for (const seq of [0, 1, 2]) await send(seq);
   await sendJson(`${path}/trim`, { before: 3 });
   nodes.cluster.pass(12_000);
@@ -78,7 +79,7 @@ describe("a forgotten producer that begins again, while only some members have r
 
   test("has its retry recognized after the batch was archived", async () => {
     expect(await send(0)).toBe("at 3");
-    await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
+    await newIsolate(nodes).appendRecords("a", { data: ".".repeat(700) });
     nodes.cluster.pass(25_000);
     await lead(1);
     expect(await send(0)).toBe("was at 3");
@@ -87,13 +88,13 @@ describe("a forgotten producer that begins again, while only some members have r
 
 test("a producer that begins again is known to a member that gets only its second batch, while a fork keeps its old row", async () => {
   await send(3);
-  expect((await nodes.isolate().sendJson("PUT", "/v1/logs/b", { fork: { source: "a" } })).status).toBe(201);
+  expect((await newIsolate(nodes).sendJson("PUT", "/v1/logs/b", { fork: { source: "a" } })).status).toBe(201);
   await sendJson(`${path}/trim`, { before: 4 });
   nodes.cluster.pass(12_000);
   nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS);
   nodes.down.add("main/3");
   expect([await send(0), await send(1)]).toEqual(["at 4", "at 5"]);
-  await nodes.isolate().appendRecords("a", { data: ".".repeat(700) });
+  await newIsolate(nodes).appendRecords("a", { data: ".".repeat(700) });
   nodes.cluster.pass(25_000);
   await compact();
   nodes.down.clear();
@@ -106,9 +107,10 @@ test("a producer that begins again is known to a member that gets only its secon
 async function pipeAround(pauseMs: number, meanwhile: () => Promise<unknown>) {
   const url = "http://timberline.localhost";
   const fetch = (to: string, { method = "GET", body = null, headers }: RequestInit) =>
-    nodes
-      .isolate()
-      .request(method, to.slice(url.length), { body, headers: headers as Record<string, string> });
+    newIsolate(nodes).request(method, to.slice(url.length), {
+      body,
+      headers: headers as Record<string, string>,
+    });
   vi.spyOn(Date, "now").mockImplementation(() => nodes.cluster.now);
   async function* input() {
     const batch = { records: ['{"data":"line"}'], isLast: false };
@@ -132,9 +134,9 @@ test.each([1_000, PRODUCER_MEMORY_MS])(
   "a live input ends if its log is created again after %i ms",
   async (ms) => {
     const piped = pipeAround(ms, async () => {
-      for (const method of ["DELETE", "PUT"]) await nodes.isolate().send(method, path);
+      for (const method of ["DELETE", "PUT"]) await newIsolate(nodes).send(method, path);
     });
     await expect(piped).rejects.toThrow("created again");
-    expect((await nodes.isolate().send("GET", path)).json).toMatchObject({ earliest: 4, tail: 4 });
+    expect((await newIsolate(nodes).send("GET", path)).json).toMatchObject({ earliest: 4, tail: 4 });
   },
 );

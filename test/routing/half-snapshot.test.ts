@@ -2,26 +2,27 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Compaction } from "../../src/node/tasks/compaction.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import type { Harness } from "../worker/api/harness.ts";
-import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+import { namesIn, newIsolate, runningNodes } from "./running-nodes.ts";
 
 const [log = ""] = namesIn(3);
 const members = "/v1/cluster/members";
 const added = { region: "eeur" };
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 let api: Harness;
 
 const statusOf = (id: number) => nodes.cluster.node(`main/${id}`).status();
-const countRecords = async () => (await nodes.isolate().read(log, "?from=0")).json.records?.length;
+const countRecords = async () => (await newIsolate(nodes).read(log, "?from=0")).json.records?.length;
 
 /** Node 3 is away while two logs get their records. Node 1 will compact them before node 2 does. */
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
   const archive = { ...options.archive, segmentBytes: 1_500, blockBytes: 1_500, orphanScanMs: 3_000 };
   const small = { sleepAfterMs: 0, appendBytesMax: 2_000, inflightMax: 1, archive };
-  nodes = new FleetNodes(small, new MemoryBucket());
-  api = nodes.isolate();
+  nodes = runningNodes({ options: small, archive: new MemoryBucket() });
+  api = newIsolate(nodes);
   nodes.down.add("main/3");
   for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
   for (const name of [log, "other"])
@@ -103,8 +104,10 @@ test("such a leader keeps the log's segments while a new member has only that sn
 });
 
 test("a node with half of a snapshot removes the records of a log that was deleted before that half ends", async () => {
-  nodes = new FleetNodes({ sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, trailingBytes: 8_000 });
-  api = nodes.isolate();
+  nodes = runningNodes({
+    options: { sleepAfterMs: 200, appendBytesMax: 2_000, inflightMax: 1, trailingBytes: 8_000 },
+  });
+  api = newIsolate(nodes);
   const { cluster, down } = nodes;
   for (const name of [log, "other"]) await api.send("PUT", `/v1/logs/${name}`);
   await api.appendRecords(log, { data: "secret" });
@@ -127,7 +130,7 @@ test("a node with half of a snapshot removes the records of a log that was delet
   const countBatches = () => database.sql.exec(query).one().batches;
   const metadata = storage.load()?.snapshot;
   expect([Number(metadata?.index) < Number(metadata?.readableIndex), countBatches()]).toEqual([true, 1]);
-  await nodes.isolate().appendRecords("other", { data: "last" });
+  await newIsolate(nodes).appendRecords("other", { data: "last" });
   cluster.pass(11_000);
   expect(countBatches()).toBe(0);
 });

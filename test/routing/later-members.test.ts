@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApi } from "../../src/routing/context.ts";
 import { shardOf } from "../../src/routing/shard.ts";
 import type { Call, Nodes } from "../../src/routing/world.ts";
+import { loseMajority, newIsolate, splitShard } from "./running-nodes.ts";
 import { api, beginScene, change, high, low, members, nodes } from "./split-scene.ts";
 
 beforeEach(beginScene);
@@ -28,7 +29,7 @@ describe.each([
   { shard: "main", query: "?shard=0", log: low },
   { shard: "main~8", query: "?shard=8", log: high },
 ])("in $shard", ({ shard, query, log }) => {
-  beforeEach(() => nodes.split());
+  beforeEach(() => splitShard(nodes));
 
   /** Only these nodes of the shard are silent from now on. */
   function silence(...ids: readonly number[]): void {
@@ -52,7 +53,7 @@ describe.each([
   }
 
   async function shownMembers(): Promise<readonly number[]> {
-    const { json } = await nodes.isolate().send("GET", `/v1/cluster${query}`);
+    const { json } = await newIsolate(nodes).send("GET", `/v1/cluster${query}`);
     return json.members.map(({ id }: { id: number }) => id);
   }
 
@@ -76,7 +77,7 @@ describe.each([
     "each %s is served again, although all first nodes are silent",
     async (kind) => {
       await replace(1, 2, 3);
-      const isolate = nodes.isolate();
+      const isolate = newIsolate(nodes);
       // The first nodes of `main` have named the other shard before they fell silent.
       if (shard !== "main") await isolate.read(low);
       silence(1, 2, 3);
@@ -103,7 +104,7 @@ describe.each([
     await replace(3);
     await replace(1, 2);
     silence(1, 2);
-    const isolate = nodes.isolate();
+    const isolate = newIsolate(nodes);
     const statuses = [];
     for (let reads = 0; reads < 4; reads += 1) {
       statuses.push((await isolate.read(log)).status);
@@ -119,7 +120,7 @@ describe.each([
     await replace(1, 2);
     const query = `?consistency=local&min_index=${(await api.appendRecords(log, { data: "b" })).json.index}`;
     silence(1, 2);
-    const isolate = nodes.isolate();
+    const isolate = newIsolate(nodes);
     const statuses = [];
     for (let reads = 0; reads < 4; reads += 1) statuses.push((await isolate.read(log, query)).status);
     expect([statuses[0], statuses[3]]).toEqual([503, 200]);
@@ -136,7 +137,7 @@ describe.each([
     await replace(1, 2, 3);
     await replace(4, 5, 6);
     for (const id of [4, 5, 6]) nodes.cluster.wipe(`${shard}/${id}`);
-    const isLost = async () => (await nodes.isolate().send("GET", `/v1/cluster${query}`)).json.storage_lost;
+    const isLost = async () => (await newIsolate(nodes).send("GET", `/v1/cluster${query}`)).json.storage_lost;
     silence(7, 8, 9);
     expect(await isLost()).toBeUndefined();
     silence();
@@ -150,11 +151,11 @@ test("a new isolate is served, although the first node that it asks is empty and
   nodes.cluster.wipe("main/1");
   nodes.down.add("main/2");
   await api.read(low);
-  expect((await whileHanging(5_000, () => nodes.isolate().read(low))).status).toBe(200);
+  expect((await whileHanging(5_000, () => newIsolate(nodes).read(low))).status).toBe(200);
 });
 
 test("a local read waits for no status check while a member answers", async () => {
-  nodes.loseMajority();
+  loseMajority(nodes);
   await api.read(low);
   await api.read(low);
   const status = vi.spyOn(nodes, "status");

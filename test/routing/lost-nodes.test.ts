@@ -1,13 +1,15 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { stepOf } from "../node/splitting.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { type Harness, problem } from "../worker/api/harness.ts";
-import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+import { beginSplit, namesIn, newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 
 const [low = ""] = namesIn(0);
 const [high = ""] = namesIn(3);
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 let api: Harness;
 
 async function replace(shard: string, id: number): Promise<void> {
@@ -22,18 +24,18 @@ function wipe(shard: string): void {
 
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  nodes = new FleetNodes();
-  api = nodes.isolate();
+  nodes = runningNodes();
+  api = newIsolate(nodes);
   for (const name of [low, high]) await api.send("PUT", `/v1/logs/${name}`);
 });
 
 test("a shard that has split and then lost all storage does not take its old slots back", async () => {
-  nodes.split();
+  splitShard(nodes);
   await api.appendRecords(high, { data: "kept" });
   wipe("main");
   const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
   expect(await api.send("PUT", `/v1/logs/${low}`)).toMatchObject(lost);
-  expect(await nodes.isolate().send("PUT", `/v1/logs/${high}`)).toMatchObject(lost);
+  expect(await newIsolate(nodes).send("PUT", `/v1/logs/${high}`)).toMatchObject(lost);
   expect(nodes.cluster.node("main/1").status()).toBeNull();
   expect((await api.read(high)).json.records).toMatchObject([{ data: "kept" }]);
 });
@@ -43,14 +45,14 @@ describe.each([
   ["8", "main~8", high],
 ])("shard %s has replaced its first nodes", (id, shard, name) => {
   beforeEach(async () => {
-    nodes.split();
+    splitShard(nodes);
     await api.appendRecords(name, { data: "kept" });
     for (const node of [1, 2, 3]) await replace(id, node);
   });
 
   async function expectFound(voters: readonly number[]): Promise<void> {
-    expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
-    const { json } = await nodes.isolate().send("GET", `/v1/cluster?shard=${id}`);
+    expect((await newIsolate(nodes).read(name)).json.records).toMatchObject([{ data: "kept" }]);
+    const { json } = await newIsolate(nodes).send("GET", `/v1/cluster?shard=${id}`);
     expect(json.configuration.voters).toEqual(voters);
   }
 
@@ -76,7 +78,7 @@ describe.each([
     wipe(shard);
     for (const node of [4, 5, 6]) nodes.down.add(`${shard}/${node}`);
     const status = vi.spyOn(nodes, "status");
-    expect(await nodes.isolate().read(name)).toMatchObject(problem(503, "no-leader"));
+    expect(await newIsolate(nodes).read(name)).toMatchObject(problem(503, "no-leader"));
     expect(Math.max(...status.mock.calls.map(([to]) => to.id))).toBe(6);
   });
 
@@ -103,7 +105,7 @@ describe.each([
   ["8", "main~8", high],
 ])("shard %s has only one first node with storage, which has missed its removal", (id, shard, name) => {
   beforeEach(async () => {
-    nodes.split();
+    splitShard(nodes);
     nodes.down.add(`${shard}/3`);
     for (const node of [3, 1, 2]) await replace(id, node);
     await api.appendRecords(name, { data: "kept" });
@@ -112,14 +114,14 @@ describe.each([
   });
 
   test("a new Worker finds the members through the bootstrap record", async () => {
-    expect((await nodes.isolate().read(name)).json.records).toMatchObject([{ data: "kept" }]);
+    expect((await newIsolate(nodes).read(name)).json.records).toMatchObject([{ data: "kept" }]);
   });
 
   test("a new Worker finds them although a former node hangs for longer than its request", async () => {
     const status = nodes.status.bind(nodes);
     nodes.status = (to) => (to.shard === shard && to.id === 7 ? new Promise(() => {}) : status(to));
     nodes.bootstrapRecords.set(shard, { shards: 1, lastId: 7 });
-    const answer = await nodes.isolate().send("GET", `/v1/logs/${name}?timeout_ms=1000`);
+    const answer = await newIsolate(nodes).send("GET", `/v1/logs/${name}?timeout_ms=1000`);
     expect(answer.status).toBe(200);
   });
 });
@@ -129,7 +131,7 @@ test("a Worker that knows an added member sees the loss of all members too", asy
   await api.read(low);
   for (const id of [1, 2, 4]) nodes.cluster.wipe(`main/${id}`);
   const lost = problem(503, "no-leader", { detail: expect.stringContaining("lost their storage") });
-  for (const isolate of [api, nodes.isolate()]) expect(await isolate.read(low)).toMatchObject(lost);
+  for (const isolate of [api, newIsolate(nodes)]) expect(await isolate.read(low)).toMatchObject(lost);
 });
 
 describe("a removed node that has lost its storage, and names the members", () => {
@@ -159,7 +161,7 @@ describe("a removed node that has lost its storage, and names the members", () =
     await replace("0", 6);
     nodes.down.clear();
     nodes.down.add("main/1").add("main/2");
-    const fresh = nodes.isolate();
+    const fresh = newIsolate(nodes);
     await fresh.read(low);
     nodes.down.clear();
     expect((await fresh.read(low)).status).toBe(200);
@@ -188,11 +190,11 @@ describe("a removed first node with an uncommitted change at the highest index",
   });
 
   test("hides no members from a new Worker", async () => {
-    const fresh = nodes.isolate();
+    const fresh = newIsolate(nodes);
     nodes.down.add("main/2").add("main/3");
     await fresh.send("GET", "/v1/cluster");
     nodes.down.clear();
-    for (const isolate of [fresh, nodes.isolate()])
+    for (const isolate of [fresh, newIsolate(nodes)])
       expect((await isolate.read(low)).json.records).toMatchObject([{ data: "kept" }]);
   });
 
@@ -200,7 +202,7 @@ describe("a removed first node with an uncommitted change at the highest index",
     nodes.cluster.network.passes = () => false;
     nodes.down.add("main/4").add("main/5");
     for (const id of [1, 2, 3, 6]) nodes.cluster.restart(`main/${id}`);
-    const { json } = await nodes.isolate().send("GET", "/v1/cluster");
+    const { json } = await newIsolate(nodes).send("GET", "/v1/cluster");
     expect(json).toMatchObject({ leader: null, configuration: { voters: [4, 5, 6] } });
   });
 });
@@ -226,7 +228,7 @@ test("a look at a shard that is only planned calls none of its nodes, which may 
 });
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {
-  nodes.beginSplit();
+  beginSplit(nodes);
   nodes.cluster.network.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
   nodes.cluster.pass(1_000);
   for (const id of [1, 2]) await replace("8", id);
@@ -234,8 +236,8 @@ test("a split ends if only an added node knows that a lost new node was replaced
   nodes.cluster.network.passes = (from, to) => !(from.startsWith("main~8/") && to === "main~8/3");
   nodes.cluster.wipe("main~8/3");
   nodes.cluster.pass(3_000);
-  expect(nodes.stepAt("main/1")).toBe("bootstrapping");
+  expect(stepOf(nodes.cluster, "main/1")).toBe("bootstrapping");
   await replace("8", 3);
   expect(nodes.cluster.node("main~8/4").configuration?.voters).toEqual([4, 5, 6]);
-  expect(nodes.stepAt("main/1")).toBeUndefined();
+  expect(stepOf(nodes.cluster, "main/1")).toBeUndefined();
 });

@@ -1,14 +1,16 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { FleetNodes } from "./fleet-nodes.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
+import { newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 import { high, low, members } from "./split-scene.ts";
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 
-const isolate = (regions = "wnam") => nodes.isolate({ TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: regions });
+const isolate = (regions = "wnam") =>
+  newIsolate(nodes, { TIMBERLINE_LOCAL: "on", TIMBERLINE_REGIONS: regions });
 
 beforeEach(async () => {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  nodes = new FleetNodes({}, null, ["wnam"]);
+  nodes = runningNodes({ regions: ["wnam"] });
   for (const log of [low, high]) {
     await isolate().send("PUT", `/v1/logs/${log}`);
     await isolate().appendRecords(log, { data: "a" });
@@ -32,7 +34,7 @@ describe.each(["wnam", "wnam,enam,weur"])(
   "with TIMBERLINE_REGIONS = %s, a grown cluster serves",
   (regions) => {
     test("without its first region, in a shard that was split off before", async () => {
-      nodes.split();
+      splitShard(nodes);
       for (const shard of ["0", "8"]) await grow(shard);
       nodes.down.add("main/1").add("main~8/1");
       await expectServed(high, regions);
@@ -40,7 +42,7 @@ describe.each(["wnam", "wnam,enam,weur"])(
 
     test("without its first region, in a shard that is split off later", async () => {
       await grow();
-      nodes.split();
+      splitShard(nodes);
       nodes.down.add("main/1").add("main~8/1");
       await expectServed(high, regions);
     });

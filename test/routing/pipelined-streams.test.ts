@@ -1,6 +1,6 @@
 import { DurableStream, IdempotentProducer } from "@durable-streams/client";
 import { expect, test } from "vitest";
-import { FleetNodes, isCommand } from "./fleet-nodes.ts";
+import { isCommand, newIsolate, runningNodes } from "./running-nodes.ts";
 
 const path = "/v1/stream/a";
 const contentType = "text/plain";
@@ -9,8 +9,8 @@ const contentType = "text/plain";
 const earlier = 20;
 
 test("the producer of Durable Streams goes on if its earlier batches are collected while one is on its way", async () => {
-  const nodes = new FleetNodes();
-  const api = nodes.isolate();
+  const nodes = runningNodes();
+  const api = newIsolate(nodes);
   const headers = { "Content-Type": contentType };
   await api.send("PUT", path, { headers, body: "of an earlier incarnation" });
   await api.send("DELETE", path);

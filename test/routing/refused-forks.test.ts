@@ -8,13 +8,14 @@ import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
 import { appendTo, everything } from "../node/storage/fixture.ts";
-import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
+import { namesIn, newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 
 const [name = ""] = namesIn(0);
 const [sourceName = ""] = namesIn(3);
 const { count, records } = appendTo(name, { bytes: 2_000 });
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 
 const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffset: 0 } });
 const alias = () => aliasOf(name, nodes.cluster.machine("main/1").storage.view(everything));
@@ -42,12 +43,12 @@ async function fork(parts: Partial<CreateCommand>, limits: Partial<TenantLimits>
 }
 
 beforeEach(async () => {
-  nodes = new FleetNodes();
-  const api = nodes.isolate();
+  nodes = runningNodes();
+  const api = newIsolate(nodes);
   await api.send("PUT", `/v1/logs/${sourceName}`);
   await api.appendRecords(sourceName, { data: "first" });
   await api.sendJson("POST", `/v1/logs/${sourceName}/trim`, { before: 1 });
-  nodes.split();
+  splitShard(nodes);
 });
 
 test.each([

@@ -1,14 +1,15 @@
 import { beforeEach, expect, test } from "vitest";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { problem } from "../worker/api/harness.ts";
-import { FleetNodes, isCommand } from "./fleet-nodes.ts";
+import { isCommand, newIsolate, runningNodes } from "./running-nodes.ts";
 
 const path = "/v1/logs/a";
 
-let nodes: FleetNodes;
+let nodes: ScriptedNodes;
 
-const post = (to: string, body: object) => nodes.isolate().sendJson("POST", `${path}/${to}`, body);
-const append = () => nodes.isolate().appendRecords("a", { data: "x" });
+const post = (to: string, body: object) => newIsolate(nodes).sendJson("POST", `${path}/${to}`, body);
+const append = () => newIsolate(nodes).appendRecords("a", { data: "x" });
 
 /** The next command of this kind takes effect, then others act, and its answer is lost. */
 function loseAnswer(kind: string, others: () => Promise<unknown>): void {
@@ -20,8 +21,8 @@ function loseAnswer(kind: string, others: () => Promise<unknown>): void {
 }
 
 beforeEach(async () => {
-  nodes = new FleetNodes();
-  await nodes.isolate().send("PUT", path);
+  nodes = runningNodes();
+  await newIsolate(nodes).send("PUT", path);
   await post("fence", { token: "old" });
   await append();
 });
@@ -41,7 +42,7 @@ test.each(["new", null])("a repeated fence with the token %s says where it took 
 
 test("the release of a lease is not called refused because the next holder was faster than its answer", async () => {
   const lease = (holder: string, ttl_ms: number) =>
-    nodes.isolate().sendJson("PUT", `${path}/consumers/c`, { lease: { holder, ttl_ms } });
+    newIsolate(nodes).sendJson("PUT", `${path}/consumers/c`, { lease: { holder, ttl_ms } });
   await lease("first", 60_000);
   loseAnswer("consumer", async () => expect((await lease("second", 60_000)).status).toBe(200));
   expect((await lease("first", 0)).json.type).toBe("/problems/outcome-unknown");
@@ -54,7 +55,7 @@ test.each([
 ])(
   "a %s beyond the tail is not called refused while an attempt is in doubt",
   async (kind, method, to, body) => {
-    const send = () => nodes.isolate().sendJson(method, `${path}/${to}`, body);
+    const send = () => newIsolate(nodes).sendJson(method, `${path}/${to}`, body);
     loseAnswer(kind, async () => {});
     expect((await send()).json.type).toBe("/problems/outcome-unknown");
     expect(await send()).toMatchObject(problem(416, "beyond-tail"));
@@ -62,6 +63,6 @@ test.each([
 );
 
 test("a close that took effect is not called refused because the log was deleted before its retry", async () => {
-  loseAnswer("close", () => nodes.isolate().send("DELETE", path));
+  loseAnswer("close", () => newIsolate(nodes).send("DELETE", path));
   expect((await post("close", {})).json.type).toBe("/problems/outcome-unknown");
 });

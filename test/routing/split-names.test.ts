@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { problem } from "../worker/api/harness.ts";
-import { isCommand, isQuery } from "./fleet-nodes.ts";
+import { isCommand, isQuery, splitShard } from "./running-nodes.ts";
 import {
   api,
   beginScene,
@@ -26,14 +26,14 @@ describe("a fork", () => {
     ["its source moves before the alias is written", otherLow, high, "main~8", isAlias],
     ["its source moves before it is looked up", upper, low, "main", isQuery("describe")],
   ])("is made if %s", async (_, name, source, shard, matches) => {
-    nodes.split();
-    nodes.events.push({ when: "before", matches, happen: () => nodes.split(shard) });
+    splitShard(nodes);
+    nodes.events.push({ when: "before", matches, happen: () => splitShard(nodes, shard) });
     expect((await fork(name, source)).status).toBe(201);
     expect([nodes.events, await dataOf(name)]).toEqual([[], [source]]);
   });
 
   test("is found, and its name is not called taken, if another request made it just before a split", async () => {
-    nodes.split();
+    splitShard(nodes);
     const source = `${middle}~new`;
     const command = createCommand(otherLow, {
       fork: { sourceName: source, anchor: null, subOffset: 0, at: null },
@@ -41,7 +41,7 @@ describe("a fork", () => {
     const happen = (): void => {
       for (const one of [createCommand(source), command])
         nodes.cluster.ask("main/1", { kind: "command", command: one });
-      nodes.split();
+      splitShard(nodes);
     };
     nodes.events.push({ when: "after", matches: isCommand("create"), happen });
     expect((await fork(otherLow, source)).status).toBe(200);
@@ -49,7 +49,7 @@ describe("a fork", () => {
 
   test("is refused if its name was used in the other half, or if its source is missing", async () => {
     await api.send("DELETE", `/v1/logs/${low}`);
-    nodes.split();
+    splitShard(nodes);
     expect(await fork(low, high)).toMatchObject(problem(409, "name-taken"));
     expect((await fork(otherLow, otherHigh)).json.type).toBe("/problems/source-not-found");
   });

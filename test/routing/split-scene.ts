@@ -1,6 +1,7 @@
 import { expect, vi } from "vitest";
+import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import type { Harness } from "../worker/api/harness.ts";
-import { FleetNodes, namesIn } from "./fleet-nodes.ts";
+import { namesIn, newIsolate, runningNodes } from "./running-nodes.ts";
 
 export const [low = "", otherLow = ""] = namesIn(0);
 export const [middle = ""] = namesIn(1);
@@ -9,15 +10,15 @@ export const [high = "", otherHigh = ""] = namesIn(3);
 export const producer = { "Producer-Id": "p", "Producer-Epoch": "0", "Producer-Seq": "0" };
 export const body = JSON.stringify({ records: [{ data: "once" }] });
 
-export let nodes: FleetNodes;
+export let nodes: ScriptedNodes;
 /** The isolate that gets the requests of this file's functions. */
 export let api: Harness;
 
 /** Begins with one shard. Its logs `low` and `high` each have their name as a record. */
 export async function beginScene(): Promise<void> {
   for (const level of ["error", "warn"] as const) vi.spyOn(console, level).mockReturnValue();
-  nodes = new FleetNodes();
-  api = nodes.isolate();
+  nodes = runningNodes();
+  api = newIsolate(nodes);
   for (const name of [low, high]) {
     await put(name);
     await api.appendRecords(name, { data: name });
@@ -31,7 +32,7 @@ export const fork = (name: string, source: string) =>
 
 /** The data of a log's records, as a new isolate reads them. */
 export const dataOf = async (name: string) =>
-  (await nodes.isolate().read(name)).json.records?.map(({ data }: { data: string }) => data);
+  (await newIsolate(nodes).read(name)).json.records?.map(({ data }: { data: string }) => data);
 
 export const members = "/v1/cluster/members";
 

@@ -1,12 +1,20 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
-import { newNodes } from "../node/splitting.ts";
-import { FleetNodes, isCommand, isQuery } from "./fleet-nodes.ts";
+import { asking, newNodes, stepOf } from "../node/splitting.ts";
+import {
+  beginSplit,
+  isCommand,
+  isQuery,
+  loseMajority,
+  newIsolate,
+  runningNodes,
+  splitShard,
+} from "./running-nodes.ts";
 import { api, beginScene, body, dataOf, fork, high, low, nodes, otherLow, producer } from "./split-scene.ts";
 
 /** The first shard splits, and another request of the same isolate learns of it. */
 async function splitInSight(): Promise<void> {
-  nodes.split();
+  splitShard(nodes);
   await api.read(low);
 }
 
@@ -15,8 +23,8 @@ beforeEach(beginScene);
 describe("a request that meets a split", () => {
   test("finds its log and a fork of it through a chain of shards", async () => {
     await fork(otherLow, high);
-    nodes.split();
-    nodes.split("main~8");
+    splitShard(nodes);
+    splitShard(nodes, "main~8");
     expect((await api.appendRecords(otherLow, { data: "own" })).status).toBe(200);
     expect([await dataOf(high), await dataOf(otherLow)]).toEqual([[high], [high, "own"]]);
   });
@@ -24,14 +32,14 @@ describe("a request that meets a split", () => {
   test("lists each log once", async () => {
     nodes.events.push({ when: "after", matches: isQuery("logs"), happen: splitInSight });
     const names = [low, high].sort().map((name) => ({ name }));
-    for (const isolate of [api, nodes.isolate()])
+    for (const isolate of [api, newIsolate(nodes)])
       expect((await isolate.send("GET", "/v1/logs")).json.logs).toMatchObject(names);
   });
 
   describe("after its answer was lost", () => {
     beforeEach(() => {
       const happen = (): void => {
-        nodes.split();
+        splitShard(nodes);
         throw new TransportError("lost");
       };
       nodes.events.push({ when: "after", matches: isCommand("append"), happen });
@@ -55,7 +63,7 @@ describe("a request that meets a split", () => {
 });
 
 test("after a split, the leader of each shard follows its own writers", async () => {
-  nodes.split();
+  splitShard(nodes);
   const writers = [
     [low, { latitude: "39", longitude: "-77.5" }],
     [high, { latitude: "50.1", longitude: "4.4" }],
@@ -71,7 +79,7 @@ test("after a split, the leader of each shard follows its own writers", async ()
 });
 
 test("the status says that a new shard is lost if all its nodes lose their storage before the release", async () => {
-  nodes.beginSplit();
+  beginSplit(nodes);
   for (const node of newNodes) nodes.cluster.wipe(node);
   nodes.cluster.pass(3_000);
   const { json } = await api.send("GET", "/v1/cluster?shard=8");
@@ -81,21 +89,21 @@ test("the status says that a new shard is lost if all its nodes lose their stora
 });
 
 test("the status wakes a new shard that has lost the alarm for its clearing", async () => {
-  nodes.beginSplit();
-  nodes.cluster.until(() => nodes.stepAt("main~8/1") === "clearing");
+  beginSplit(nodes);
+  nodes.cluster.until(() => stepOf(nodes.cluster, "main~8/1") === "clearing");
   nodes.cluster.machine("main~8/1").alarm.clear();
   nodes.cluster.pass(3_000);
-  expect(nodes.stepAt("main~8/1")).toBe("clearing");
+  expect(stepOf(nodes.cluster, "main~8/1")).toBe("clearing");
   await api.send("GET", "/v1/cluster");
   nodes.cluster.pass(3_000);
-  expect(nodes.stepAt("main~8/1")).toBeUndefined();
+  expect(stepOf(nodes.cluster, "main~8/1")).toBeUndefined();
 });
 
 describe("a tenant", () => {
   const path = "/v1/cluster/tenants/log-";
   const limit = (logs: number) => api.sendJson("PUT", `${path}/limits`, { logs });
   const expectLimit = (node: string, logs: number): void =>
-    expect(nodes.query(node, { kind: "quotas", tenant: "log-" })).toMatchObject({
+    expect(nodes.cluster.ask(node, asking({ kind: "quotas", tenant: "log-" }))).toMatchObject({
       result: { quotas: [{ logs }] },
     });
 
@@ -120,25 +128,27 @@ describe("a tenant", () => {
   });
 
   test("with endless logs is counted in a bounded number of calls, although shards turn up meanwhile", async () => {
-    nodes.split();
-    nodes.split("main~8");
+    splitShard(nodes);
+    splitShard(nodes, "main~8");
     const ask = nodes.ask.bind(nodes);
     const endless = { kind: "usage", logs: 1, bytes: 1, rows: 1, next: "log-z" } as const;
     vi.spyOn(nodes, "ask").mockImplementation(async (to, request, asked) => {
       const reply = await ask(to, request, asked);
       return isQuery("usage")(request) ? { ...reply, answer: { ...reply.answer, result: endless } } : reply;
     });
-    expect((await nodes.isolate().send("GET", path)).json).toMatchObject({ complete: false });
-    expect(nodes.asked.filter(isQuery("usage")).length).toBeLessThanOrEqual(400 + 3);
+    expect((await newIsolate(nodes).send("GET", path)).json).toMatchObject({ complete: false });
+    expect(nodes.asked.map(({ request }) => request).filter(isQuery("usage")).length).toBeLessThanOrEqual(
+      400 + 3,
+    );
   });
 });
 
 test("one member of the old shard leads a new isolate on, although it has started again and knows no commit", async () => {
-  const empty = new FleetNodes();
-  empty.split();
-  await empty.isolate().send("PUT", `/v1/logs/${high}`);
-  empty.loseMajority();
+  const empty = runningNodes();
+  splitShard(empty);
+  await newIsolate(empty).send("PUT", `/v1/logs/${high}`);
+  loseMajority(empty);
   empty.cluster.restart("main/3");
   expect(empty.cluster.node("main/3").status()?.commitIndex).toBe(0);
-  expect((await empty.isolate().read(high)).status).toBe(200);
+  expect((await newIsolate(empty).read(high)).status).toBe(200);
 });

@@ -1,6 +1,7 @@
 /** A test's `reset()` empties all objects, while the isolate and its clients keep their memory. */
 import { beforeEach, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
+import { splitShard } from "./running-nodes.ts";
 import { api, beginScene, change, dataOf, high, low, nodes } from "./split-scene.ts";
 
 let client: Timberline;
@@ -24,8 +25,8 @@ function wipe(): void {
 test.each([
   ["a plain cluster", low, () => {}],
   ["replaced members", low, () => change(3, [1, 2, 3])],
-  ["the first shard of a split", low, () => nodes.split()],
-  ["the new shard of a split", high, () => nodes.split()],
+  ["the first shard of a split", low, () => splitShard(nodes)],
+  ["the new shard of a split", high, () => splitShard(nodes)],
 ])("after a wipe of %s, the same client creates its log again", async (_, name, prepare) => {
   await prepare();
   const log = client.log(name);

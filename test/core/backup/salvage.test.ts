@@ -12,8 +12,11 @@ import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { options } from "../../node/leader.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
+import { stepOf } from "../../node/splitting.ts";
 import { appendTo, persist } from "../../node/storage/fixture.ts";
-import { FleetNodes } from "../../routing/fleet-nodes.ts";
+import { beginSplit, loseMajority, newIsolate, splitShard } from "../../routing/running-nodes.ts";
+import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
+import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { clusterWith, dataOf, done, fileOf, nameIn, restore } from "./files.ts";
 
 const [low, high] = [nameIn(0, "low"), nameIn(3, "high")];
@@ -21,16 +24,18 @@ const [low, high] = [nameIn(0, "low"), nameIn(3, "high")];
 const fork = nameIn(0, "fork");
 
 /** Whole nodes with an archive, and what an operator does with them. Each request comes to a new isolate. */
-class Scene extends FleetNodes {
+class Scene extends ScriptedNodes {
   readonly bucket: MemoryBucket;
 
   constructor(others: Partial<NodeOptions> = {}, bucket = new MemoryBucket()) {
-    super({ trailingEntries: 2, ...others }, bucket);
+    super(
+      new ScriptedCluster({ options: { sleepAfterMs: 200, trailingEntries: 2, ...others }, archive: bucket }),
+    );
     this.bucket = bucket;
   }
 
   async append(name: string, ...texts: readonly string[]): Promise<void> {
-    for (const data of texts) await done(this.isolate().appendRecords(name, { data }));
+    for (const data of texts) await done(newIsolate(this).appendRecords(name, { data }));
   }
 
   wipe(shard: string, ...ids: readonly number[]): void {
@@ -49,7 +54,7 @@ class Scene extends FleetNodes {
     this.ask = (to, request, terms) =>
       ask(to, request.kind === "salvage" ? { ...request, countMax: 3 } : request, terms);
     const url = "http://timberline.localhost";
-    const fetch = (to: string) => this.isolate().request("GET", to.slice(url.length), {});
+    const fetch = (to: string) => newIsolate(this).request("GET", to.slice(url.length), {});
     const path = fileOf();
     const file = await BackupFile.open(path, []);
     await download(new Connection({ url, fetch }), file, { salvage: true }).finally(() => file.close());
@@ -70,10 +75,10 @@ class Scene extends FleetNodes {
 
 async function lived(others: Partial<NodeOptions> = {}): Promise<Scene> {
   const scene = new Scene(others);
-  for (const name of [low, high]) await done(scene.isolate().send("PUT", `/v1/logs/${name}`));
+  for (const name of [low, high]) await done(newIsolate(scene).send("PUT", `/v1/logs/${name}`));
   await scene.append(low, "l0", "l1");
   await scene.append(high, "h0");
-  await done(scene.isolate().sendJson("PUT", `/v1/logs/${fork}`, { fork: { source: high } }));
+  await done(newIsolate(scene).sendJson("PUT", `/v1/logs/${fork}`, { fork: { source: high } }));
   await scene.append(fork, "f1");
   scene.cluster.pass(1_000);
   return scene;
@@ -135,7 +140,7 @@ describe("a salvage of one shard", () => {
 
   test("names a new shard whose only survivor is silent", async () => {
     const scene = await lived({ sleepAfterMs: 0 });
-    scene.beginSplit();
+    beginSplit(scene);
     scene.down.add("main~8/3");
     scene.cluster.pass(2_000);
     scene.wipe("main", 1, 2);
@@ -184,7 +189,7 @@ describe("a salvage of one shard", () => {
 
   test("by mistake harms nobody, and notices that a new leader may have replaced entries", async () => {
     const scene = await lived();
-    scene.loseMajority();
+    loseMajority(scene);
     scene.inTheMiddle(() => {
       scene.down.delete("main/2");
       scene.cluster.pass(5_000);
@@ -198,7 +203,7 @@ describe("a salvage of one shard", () => {
     const scene = await lived();
     scene.wipe("main", 1, 2);
     scene.down.add("main/3");
-    const { json } = await scene.isolate().send("GET", "/v1/cluster/backup?salvage=true");
+    const { json } = await newIsolate(scene).send("GET", "/v1/cluster/backup?salvage=true");
     expect(json.type).toContain("no-leader");
   });
 
@@ -320,17 +325,17 @@ describe("a salvage during a split", () => {
   /** The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release the split. */
   async function unreleased(): Promise<Scene> {
     const scene = await lived();
-    scene.beginSplit();
+    beginSplit(scene);
     scene.down.add("main~8/3");
     scene.cluster.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
-    expect(scene.stepAt("main/1")).toBe("bootstrapping");
+    expect(stepOf(scene.cluster, "main/1")).toBe("bootstrapping");
     return scene;
   }
 
   async function finished(): Promise<Scene> {
     const scene = await lived();
-    scene.split();
+    splitShard(scene);
     await scene.append(high, "h1");
     scene.cluster.pass(1_000);
     return scene;
@@ -341,7 +346,7 @@ describe("a salvage during a split", () => {
     scene.down.add("main~8/3");
     scene.cluster.ask("main/1", { kind: "split" });
     await scene.append(high, "h1");
-    expect(scene.stepAt("main/1")).toBe("copying");
+    expect(stepOf(scene.cluster, "main/1")).toBe("copying");
     scene.wipe("main", 1, 2);
     expect(await scene.salvage()).toMatchObject({ logs: withNewRecords, shards: [{ from: 3 }] });
   });
@@ -349,13 +354,13 @@ describe("a salvage during a split", () => {
   test("lets the newer shard win, although the old survivor knows only the plan", async () => {
     const scene = await lived();
     scene.cluster.ask("main/1", { kind: "split" });
-    scene.cluster.until(() => scene.stepAt("main/1") === "bootstrapping");
+    scene.cluster.until(() => stepOf(scene.cluster, "main/1") === "bootstrapping");
     scene.down.add("main/3");
     scene.cluster.until(() => isInitialized(scene, 1) && isInitialized(scene, 2));
     await scene.append(high, "h1");
     scene.wipe("main", 1, 2);
     scene.down.clear();
-    expect(scene.stepAt("main/3")).toBe("copying");
+    expect(stepOf(scene.cluster, "main/3")).toBe("copying");
     expect(await scene.salvage()).toMatchObject({
       logs: withNewRecords,
       shards: [{ from: 3 }, { from: "leader" }],
@@ -406,9 +411,9 @@ describe("a salvage during a split", () => {
 
 test("a backup of a healthy shard needs no leader of the first shard", async () => {
   const scene = await lived();
-  scene.split();
+  splitShard(scene);
   scene.wipe("main", 1, 2);
-  const answer = await scene.isolate().request("GET", "/v1/cluster/backup?shard=8", {});
+  const answer = await newIsolate(scene).request("GET", "/v1/cluster/backup?shard=8", {});
   expect(answer.status).toBe(200);
   expect(await answer.text()).toContain("h0");
 });

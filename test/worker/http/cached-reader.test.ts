@@ -17,7 +17,7 @@ import { limits } from "../../../src/tools/strict/rules.ts";
 import { CachedReader } from "../../../src/worker/reading/cached-reader.ts";
 import { FRESH_S, IMMUTABLE_S } from "../../../src/worker/reading/page-cache.ts";
 import { readsOfCrowd, withCache } from "../../routing/crowd.ts";
-import { namesIn } from "../../routing/fleet-nodes.ts";
+import { namesIn } from "../../routing/running-nodes.ts";
 import { type Answered, Harness, problem, withoutWait } from "../api/harness.ts";
 
 const vars = {

@@ -4,7 +4,7 @@ import { toIndex } from "../../../../src/core/raft/types.ts";
 import { regionsWithin } from "../../../../src/protocol/platform/regions.ts";
 import { ELECTION_TIMEOUT_MS } from "../../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
-import { namesIn } from "../../../routing/fleet-nodes.ts";
+import { namesIn } from "../../../routing/running-nodes.ts";
 import { Harness, newNodes, problem } from "../harness.ts";
 import { report } from "./four-shards.ts";
 
