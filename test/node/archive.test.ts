@@ -15,7 +15,11 @@ import { appendTo, forkOf } from "./storage/fixture.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
-  ...{ segmentBytes: 100, blockBytes: 60, scanMs: 0, retryMs: 500, orphanScanMs: 5_000 },
+  segmentBytes: 100,
+  blockBytes: 60,
+  scanMs: 0,
+  retryMs: 500,
+  orphanScanMs: 5_000,
 };
 
 /** A cluster of one node with an archive. */
@@ -35,7 +39,9 @@ class Archived {
     return this.leader.ask({ kind: "command", command });
   }
 
-  /** Time passes until there is nothing more to archive or to remove, or until that has failed for a while. */
+  /**
+   * Time passes until there is nothing more to archive or to remove, or until that has failed for a while.
+   */
   rest(): this {
     let calm = 0;
     for (let rounds = 0; rounds < 60 && calm < 4; rounds += 1) {

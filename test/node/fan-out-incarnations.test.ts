@@ -212,7 +212,10 @@ class Scene {
   }
 }
 
-/** A live reader that is still there has all of an incarnation that goes on, and an end is told if there is one. */
+/**
+ * A live reader that is still there has all of an incarnation that goes on, and an end is told if there is
+ * one.
+ */
 function expectRightEnd(reader: Reader, incarnation: PageResult | null): void {
   const { position, ended } = reader;
   switch (ended?.kind) {

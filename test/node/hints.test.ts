@@ -10,7 +10,10 @@ const drowsy = { ...options, sleepAfterMs: 500 };
 const names = Array.from({ length: 120 }, (_, at) => `log-${at}`);
 const limited = { tenant: "log-", limits: { ...noLimits, logs: 2 } };
 
-/** A node that leads alone, and sleeps after these commands. `wake` gives one more to a new instance of its object. */
+/**
+ * A node that leads alone, and sleeps after these commands. `wake` gives one more to a new instance of its
+ * object.
+ */
 function asleepAfter(commands: readonly Command[]) {
   const leader = new Leader({ options: drowsy });
   for (const command of commands) leader.ask({ kind: "command", command });

@@ -52,7 +52,10 @@ export class Leader extends SoloNode {
     return this.node.request(request, 100_000, true, () => {});
   }
 
-  /** Node 2 holds everything, and confirms the reads up to `round`. Node 3 confirms them too, and holds nothing. */
+  /**
+   * Node 2 holds everything, and confirms the reads up to `round`. Node 3 confirms them too, and holds
+   * nothing.
+   */
   acknowledge(round = 0, hasReaders = false, storageBytes = 0): void {
     const { lastIndex = 0, currentTerm: term = 0 } = this.node.status() ?? {};
     const matchIndex = toIndex(lastIndex);

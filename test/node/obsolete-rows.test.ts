@@ -41,7 +41,10 @@ const slackBytes = 524_288;
 const long = (round: number): string => `${round}`.padStart(255, "0");
 
 const metadata = (name: string, key: string, value: Uint8Array | null): Command => ({
-  ...{ kind: "metadata", name, key, value },
+  kind: "metadata",
+  name,
+  key,
+  value,
   expectedVersion: null,
 });
 
@@ -49,8 +52,13 @@ const replacements: Readonly<Record<string, (round: number) => Command>> = {
   "a large snapshot": (round) => snapshotOf("a", round, "x".repeat(100_000)),
   "a small snapshot": (round) => snapshotOf("a", round, "x".repeat(1_500)),
   "a consumer": (position) => ({
-    ...{ kind: "consumer", name: "a", consumer: long(0), position },
-    ...{ expectedVersion: null, holder: long(0), leaseMs: 1_000 },
+    kind: "consumer",
+    name: "a",
+    consumer: long(0),
+    position,
+    expectedVersion: null,
+    holder: long(0),
+    leaseMs: 1_000,
   }),
   "the state of a log": (round) => {
     const settings = { ...plainSettings, retention: { ...keepAll, records: 1_000 + round } };

@@ -10,7 +10,9 @@ import { memoryStorage } from "./storage/node-database.ts";
 
 const remove = (name: string): Command => ({ kind: "delete", name });
 
-/** What a node answers with these commands behind it, the first of them done at 1,000 and each 10 ms later. */
+/**
+ * What a node answers with these commands behind it, the first of them done at 1,000 and each 10 ms later.
+ */
 function asked(commands: readonly Command[], query: Parameters<typeof evaluate>[0]): QueryResult {
   const storage = begun(memoryStorage());
   commands.forEach((command, at) => {

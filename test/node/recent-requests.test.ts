@@ -35,8 +35,10 @@ test("an id is remembered for as long as its window is accepted, which is not fo
 });
 
 const call = (id: string, after?: string, log = low): Request => ({
-  ...{ kind: "commands", commands: [appendTo(log)] },
-  ...{ id, ...(after && { after }) },
+  kind: "commands",
+  commands: [appendTo(log)],
+  id,
+  ...(after && { after }),
 });
 
 test("a session's call runs only after the one that it names, and need not wait for its commit", () => {

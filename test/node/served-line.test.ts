@@ -26,11 +26,15 @@ test("a line says which log and record a request was about, and what came of it"
   const common = { kind: "served", ...ids, node: "main/1", log: "a", duration_ms: 7 };
   expect(saidOf({ ...append(), traceparent })).toEqual({
     ...common,
-    ...{ request: "append", outcome: "appended", seq: 1 },
+    request: "append",
+    outcome: "appended",
+    seq: 1,
   });
   expect(saidOf({ ...page({ at: "earliest" }), traceparent })).toEqual({
     ...common,
-    ...{ request: "page", outcome: "page", seq: 0 },
+    request: "page",
+    outcome: "page",
+    seq: 0,
   });
   const lost = { kind: "command", command: appendTo("b"), traceparent } as const;
   expect(saidOf(lost)).toEqual({ ...common, log: "b", request: "append", outcome: "log-not-found" });

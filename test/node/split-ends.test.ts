@@ -55,7 +55,10 @@ describe("no member denies a split that has happened, because a salvage may have
   const leads = (cluster: ScriptedCluster, node: string): boolean =>
     cluster.node(node).status()?.role === "leader";
 
-  /** The others go on for a while without one member. Returns whether a new shard runs, and whether that member knows of a split. */
+  /**
+   * The others go on for a while without one member. Returns whether a new shard runs, and whether that
+   * member knows of a split.
+   */
   function without(cluster: ScriptedCluster, member: string): readonly boolean[] {
     cluster.isolate(member);
     cluster.pass(4_000);

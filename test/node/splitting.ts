@@ -22,7 +22,9 @@ export const doing = (command: Command, slot?: number): Request => ({
   ...(slot && { slot }),
 });
 export const asking = (query: Query, consistency: "local" | "linearizable" = "linearizable"): Request => ({
-  ...{ kind: "query", query, consistency },
+  kind: "query",
+  query,
+  consistency,
   minIndex: toIndex(0),
 });
 export const described = (name: string): Request => asking({ kind: "describe", name });

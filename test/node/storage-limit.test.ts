@@ -11,8 +11,13 @@ const full = { kind: "failure", reason: "storage-full" };
 
 /** Moves a consumer. */
 const consumer = (name: string): Command => ({
-  ...{ kind: "consumer", name: "a", consumer: name, position: 0 },
-  ...{ expectedVersion: null, holder: null, leaseMs: null },
+  kind: "consumer",
+  name: "a",
+  consumer: name,
+  position: 0,
+  expectedVersion: null,
+  holder: null,
+  leaseMs: null,
 });
 
 /** A leader of three; node 2 holds everything, and says how large its storage is. */

@@ -37,8 +37,13 @@ const limitOf = (key: string, limits: Partial<TenantLimits>): Command => {
 };
 
 const consumer = (name: string, id: string): Command => ({
-  ...{ kind: "consumer", name, consumer: id, position: 0 },
-  ...{ expectedVersion: null, holder: null, leaseMs: null },
+  kind: "consumer",
+  name,
+  consumer: id,
+  position: 0,
+  expectedVersion: null,
+  holder: null,
+  leaseMs: null,
 });
 
 /** What came of a command, in one word. */

@@ -39,8 +39,9 @@ export interface Crowd {
 }
 
 /**
- * Simulated live readers poll one log through the real Worker. A record comes each half second, when all of them wait. Returns how
- * many reads reached a node. Throws unless each live reader gets each record, alone and in order.
+ * Simulated live readers poll one log through the real Worker. A record comes each half second, when all of
+ * them wait. Returns how many reads reached a node. Throws unless each live reader gets each record, alone
+ * and in order.
  */
 export async function readsOfCrowd({ readers, records, protocol, isCached }: Crowd): Promise<number> {
   // A node would refuse most of a large crowd, and their retries would count too.

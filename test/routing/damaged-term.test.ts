@@ -15,7 +15,8 @@ test("a damaged term does not make the old shard remove the segments of the new 
   await newIsolate(nodes).sendJson("PUT", `/v1/logs/${moved}`, { archive: { after_bytes: 1 } });
   cluster.pass(300);
 
-  // Node 3 lacks the step `split`. So the old shard still takes the moved log for its own, and only terms protect the new segments.
+  // Node 3 lacks the step `split`. So the old shard still takes the moved log for its own, and only terms
+  // protect the new segments.
   beginSplit(nodes);
   down.add("main/3").add("main~8/3");
   const heldByAll = cluster.node("main/3").status()?.lastIndex ?? 0;

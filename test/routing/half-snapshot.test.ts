@@ -33,8 +33,8 @@ beforeEach(async () => {
 });
 
 /**
- * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next check for obsolete rows would end
- * that state, so from here on no node checks.
+ * Node 3 gets half of a snapshot from node 1, and the rest as entries from node 2. Then it leads. Its next
+ * check for obsolete rows would end that state, so from here on no node checks.
  */
 async function leadWithHalf(): Promise<void> {
   const { cluster, down } = nodes;

@@ -6,7 +6,8 @@ import { from, plain, Streams } from "../worker/streams/streams.ts";
 
 const upgrade = { Upgrade: "websocket", Connection: "Upgrade" };
 
-// Of two shards, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and `other`.
+// Of two shards, `main` has the slots of `orders`, `copy` and `later`, and `main~8` those of `source` and
+// `other`.
 let api: Streams;
 beforeEach(async () => {
   api = new Streams({ TIMBERLINE_LOCAL: "on", TIMBERLINE_SHARDS: "2" });

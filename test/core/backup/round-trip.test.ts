@@ -94,8 +94,8 @@ function act(archive: SmallArchive, todo: readonly Action[], now: number): void 
 }
 
 /**
- * All that clients can learn of a log, and what a retry of each producer's batches gets. Those with records before `forgotten` may
- * be unknown.
+ * All that clients can learn of a log, and what a retry of each producer's batches gets. Those with records
+ * before `forgotten` may be unknown.
  */
 function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
   const { storage } = archive;
@@ -125,7 +125,8 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
         return null;
       const { start, count, timestamp } = batch;
       const isTrimmed = start + count <= earliest;
-      // A restored batch without records gets the time of the log's last change, and may be remembered for longer.
+      // A restored batch without records gets the time of the log's last change, and may be remembered for
+      // longer.
       const since = count > 0 ? timestamp : state.createdAt;
       if (isTrimmed && since < changedAt - PRODUCER_MEMORY_MS) return null;
       return { start, count, timestamp: count > 0 && timestamp };

@@ -15,7 +15,10 @@ import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
 import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
 import type { SmallArchive } from "./small-archive.ts";
 
-/** Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each section. */
+/**
+ * Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each
+ * section.
+ */
 export async function backUp(
   archive: SmallArchive,
   between: () => void = () => undefined,

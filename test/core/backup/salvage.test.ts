@@ -322,7 +322,10 @@ describe("a salvage during a split", () => {
     scene.cluster.node(`main~8/${id}`).status()?.phase === "started";
   const withNewRecords = { ...all, [high]: ["h0", "h1"] };
 
-  /** The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release the split. */
+  /**
+   * The new shard has acknowledged a record. Its node 3 is not initialized, so the old shard can't release
+   * the split.
+   */
   async function unreleased(): Promise<Scene> {
     const scene = await lived();
     beginSplit(scene);

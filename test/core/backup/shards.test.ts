@@ -152,7 +152,10 @@ test("of two logs with one name, one that was deleted later does not keep the ot
 describe("a log that another log of its name hides", () => {
   const deep = `${gone}~deep`;
 
-  /** In the second shard, `name` is a fork with a fork of its own. The first shard has a newer log of that name. */
+  /**
+   * In the second shard, `name` is a fork with a fork of its own. The first shard has a newer log of that
+   * name.
+   */
   function fileWith(name: string, last: readonly Command[] = []): Promise<string> {
     const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
     const forks = [forkOf(gone, name), appendTo(name, { fill: 2 }), forkOf(name, deep)];
@@ -241,7 +244,10 @@ describe("a request with steps for several shards", () => {
   const many = Array.from({ length: 200 }, (_, at) => `log${at}`);
   const forks = [begin(a), ...many.map((name) => begin(name, a))];
 
-  /** Sends steps as the command line does, each time to a new isolate. Returns the calls to nodes of each request. */
+  /**
+   * Sends steps as the command line does, each time to a new isolate. Returns the calls to nodes of each
+   * request.
+   */
   async function callsFor(api: Harness, steps: readonly object[]): Promise<readonly number[]> {
     const calls: number[] = [];
     for (let left = steps; left.length > 0; ) {

@@ -27,7 +27,10 @@ export class SmallArchive {
     this.storage = storage;
   }
 
-  /** Makes one segment of the oldest records of a log, if it has enough. By default that is one or two batches. */
+  /**
+   * Makes one segment of the oldest records of a log, if it has enough. By default that is one or two
+   * batches.
+   */
   take(name: string, now: number, segmentBytes = 10): void {
     const last = lastIndex(this.storage);
     const view = this.storage.view(last);

@@ -41,7 +41,10 @@ export function nameIn(shard: "main" | "main~8", prefix: string): string {
   return prefix + range(0, 99).find((at) => slotOf(prefix + at) < 0x8000 === (shard === "main"));
 }
 
-/** A `ScriptedCluster` with the deployed timing, whose Worker declares the handler `bill`. Its runners are real. */
+/**
+ * A `ScriptedCluster` with the deployed timing, whose Worker declares the handler `bill`. Its runners are
+ * real.
+ */
 export class Scene {
   readonly cluster: ScriptedCluster;
   /** Each call of the handler's function. */

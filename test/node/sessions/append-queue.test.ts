@@ -112,8 +112,16 @@ test("a log that has moved gets no more appends, until as many others have moved
 const done = (index: number): OutcomeAnswer => ({
   kind: "outcome",
   outcome: {
-    ...{ kind: "appended", start: toSeq(0), end: toSeq(1), tail: toSeq(1), timestamp: 0, term: 1 },
-    ...{ index: toIndex(index), duplicate: false, producerSeq: null, closed: false },
+    kind: "appended",
+    start: toSeq(0),
+    end: toSeq(1),
+    tail: toSeq(1),
+    timestamp: 0,
+    term: 1,
+    index: toIndex(index),
+    duplicate: false,
+    producerSeq: null,
+    closed: false,
   },
 });
 

@@ -10,7 +10,10 @@ const pair = appendTo("a", { count: 2 });
 /** Of each batch here. */
 export const batchBytes = pair.records.length;
 
-/** An untouched storage gets a log `a` with ten batches of two records, the first appended at 10 and each 10 ms later. */
+/**
+ * An untouched storage gets a log `a` with ten batches of two records, the first appended at 10 and each 10
+ * ms later.
+ */
 export function fill<T extends Storage>(storage: T, create: Command = createCommand("a")): T {
   run(begun(storage), [create], { now: 0 });
   for (let i = 1; i <= 10; i += 1) run(storage, [pair], { now: 10 * i });

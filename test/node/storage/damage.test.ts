@@ -9,7 +9,10 @@ import { archive, fill, segmentOf } from "./archived.ts";
 import { appendTo, everything, forkOf, lastIndex, persist, run } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 
-/** A database with a row of each sort: batches, a segment, a producer's batches, a fork, a metadata entry, a trim and a deletion. */
+/**
+ * A database with a row of each sort: batches, a segment, a producer's batches, a fork, a metadata entry, a
+ * trim and a deletion.
+ */
 function varied(): NodeDatabase {
   const database = new NodeDatabase();
   const storage = fill(new SqliteStorage(database));

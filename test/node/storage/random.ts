@@ -54,8 +54,11 @@ const anyChange: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 3,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("metadata"), name, key: fc.constantFrom("k", "l", "kk") },
-      ...{ value: fc.option(fc.uint8Array({ maxLength: 2 })), expectedVersion: fc.constant(null) },
+      kind: fc.constant("metadata"),
+      name,
+      key: fc.constantFrom("k", "l", "kk"),
+      value: fc.option(fc.uint8Array({ maxLength: 2 })),
+      expectedVersion: fc.constant(null),
     }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("close"), name, producer: fc.option(tuple) }) },

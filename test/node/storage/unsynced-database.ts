@@ -3,7 +3,8 @@ import { isRead, NodeDatabase, type Rows } from "./node-database.ts";
 /**
  * A database in which some writes are not durable yet. Its writes are units numbered from 1: each
  * transaction, and each single write, is one. Units become durable in that order, when `markDurable` says so,
- * and a crash loses the others. Each unit begins with a savepoint, which stays open until all units are durable.
+ * and a crash loses the others. Each unit begins with a savepoint, which stays open until all units are
+ * durable.
  */
 export class UnsyncedDatabase extends NodeDatabase {
   #written = 0;
@@ -12,7 +13,10 @@ export class UnsyncedDatabase extends NodeDatabase {
   #savepoints = 0;
   /** How many rows were ever changed, as of the last write. */
   #changes = 0;
-  /** The rows of each read since the last write, by its text and its bindings. A simulated node repeats most of its reads. */
+  /**
+   * The rows of each read since the last write, by its text and its bindings. A simulated node repeats most
+   * of its reads.
+   */
   readonly #reads = new Map<string, Map<string, Rows>>();
 
   /** The number of the last unit. Numbers of lost units are not reused. */

@@ -60,7 +60,9 @@ export class ScriptedCluster {
     return [...this.#machines.values()];
   }
 
-  /** A node's Durable Object: its storage, clock and alarm. As on the platform, it exists from its first use. */
+  /**
+   * A node's Durable Object: its storage, clock and alarm. As on the platform, it exists from its first use.
+   */
   machine(node: NodeName): ScriptedMachine {
     const name = typeof node === "number" ? `main/${node}` : node;
     return this.#machines.get(name) ?? this.#createMachine(name);

@@ -23,7 +23,9 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   readonly down = new Set<string>();
   /** The one-way delay between nodes with different ids, which are in different regions. */
   latencyMs = 0;
-  /** In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them. */
+  /**
+   * In a manual cluster, the calls and answers that wait for the test. A crash of their sender loses them.
+   */
   held: ((passes: Filter) => void)[] | null = null;
   readonly bucket: Bucket;
   /** A test makes its own assertions. */

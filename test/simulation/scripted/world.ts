@@ -42,7 +42,9 @@ class NoChance extends Random {
   }
 }
 
-/** The simulator's world without chance: clocks are exact, disks take no time, and nothing fails by itself. */
+/**
+ * The simulator's world without chance: clocks are exact, disks take no time, and nothing fails by itself.
+ */
 export class ScriptedWorld extends SplitWorld {
   override readonly random: Random = new NoChance(0);
   override healed = true;
