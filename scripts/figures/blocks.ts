@@ -63,7 +63,7 @@ function headlines({ three, handlers: shop }: Figures): readonly string[] {
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
     `With nodes in North America and Europe, an append took **${range(append)}** at best, of which the network alone needs ${range(append, "limit")}.`,
-    `Near the leader, an order had its invoice after **${range(shop.invoice)}**. The handler worked off a backlog at **${perSecond(shop.backlog[0])}**, in order.`,
+    `Near the leader, an order had its invoice after **${range(shop.invoice)}**. The handler worked through a backlog at **${perSecond(shop.backlog[0])}**, in order.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
   ];
 }

@@ -2,7 +2,7 @@
 const expected = [
   /^NOSENTRY/,
   /^(uncaught exception; )?exception = .*(a crash was asked for|the node was erased|the disk is full)/,
-  /^exception = .*(called abortAllDurableObjects|other end of WebSocketPipe was destroyed)/,
+  /^exception = .*other end of WebSocketPipe was destroyed/,
 ];
 
 /**

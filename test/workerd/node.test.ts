@@ -1,4 +1,4 @@
-import { abortAllDurableObjects, evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
+import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/core/log/records.ts";
@@ -63,7 +63,7 @@ describe("a node goes on from storage alone", () => {
     await cluster.create("a");
     await cluster.append("a", "one", producer(0));
     const before = await cluster.status(await cluster.leader());
-    await abortAllDurableObjects();
+    await Promise.all(cluster.members.map((member) => requestAbort(cluster.nodes, member)));
     await cluster.append("a", "two", producer(1));
     for (const id of [1, 2, 3]) expect(texts(await cluster.read(id, "a"))).toEqual(["one", "two"]);
     const after = await cluster.status(await cluster.leader());
