@@ -103,7 +103,7 @@ tests:
           - exp_labels: { severity: warning, cluster: main, node: 1, peer: 2 }
             exp_annotations:
               summary: Node 1 of main loses calls to node 2, which works, so move leadership to a better connected node.
-              runbook: docs/guides/incidents.md#leadership-is-not-steady
+              runbook: docs/guides/incidents.md#the-leader-keeps-changing
 
   - name: appends are slow and refused, and the storage is almost full
     interval: 1m
@@ -291,7 +291,7 @@ tests:
           - exp_labels: { severity: warning, cluster: main, log: orders, consumer: billing }
             exp_annotations:
               summary: The consumer billing of the log orders in main lacks 195 records and does not move, so see whether its program works.
-              runbook: docs/guides/incidents.md#a-consumer-stands-still
+              runbook: docs/guides/incidents.md#a-consumer-is-stuck
 
   - name: no metrics arrive
     alert_rule_test:

@@ -43,14 +43,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.node }} of {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} loses calls to node {{ $labels.peer }}, which works, so move leadership to a better connected node.
-          runbook: docs/guides/incidents.md#leadership-is-not-steady
+          runbook: docs/guides/incidents.md#the-leader-keeps-changing
 
       - alert: TimberlineUnsteadyLeadership
         expr: max by (cluster, shard) (increase(timberline_node_leader_changes_total[30m])) > 4
         labels: { severity: warning }
         annotations:
           summary: The cluster {{ $labels.cluster }}{{ with $labels.shard }} (shard {{ . }}){{ end }} changed its leader {{ $value | printf "%.0f" }} times in half an hour, so look for a node that crashes or has a bad connection.
-          runbook: docs/guides/incidents.md#leadership-is-not-steady
+          runbook: docs/guides/incidents.md#the-leader-keeps-changing
 
       - alert: TimberlineSlowAppends
         expr: histogram_quantile(0.99, sum by (cluster, shard, le) (rate(timberline_node_append_duration_seconds_bucket[5m]))) > 1
@@ -130,7 +130,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The consumer {{ $labels.consumer }} of the log {{ $labels.log }} in {{ $labels.cluster }} lacks {{ $value }} records and does not move, so see whether its program works.
-          runbook: docs/guides/incidents.md#a-consumer-stands-still
+          runbook: docs/guides/incidents.md#a-consumer-is-stuck
 
       - alert: TimberlineStorageFillsUp
         expr: timberline_node_storage_bytes / timberline_node_storage_limit_bytes > 0.8
