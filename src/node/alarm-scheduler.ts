@@ -4,41 +4,45 @@ import type { BackgroundTask } from "./tasks/task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now">;
 
-/** Makes sure that a node's alarm fires when consensus or a background task next needs it. */
+/** Schedules the node's single alarm for the earliest time at which Raft or a background task needs it. */
 export class AlarmScheduler {
-  /** Whether only background tasks kept the shard awake in the last cycle. */
+  /** Whether the shard would have fallen asleep in the last cycle if no background task had been busy. */
   isKeptAwake = false;
   readonly #deps: Deps;
   readonly #clock: Clock;
   readonly #tasks: readonly BackgroundTask[];
   #wasAsleep: boolean;
-  /** The end of the log in the last sleep. */
-  #sleptAt: number;
-  /** Null: no timer stands in for the alarm. */
+  /** The last index of the log when the node was last asleep. */
+  #sleepIndex: number;
+  /** Cancels the timer that stands in for the alarm. Null unless the alarm is being deferred. */
   #cancelTimer: (() => void) | null = null;
 
   constructor(deps: Deps, clock: Clock, tasks: readonly BackgroundTask[]) {
     this.#deps = deps;
     this.#clock = clock;
     this.#tasks = tasks;
-    this.#sleptAt = deps.raft.state.lastIndex;
+    this.#sleepIndex = deps.raft.state.lastIndex;
     this.#wasAsleep = deps.raft.state.sleepState !== null;
   }
 
-  /** Called after each cycle, and whenever the alarm may have been lost. `isAlarm`: it has just fired. */
+  /**
+   * Called after each cycle, and whenever the alarm may have been lost. `isAlarm` is true if it just fired.
+   */
   arm(isAlarm = false): void {
     const { host, raft, options, now } = this.#deps;
     for (const { alarmAt = null } of this.#tasks) if (alarmAt !== null) host.wakeAt(alarmAt);
     if (this.#defer()) {
       // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has
-      // run. No request may ever follow, so a timer is not enough.
-      if (host.handlers.declarations.length > 0 && (isAlarm || raft.state.lastIndex > this.#sleptAt))
+      // run. The timers are gone, and if no further request arrives, only an alarm will get that record
+      // handled.
+      const mayHaveWork = isAlarm || raft.state.lastIndex > this.#sleepIndex;
+      if (host.handlers.declarations.length > 0 && mayHaveWork)
         host.wakeAt(host.now() + options.electionTimeoutMs);
       return;
     }
     const { role } = raft.state;
-    // A leader without peers is due when it may sleep. While its work keeps it awake, that time stays in the
-    // past.
+    // A leader without peers sends no heartbeats, so Raft's only deadline is the time to fall asleep. While a
+    // task keeps the leader awake, that time lies in the past, and the alarm would fire in a tight loop.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? now() + options.heartbeatMs : raft.wakeAt();
     if (dueAt !== null) host.wakeAt(this.#clock.toWall(dueAt));
@@ -46,16 +50,18 @@ export class AlarmScheduler {
   }
 
   /**
-   * Defers the alarm of a node that has just woken, and returns whether it is deferred. Most nodes sleep
-   * again after a moment. An alarm costs a write, and a request when it fires, so at first a timer replaces
-   * it. If the timer is lost with the object's memory, the next event sets the alarm. A sleeping shard whose
-   * leader dies also waits for the next event.
+   * Defers the alarm of a node that has just woken up, and returns whether the alarm is being deferred.
+   *
+   * Setting an alarm is billed as a write, and firing it as a request. Most nodes go back to sleep after a
+   * moment, so an in-memory timer covers the first heartbeat interval. If the object restarts and loses the
+   * timer, the next event sets the alarm. That is no worse than a sleeping shard whose leader dies, which
+   * also waits for the next event.
    */
   #defer(): boolean {
     const { host, raft, options } = this.#deps;
     const isAsleep = raft.state.sleepState !== null;
     if (isAsleep) {
-      this.#sleptAt = raft.state.lastIndex;
+      this.#sleepIndex = raft.state.lastIndex;
       this.#cancelTimer?.();
       this.#cancelTimer = null;
     } else if (this.#wasAsleep) this.#cancelTimer = host.after(options.heartbeatMs, this.#endDeferral);

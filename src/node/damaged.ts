@@ -1,3 +1,7 @@
+// What remains of a node after it has found a bad checksum (decision 30). A damaged node never votes, leads,
+// stores an entry or serves a read again, so to Raft it has crashed for good. It keeps its rows for a
+// salvage, and still tells Workers which members it knew, so that they can find the rest of the shard.
+
 import { decodeConfiguration, type Identity, votersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { type Fault, toIndex } from "../core/raft/types.ts";
@@ -5,15 +9,11 @@ import type { Status } from "../protocol/transport/status.ts";
 import type { Host } from "./host.ts";
 import { type Boot, isFault, type Storage } from "./storage/contract.ts";
 
-/** How long another member may take to wake up, ms. */
+/** The timeout of the call that wakes another member. */
 const WAKE_MS = 5_000;
 
 type Known = Pick<Identity, "configuration" | "configurationIndex">;
 
-/**
- * A node that has found a bad checksum (decision 30). It never votes, leads, stores an entry or serves a read
- * again. It keeps its rows for a salvage, and names the members that it knew, so that Workers find them.
- */
 export class Damaged {
   readonly #host: Host;
   /** Null if even the node's identity is unreadable. */
@@ -27,7 +27,7 @@ export class Damaged {
     this.known = boot && (ifIntact(() => committedIn(host.storage, boot)) ?? boot.identity);
   }
 
-  /** Stores the damage that a node has just found. */
+  /** Records in storage that the node is damaged, and sets the alarm that wakes its peers. */
   static after(host: Host, reason: string): Damaged {
     host.storage.markDamaged(reason);
     host.wakeAt(host.now());
@@ -37,7 +37,7 @@ export class Damaged {
     );
   }
 
-  /** Wakes the other members. A shard that sleeps would neither miss its leader nor replace anybody. */
+  /** Wakes the other members. A sleeping shard sends no heartbeats, so it would never notice the damage. */
   alarm(): void {
     if (this.boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))
@@ -45,8 +45,8 @@ export class Damaged {
   }
 
   /**
-   * How its status differs from that of a node that is only prepared. Its stored term may be wrong, and would
-   * hide the leader.
+   * The status fields that override what the node has stored. The term comes from the last entry, because the
+   * stored term may be corrupt. If it were too high, the real leader would look out of date.
    */
   get status(): Partial<Status> {
     if (this.boot === null || this.known === null) return {};
@@ -56,7 +56,10 @@ export class Damaged {
   }
 }
 
-/** A leader appends a configuration only after the one before it is committed. */
+/**
+ * Finds the newest configuration that is certainly committed. The commit index is not stored, but compacted
+ * entries are committed, and a leader appends a configuration only after the previous one has committed.
+ */
 function committedIn(storage: Storage, { identity, lastIndex, snapshot }: Boot): Known | null {
   const newest = storage.configuration(lastIndex)?.index ?? 0;
   const entry = storage.configuration(toIndex(Math.max(snapshot.index, newest - 1)));
@@ -73,7 +76,7 @@ function ifIntact<T>(read: () => T): T | null {
   }
 }
 
-/** What a node that takes no part answers: it tells a leader why, and says nothing to anybody else. */
+/** The reply of a damaged or empty node. It reports its fault to a leader, and ignores all other messages. */
 export function faultyAnswers(messages: readonly Message[], fault: Fault): readonly Message[] {
   const request = messages.findLast(({ type }) => type === "AppendEntries" || type === "InstallSnapshot");
   return request ? [{ type: "Faulty", from: request.to, to: request.from, term: request.term, fault }] : [];

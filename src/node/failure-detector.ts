@@ -1,3 +1,13 @@
+// Lets a follower find out that its leader is gone while a client is waiting, long before the election
+// timeout would (decision 31). A follower that has reason to doubt its leader pings it. To pass, the leader
+// must both answer and send a heartbeat within `pingMs`.
+//
+// Invariants:
+// - A node gives up on its leader early only after its own ping has failed, never on hearsay. So a leader is
+//   replaced only if a majority can't reach it.
+// - Only timing depends on this file, not safety. To Raft, a suspicion is an early election timeout, and an
+//   ignored heartbeat is a lost message.
+
 import type { Message, PreVote } from "../core/raft/messages.ts";
 import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
@@ -5,9 +15,7 @@ import type { NodeDeps } from "./host.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | "enter" | "now">;
 
-/**
- * A follower pings a leader that leaves a request waiting, after this share of `pingMs` without any message.
- */
+/** While a request waits, a leader that has been silent for this fraction of `pingMs` gets a ping. */
 const SILENCE_SHARE = 0.8;
 
 /** A ping in flight. */
@@ -16,32 +24,28 @@ interface Ping {
   readonly term: Term;
   isAnswered: boolean;
   /**
-   * Whether the leader has sent a message of its own since. Its calls may hang while its answers get through.
+   * Whether the leader has sent an AppendEntries since the ping began. An answer alone is not enough: a
+   * leader whose outgoing calls hang can still answer, but can't replicate.
    */
   isHeard: boolean;
   readonly cancelTimer: () => void;
   readonly waiters: (() => void)[];
 }
 
-/**
- * Lets a follower find out that its leader is gone while a client waits, long before the election timeout
- * (decision 31). Any doubt leads to a ping, and only a failed ping of its own makes a node campaign or grant
- * a pre-vote early. So a leader is replaced only if a majority can't reach it. Only timing depends on this
- * class: to consensus, a suspicion is an election timeout.
- */
+/** All times in this class are on Raft's clock (`NodeDeps.now`). */
 export class FailureDetector {
   readonly #deps: Deps;
   readonly #pingMs: number;
   #ping: Ping | null = null;
   /** The node that got the last ping. */
   #pinged: NodeId | null = null;
-  /** The term whose leader has failed the last ping. */
+  /** The term of the leader that failed the last ping, or null if the ping succeeded. */
   #failedTerm: Term | null = null;
-  /** When that ping ended, on the clock of consensus. */
+  /** When the last ping ended. */
   #endedAt = 0;
-  /** Until when this node ignores that leader, on the clock of consensus: see `ignores`. */
+  /** The pinged leader's messages are dropped until this time. See `ignores`. */
   #ignoreUntil = Number.NEGATIVE_INFINITY;
-  /** When this class last began a campaign, on the clock of consensus. */
+  /** When this detector last started a campaign. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Deps) {
@@ -59,28 +63,34 @@ export class FailureDetector {
   }
 
   /**
-   * Whether to drop a message. A leader that nobody can reach may still send heartbeats, and each would end
-   * the election. So a node ignores a leader that has left a ping unanswered, but only briefly, and only
-   * until it answers anything: the fault may be this node's.
+   * Whether to drop a message from a suspected leader.
+   *
+   * Suppose that the leader can send but not receive. It commits nothing, yet each of its heartbeats would
+   * make the followers call off their election. So a follower ignores a leader that has left a ping
+   * unanswered. The fault may be the follower's own, so this lasts only briefly, and ends as soon as the
+   * leader answers.
    */
   ignores({ type, term, from }: Message): boolean {
-    const isOfSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
-    if (!isOfSuspect || this.#deps.now() >= this.#ignoreUntil) return false;
+    const isFromSuspect = type === "AppendEntries" && term === this.#failedTerm && from === this.#pinged;
+    if (!isFromSuspect || this.#deps.now() >= this.#ignoreUntil) return false;
     this.ping(from);
     if (this.#ping !== null) this.#ping.isHeard = true;
     return true;
   }
 
-  /** A request needs the leader. Its sender could not reach the nodes in `suspects`. */
+  /**
+   * Called for each request that needs the leader. `suspects` are the nodes that its sender couldn't reach.
+   */
   needLeader(suspects: readonly NodeId[] = []): void {
     const { raft, now } = this.#deps;
     const { leader, role } = raft.state;
     if (leader !== null && (this.isLeaderLost || suspects.includes(leader))) this.ping();
-    // The other nodes may have heard the leader until just after the last pre-vote.
+    // Try again: the others may have rejected the last pre-vote because they had only just heard from the
+    // leader.
     else if (role.name === "pre-candidate" && now() - this.#campaignedAt >= this.#pingMs) this.#campaign();
   }
 
-  /** Calls `done` once no ping of the present leader is in flight. */
+  /** Calls `done` when the ping of the current leader has ended, or immediately if none is in flight. */
   afterPing(done: () => void): void {
     if (this.#ping === null || this.#ping.leader !== this.#deps.raft.state.leader) done();
     else this.#ping.waiters.push(done);
@@ -100,16 +110,16 @@ export class FailureDetector {
       cancel = host.after(this.#pingMs - silenceMs, check);
       checks += 1;
       const { currentTerm, leaderHeardAt } = raft.state;
-      // Heartbeats don't show that the leader can be reached, so it gets one ping in any case.
-      if (currentTerm === term && (checks === 2 || now() - leaderHeardAt >= silenceMs))
-        enter(() => this.ping());
+      // A leader may be unreachable even though its heartbeats arrive, so the second check always pings.
+      const isPingDue = (): boolean => checks === 2 || now() - leaderHeardAt >= silenceMs;
+      if (currentTerm === term && isPingDue()) enter(() => this.ping());
       else if (currentTerm !== term && now() >= overdueAt) abandon();
     };
     let cancel = host.after(silenceMs, check);
     return () => cancel();
   }
 
-  /** Pings the leader, unless a ping is in flight. Call it within a cycle. */
+  /** Pings the leader, unless a ping is already in flight. Must be called within a cycle. */
   ping(leader = this.#deps.raft.state.leader): void {
     const { host, raft, enter, counters, now, write } = this.#deps;
     const { id, currentTerm: term } = raft.state;
@@ -130,7 +140,7 @@ export class FailureDetector {
     );
   }
 
-  /** Call this after consensus has handled a message, and its effects are written. */
+  /** Called after Raft has handled a message and the effects have been written. */
   received(message: Message): void {
     const ping = this.#ping;
     if (message.type === "PreVoteResponse" && message.from === this.#pinged)
@@ -156,20 +166,23 @@ export class FailureDetector {
   }
 
   /**
-   * Another node wants to lead. Nodes that suspect a leader do so at the same moment, so random timeouts
-   * don't keep them apart.
+   * Reacts to another node's pre-vote. If this node still has a leader, it checks on that leader itself.
+   *
+   * Otherwise it breaks the tie. Followers whose pings fail campaign at the same moment, without Raft's
+   * randomized timeout, and would split the vote. So the node with the older log withdraws, or the one with
+   * the higher id if their logs are equal.
    */
   #preVoted(message: PreVote): void {
     const { raft, now } = this.#deps;
     const { id, leader, role, currentTerm, lastTerm, lastIndex, configuration } = raft.state;
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
-    const lead = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
+    const aheadBy = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
     if (leader !== null) {
-      if (raft.hasLiveLeader(now()) || lead > 0) this.ping();
-    } else if (lead > 0) {
-      // The candidate can't get this node's vote, but this node can get the candidate's.
+      if (raft.hasLiveLeader(now()) || aheadBy > 0) this.ping();
+    } else if (aheadBy > 0) {
+      // The sender's log is older, so it can't get this node's vote, but this node can get the sender's.
       if (role.name !== "candidate") this.#campaign();
-    } else if (lead < 0 || message.from < id) raft.withdraw(now());
+    } else if (aheadBy < 0 || message.from < id) raft.withdraw(now());
   }
 
   #campaign(): void {
@@ -181,6 +194,6 @@ export class FailureDetector {
   }
 }
 
-/** The leader that an answer names. A leader that is too busy for a ping names itself too. */
+/** The leader according to an answer. Failures count too, because an overloaded leader is still alive. */
 const leaderIn = (answer: Answer | null): NodeId | null =>
   answer?.kind === "leader" || answer?.kind === "failure" ? answer.leader : null;

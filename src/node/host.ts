@@ -1,3 +1,6 @@
+// The interfaces between a node and its environment. A node reaches its storage, the network and the clock
+// only through its `Host`, so the same code runs in a Durable Object and in the deterministic simulator.
+
 import type { Declaration, Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import type { Outcome } from "../core/log/outcome.ts";
 import type { AppendCommand } from "../core/log/types.ts";
@@ -15,63 +18,76 @@ import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
 
 /**
- * What a node needs from the world. A Durable Object provides it, and so does the simulator. Every method
- * returns at once. The host holds back all that leaves the node (`send`, `forward`, answers) until all
- * earlier writes are durable: the platform's output gate.
+ * Everything that a node needs from its environment. No method blocks.
+ *
+ * The host must hold back all output (`send`, `forward` and answers) until every earlier write is durable. In
+ * a Durable Object, the output gate does that. Otherwise a node could grant a vote, crash before the vote is
+ * on disk, and vote again in the same term.
  */
 export interface Host {
   readonly storage: Storage;
   /**
-   * Space to drop when the platform's storage is full. Null: the storage always reaches its configured size.
+   * Filler data that the node can delete when the platform runs out of space. Null if the storage is
+   * guaranteed to reach its configured size.
    */
   readonly ballast: Ballast | null;
-  /** Null: there is no archive. */
+  /** Null if the cluster has no archive. */
   readonly archive: ObjectStore | null;
   readonly handlers: HandlerHost;
-  /** The wall clock, ms since the epoch. May jump. */
+  /** The wall clock, in milliseconds since the epoch. It may jump in either direction. */
   now(): number;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   random(): number;
-  /** Sends messages to a peer. Its answers arrive by `Node.receive`, a failure by `Node.unreachable`. */
+  /** Sends messages to a peer. The host passes the replies to `Node.receive`, or calls `Node.unreachable`. */
   send(to: NodeId, messages: readonly Message[]): void;
   /**
-   * Asks a peer. `answer` is called at most once, with `null` if the peer can't be reached or does not answer
-   * in time.
+   * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times
+   * out.
    */
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
-  /** As `forward`, for a node that is no peer. That node may forward the request to its leader. */
+  /**
+   * Like `forward`, but for a node that is not a peer. The receiver may pass the request on to its leader.
+   */
   ask(to: NodeAddress, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void;
   /**
-   * Adds a new node to the bootstrap record of this node's shard (decision 3). Nothing waits for that, and it
-   * may get lost.
+   * Adds a new node to this shard's bootstrap record (decision 3). This is best effort, and nothing waits for
+   * it.
    */
   updateBootstrapRecord(id: NodeId): void;
-  /** Calls `done` once all that has been written so far is durable. */
+  /** Calls `done` once all writes so far are durable. */
   sync(done: () => void): void;
-  /** Makes sure that `Node.alarm` is called at `at` (wall clock, ms) or earlier. May cost a write. */
+  /** Ensures that `Node.alarm` is called no later than `at` on the wall clock. This may cost a write. */
   wakeAt(at: number): void;
-  /** Receives the events of consensus; null: the trace is off. */
+  /** Receives Raft's trace events. Null if tracing is off. */
   readonly trace: RaftTrace | null;
-  /** Calls `run` after `ms`, unless cancelled. For time limits of requests. Lost with the object. */
+  /**
+   * Calls `run` after `ms`, and returns a function that cancels the timer. Timers don't survive a restart.
+   */
   after(ms: number, run: () => void): () => void;
 }
 
-/** How long `HandlerHost.append` may take, ms. */
+/** The timeout of `HandlerHost.append`. */
 export const DELIVERY_MS = 10_000;
 
-/** What a leader needs to run handlers. Each call returns at once, and calls back once, in bounded time. */
+/** What a leader needs to run handlers. Each `done` is called exactly once, within a bounded time. */
 export interface HandlerHost {
   /** The handlers that the Worker declares. */
   readonly declarations: readonly Declaration[];
-  /** A new text that nobody can guess. */
+  /** Generates an unguessable string. */
   secret(): string;
-  /** Calls this node's runner of a handler. */
+  /** Invokes a handler in this node's runner. */
   invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void;
-  /** Appends to a log in any shard. A text says why there is no outcome: the append may still happen. */
+  /**
+   * Appends to a log in any shard. If there is no outcome, `done` gets the reason as a string, and the append
+   * may still take effect.
+   */
   append(command: AppendCommand, done: (answer: Outcome | string) => void): void;
 }
 
-/** What a node's drive loop gives to its background tasks and to its requests. */
+/**
+ * The basic services of a member. Each component picks the ones that it needs. A cycle is one iteration of
+ * the drive loop in `member.ts`.
+ */
 export interface NodeDeps {
   readonly host: Host;
   readonly raft: Raft;
@@ -83,20 +99,19 @@ export interface NodeDeps {
   readonly identity: Identity;
   readonly options: NodeOptions;
   readonly counters: NodeCounters;
-  /** Writes what consensus asks for, so that it can continue. Call it within a cycle. */
+  /** Writes Raft's pending effects, so that Raft can accept the next input. Must be called within a cycle. */
   readonly write: () => void;
   /** Appends an entry to the Raft log (see `propose.ts`). Must be called within a cycle. */
   readonly propose: (entry: NewEntry) => ProposeResult;
-  /** Runs an input in the next cycle. */
+  /** Runs an input in the next cycle, which starts immediately unless a write is in flight. */
   readonly enter: (input: () => void) => void;
-  /** Milliseconds on the clock of `raft`. */
+  /** Raft's clock, in milliseconds. Unlike the wall clock, it never goes backwards. */
   readonly now: () => number;
 }
 
 /**
- * Where segments are kept: objects outside the cluster, which never change once they are written. Each call
- * returns at once, and calls back once, in bounded time. A call that failed may still take effect, also much
- * later.
+ * Stores archived segments as immutable objects outside the cluster. Each `done` is called exactly once,
+ * within a bounded time. A call that has failed may still take effect, even much later.
  */
 export interface ObjectStore {
   /**
@@ -104,10 +119,12 @@ export interface ObjectStore {
    * succeeded.
    */
   put(name: string, bytes: Uint8Array, done: () => void): void;
-  /** A range of an object; null: it can't be read now, or there is no such object. */
+  /** Reads a range of an object. The result is null if the object is missing or can't be read right now. */
   get(name: string, offset: number, length: number, done: (bytes: Uint8Array | null) => void): void;
-  /** The next names after `after`, in order; none if there are no more; null: they can't be listed now. */
+  /**
+   * Lists the next page of names after `after`, in order. The page is empty at the end, and null on failure.
+   */
   list(after: string, done: (names: readonly string[] | null) => void): void;
-  /** Removes objects, at most 1,000. False: some may be left. */
+  /** Removes up to 1,000 objects. If `isDone` is false, some of them may be left. */
   remove(names: readonly string[], done: (isDone: boolean) => void): void;
 }

@@ -1,3 +1,6 @@
+// The counters behind the status and `/metrics`, and the log line of a traced request. Storing counters would
+// cost billed writes, so they live in memory and start from zero whenever the object restarts.
+
 import type { Batch, Command } from "../core/log/types.ts";
 import { membersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
@@ -16,13 +19,13 @@ import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../pro
 
 /** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {
-  /** Whether the node forwarded it. The leader then counts the result. */
+  /** Whether the node forwarded the request. If so, the leader counts the result instead. */
   isForwarded: boolean;
-  /** Gives the answer, once. */
+  /** Counts the answer and passes it to the caller. Must be called only once. */
   readonly answer: (answer: Answer) => void;
 }
 
-/** Counts what a node does and sees. The counts are in memory only, because counting must cost nothing. */
+/** Counts a member's requests, elections, calls and rows. */
 export class NodeCounters implements Counters {
   alarms = 0;
   calls = 0;
@@ -42,11 +45,11 @@ export class NodeCounters implements Counters {
     leaderChanges: 0,
     leaderlessMs: 0,
   };
-  /** When the node lost its leader. Null: it knows one. */
+  /** When the node lost its leader, or null while it has one. */
   #leaderlessSince: number | null = null;
-  /** The last term in which the node was a candidate; 0: none. */
-  #ownTerm = 0;
-  /** The last term whose leader the node knew; 0: none. */
+  /** The last term in which the node was a candidate, or 0 if it never was. */
+  #candidateTerm = 0;
+  /** The last term in which the node knew the leader, or 0 if it never did. */
   #ledTerm = 0;
 
   /** `now` is the wall clock, which may jump. */
@@ -55,7 +58,7 @@ export class NodeCounters implements Counters {
   }
 
   /**
-   * The counts so far. The lost calls of each present peer start at 0, for the same reason as the failures.
+   * Returns the counts so far. Every peer is listed in `lostCalls`, so that Prometheus sees its first loss.
    */
   measures({ id, configuration }: State) {
     const peers = membersOf(configuration).filter((peer) => peer !== id);
@@ -69,7 +72,7 @@ export class NodeCounters implements Counters {
     for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotChunks += 1;
   }
 
-  /** A call to this peer got no answer. */
+  /** Counts a call that the peer did not answer. */
   lost(peer: NodeId): void {
     increment(this.#counts.lostCalls, peer);
   }
@@ -83,13 +86,13 @@ export class NodeCounters implements Counters {
   }
 
   /**
-   * Counts elections, new leaders, and the time without a leader. Call it whenever consensus may have
+   * Counts elections, leader changes and time without a leader. Called whenever Raft's state may have
    * changed.
    */
   watchLeader({ role, currentTerm, leader }: State): void {
     const now = this.#now();
-    if (role.name === "candidate" && this.#ownTerm !== currentTerm) {
-      this.#ownTerm = currentTerm;
+    if (role.name === "candidate" && this.#candidateTerm !== currentTerm) {
+      this.#candidateTerm = currentTerm;
       this.#counts.elections += 1;
     }
     if (leader === null) {
@@ -99,7 +102,7 @@ export class NodeCounters implements Counters {
     this.#counts.leaderlessMs += msSince(this.#leaderlessSince, now);
     this.#leaderlessSince = null;
     if (this.#ledTerm === currentTerm) return;
-    // Objects start often, so the first leader that an instance hears of is not a change.
+    // Objects restart often, so the first leader that an instance hears of does not count as a change.
     if (this.#ledTerm !== 0) this.#counts.leaderChanges += 1;
     this.#ledTerm = currentTerm;
   }
@@ -145,7 +148,7 @@ export class NodeCounters implements Counters {
   }
 }
 
-/** The records that a command has added. Null: none, maybe because an earlier attempt added them. */
+/** The records that a command has added, or null if it added none. A duplicate adds none. */
 function newBatch(command: Command, { outcome }: OutcomeAnswer): Batch | null {
   if (command.kind === "append") return outcome.kind === "appended" && !outcome.duplicate ? command : null;
   return command.kind === "create" && outcome.kind === "created" && outcome.fresh ? command.batch : null;
@@ -159,13 +162,13 @@ function increment(counts: Record<string, number>, key: string | number): void {
   counts[key] = (counts[key] ?? 0) + 1;
 }
 
-/** The time from `since` until `now`, ms. It is 0 without a start, or if the clock was set back. */
+/** The time elapsed since `since`. Returns 0 if `since` is null or the clock was set back. */
 const msSince = (since: number | null, now: number): number =>
   since === null ? 0 : Math.max(0, now - since);
 
 /**
- * The buckets reach from a read in memory to a wait for an election. They are finest around the round trips
- * between regions.
+ * The upper bounds of the histogram's buckets, ranging from an in-memory read to a wait for an election. They
+ * are closest together around the round-trip times between regions.
  */
 const boundsMs: readonly number[] = [5, 10, 25, 50, 75, 100, 150, 200, 300, 500, 1_000, 2_500, 5_000, 10_000];
 
@@ -183,8 +186,8 @@ class Histogram implements Durations {
 }
 
 /**
- * The round trip to a peer is the shortest of its last `CALLS_MAX` calls. Longer calls include a disk or a
- * busy node.
+ * The round-trip time to a peer is estimated as the fastest of this many recent calls. The slower ones
+ * include time spent waiting for a disk or a busy node.
  */
 const CALLS_MAX = 16;
 
@@ -192,14 +195,14 @@ const CALLS_MAX = 16;
 export class ObjectCounters {
   requests = 0;
   socketMessages = 0;
-  /** Rows written or removed, with index rows, and each alarm that was set. */
+  /** The rows written or deleted, including index rows. Setting the alarm counts as one row. */
   rowsWritten = 0;
   readonly #now: () => number;
   #inFlight = 0;
-  /** When the work in progress began. Null: there is none. */
+  /** When the object became active, or null while it is idle. */
   #activeSince: number | null = null;
   #activeMs = 0;
-  /** The durations of the last calls to each peer, ms. */
+  /** The durations of the most recent calls to each peer. */
   readonly #callsMs = new Map<NodeId, readonly number[]>();
 
   /** `now` is the wall clock, which may jump. */
@@ -226,7 +229,7 @@ export class ObjectCounters {
     this.#callsMs.set(peer, [...(this.#callsMs.get(peer) ?? []), Math.max(0, ms)].slice(-CALLS_MAX));
   }
 
-  /** A peer that does not answer has no round trip. */
+  /** Forgets the round-trip time of a peer that has stopped answering. */
   lost(peer: NodeId): void {
     this.#callsMs.delete(peer);
   }
@@ -247,10 +250,7 @@ export class ObjectCounters {
   }
 }
 
-/**
- * The log line for a traced request: what was asked, and the result at this node. Null: the request has no
- * trace.
- */
+/** Formats a traced request and its result at this node as a log line. Returns null if it is not traced. */
 export function servedLine(
   request: Request,
   answer: Answer,
@@ -261,8 +261,8 @@ export function servedLine(
   const subject =
     request.kind === "command" ? request.command : request.kind === "query" ? request.query : request;
   const log = subject !== request && "name" in subject ? subject.name : undefined;
-  const did = { request: subject.kind, log, ...resultOf(answer) };
-  return JSON.stringify({ kind: "served", trace_id, request_id, node, ...did, duration_ms: durationMs });
+  const fields = { request: subject.kind, log, ...resultOf(answer) };
+  return JSON.stringify({ kind: "served", trace_id, request_id, node, ...fields, duration_ms: durationMs });
 }
 
 /** The outcome for a log line. `seq` is the first record that was appended or read. */

@@ -1,3 +1,16 @@
+// The drive loop of a shard's member, like the `Ready` loop of etcd. It feeds inputs to Raft, performs the
+// writes that Raft asks for, sends the messages, and answers waiting requests.
+//
+// One iteration is called a cycle. Inputs that arrive while a write is in flight are queued, and run together
+// in the next cycle (group commit). Requests enter through `requests/admission.ts`, and the background tasks
+// are listed in `tasks/task-list.ts`.
+//
+// Invariants:
+// - A cycle may write several times, but it sends one round of messages and waits for the disk at most once.
+// - State is written before any message that reports it. The exception is a leader's new entries, which are
+//   sent first so that all disks work in parallel (thesis §10.2.1).
+// - A node counts its own vote, or its own copy of an entry, only once it is durable.
+
 import type { Message } from "../core/raft/messages.ts";
 import { mayTrail, type Persist } from "../core/raft/ready.ts";
 import { lowered } from "../core/soft-invariant.ts";
@@ -8,29 +21,23 @@ import { serveCoalesced } from "./requests/serve-command.ts";
 import type { Boot, Write } from "./storage/contract.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
-/** Feeds consensus with one input. */
+/** Work that runs within a cycle, such as a request or a peer's messages. */
 type Input = () => void;
 
-/**
- * The drive loop of a node that takes part in a shard, like the `Ready` loop of etcd. It feeds consensus,
- * does the writes that consensus asks for, sends its messages, and answers waiting requests. All inputs that
- * arrive during a write form one cycle. A cycle may write several times, but it has one round of messages,
- * and waits for the disk at most once (group commit).
- *
- * Requests enter through `requests/admission.ts`. The background tasks are in `tasks/task-list.ts`.
- */
+/** A node that has started and takes part in its shard's Raft group. */
 export class Member {
   readonly deps: MemberDeps;
   #inputs: Input[] = [];
   /** The output of the current cycle. */
   #outbox = new CycleOutput();
   /**
-   * What the current cycle has written. `before`: something that is stored before the messages are sent.
-   * `behind`: only entries, which are stored after the messages are sent. `removed`: the cycle only removed
-   * rows.
+   * What the current cycle has written, if anything:
+   * - `before`: state that is stored before the messages are sent.
+   * - `behind`: only a leader's new entries, which are stored after the messages are sent.
+   * - `removed`: nothing new, but garbage collection has removed rows.
    */
   #wrote: "before" | "behind" | "removed" | null = null;
-  /** Writes that are not durable yet. */
+  /** The number of cycles whose writes the node is still waiting for. */
   #syncs = 0;
 
   constructor(host: Host, options: NodeOptions, boot: Boot) {
@@ -41,10 +48,7 @@ export class Member {
     this.deps = wire(host, options, boot, { enter, write: () => this.#takeReady() });
   }
 
-  /**
-   * Runs a cycle, unless a write is in flight. Inputs that arrive during a write wait, and then form one
-   * cycle.
-   */
+  /** Runs the queued inputs as one cycle, unless a write is in flight. */
   #drain(): void {
     if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
   }
@@ -58,26 +62,28 @@ export class Member {
     this.#outbox = outbox;
     const { commitIndex } = raft.state;
     try {
-      // Each write is atomic, and a crash between two writes is no worse than a crash after both.
+      // No transaction is needed: each write is atomic, and a crash between two is no worse than one after
+      // both.
       this.#step(inputs);
     } catch (error) {
-      // The cause may be that a newer instance has replaced this one: then messages can contradict this
-      // instance's state.
+      // If a newer instance of the object has replaced this one, messages can contradict this instance's
+      // stale state and trip an invariant. In that case, report the real cause.
       storage.assertCurrent();
       throw error;
     }
-    // A newer instance of this object may have voted in a later term. Then this instance must not confirm
-    // reads, answer peers, or report commits. Every write also detects a newer instance. If the messages only
-    // bring entries, the write just after them detects it soon enough.
-    const isNew = this.#wrote === null || raft.state.commitIndex > commitIndex;
-    const isProved = this.#wrote === "before" || this.#wrote === "removed";
-    if (isNew && !isProved && !outbox.isEmpty) storage.assertCurrent();
+    // Suppose that the platform has started a newer instance of this object, which has since voted in a later
+    // term. If this instance still acknowledged the old leader's heartbeat, it would help to confirm a stale
+    // read. So it checks that it is current before it answers peers, confirms reads or reports commits. A
+    // write makes the same check, and if the messages only carry new entries, the flush below is soon enough.
+    const needsCheck = this.#wrote === null || raft.state.commitIndex > commitIndex;
+    const isCheckedByWrite = this.#wrote === "before" || this.#wrote === "removed";
+    if (needsCheck && !isCheckedByWrite && !outbox.isEmpty) storage.assertCurrent();
     outbox.send(this.deps);
     storage.flush();
     storageLimit.review(now());
     if (this.#wrote === "before" || this.#wrote === "behind" || raft.awaitsOwnCopy) this.#awaitDisk();
     outbox.reply();
-    // Callers get their answers here, also those of a deposed leader: see `requests/waiting.ts`.
+    // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
     waiting.settle(outbox.reads);
     counters.watchLeader(raft.state);
     readers.review();
@@ -85,7 +91,7 @@ export class Member {
     alarm.arm(isAlarm);
   }
 
-  /** Feeds consensus with the inputs, and lets it make its messages. */
+  /** Runs the inputs and the background tasks, and then lets Raft produce its messages. */
   #step(inputs: readonly Input[]): void {
     const { raft, log, storageLimit, splitter, waiting, tasks, alarm, now } = this.deps;
     const { sleepState } = raft.state;
@@ -104,14 +110,14 @@ export class Member {
     raft.replicate(now(), maySleep && !alarm.isKeptAwake);
     this.#takeReady();
     this.#compact(sleepState !== null && sleepState === raft.state.sleepState);
-    // A leader sends its peers the same entries at the same time, unless one lags. So committed entries count
-    // as sent.
+    // Trim the cache of recent entries. A leader sends entries to all peers at once unless one lags, so it is
+    // unlikely to need the committed ones again.
     log.shrink(raft.state.role.name === "leader" ? raft.state.commitIndex : raft.state.lastIndex);
   }
 
   /**
-   * Takes the output of consensus, and writes it. The next input sees the write at once, even if the write is
-   * stored only after the messages are sent.
+   * Takes Raft's `Ready`, writes its state and queues its messages. The next input can read the new entries
+   * immediately, even if they are flushed only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
     const { raft, storage, log, splits, counters, compaction, storageLimit } = this.deps;
@@ -134,8 +140,8 @@ export class Member {
   }
 
   /**
-   * Adds the hints to the write of a leader that falls asleep, because the leader may lose its memory before
-   * it wakes.
+   * Adds the tasks' hints (see `BackgroundTask.sleep`) to the write with which a leader falls asleep. The
+   * object may be evicted from memory before it wakes up.
    */
   #withHints(persist: Persist): Write {
     const { role, sleepState } = this.deps.raft.state;
@@ -145,9 +151,9 @@ export class Member {
   }
 
   /**
-   * A candidate's vote for itself and a leader's own copy count only when they are durable. New requests
-   * gather meanwhile. A follower waits only if it commits by itself. Otherwise the output gate holds back its
-   * answers.
+   * Tells Raft when the writes so far are durable, and holds back new inputs until then. A candidate needs
+   * this to count its own vote, and a leader to count its own copy. A follower needs it only to commit an
+   * entry by itself (decision 32), because the output gate already delays its replies.
    */
   #awaitDisk(): void {
     const { raft, host, now } = this.deps;
@@ -166,9 +172,9 @@ export class Member {
   }
 
   /**
-   * Compacts the log. This comes after the messages are made, because they may need the compacted entries. A
-   * follower also compacts as it falls asleep, and may remove rows while it is asleep: no other node notices
-   * that.
+   * Compacts the log and collects garbage. This runs after the messages are built, because they may need the
+   * entries that are about to be compacted. A follower also compacts as it falls asleep, and may keep
+   * removing rows in its sleep, which no other node can observe.
    */
   #compact(staysAsleep: boolean): void {
     const { compaction, logs, quotas } = this.deps;
@@ -176,20 +182,21 @@ export class Member {
     this.#takeReady();
     if (!compaction.collectGarbage()) return;
     logs.forget();
-    // A cycle that only removes rows does not wait for the disk. So a pause comes before the next removal.
+    // Don't wait for the disk just for a removal. The end of that wait would start another cycle, and
+    // removals would run back to back without a pause.
     this.#wrote ??= "removed";
     if (compaction.isClean) quotas.collected();
   }
 
   /**
-   * Handles the messages of a peer. An entry is committed here, or in `#awaitDisk`, once a majority holds it
-   * (`core/raft/answers.ts`).
+   * Handles a peer's messages. Entries commit either here or in `#awaitDisk`, depending on whose copy
+   * completes the majority (`core/raft/answers.ts`).
    */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
     const { raft, readers, detector, compaction, storageLimit, enter, now } = this.deps;
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
     enter(() => {
-      // After a message this node may not lead any more.
+      // Any message may depose this leader, so first propose the appends that it has queued.
       serveCoalesced(this.deps);
       this.#outbox.addReply(reply);
       readers.report(messages);
@@ -206,8 +213,8 @@ export class Member {
   }
 
   /**
-   * Runs a cycle at once, even during a write: a leader must notice that it hears from no peer, and the alarm
-   * must be set again.
+   * Runs a cycle immediately, even if a write is in flight. However slow the disk is, a leader must notice
+   * that it has lost its majority, and the next alarm must be set.
    */
   alarm(): void {
     const { raft, counters, storageLimit, tasks, splitter, now } = this.deps;

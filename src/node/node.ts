@@ -1,3 +1,14 @@
+// The lifecycle of a node, and the entry point for every event. A node is in one of these states:
+//
+// - Empty: it has no identity, because it is new or has lost its storage.
+// - Prepared: it has an identity, but stays silent until it is started.
+// - Bootstrapping: it is copying rows for a shard that is being split off (`splits/bootstrapping.ts`).
+// - Member: it takes part in Raft (`member.ts`).
+// - Damaged: it has found a bad checksum, and waits to be replaced (`damaged.ts`).
+//
+// A node that has lost its storage must never take part in Raft under its old id again. It has forgotten its
+// votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
+
 import {
   type Configuration,
   type Identity,
@@ -33,20 +44,20 @@ import { type Boot, isFault } from "./storage/contract.ts";
 import { rankIn } from "./tasks/placement.ts";
 
 /**
- * One node, which may not belong to a shard yet. It is synchronous throughout; `Host` is the world around it.
+ * A node in any state. All methods are synchronous, and all I/O goes through the `Host`.
  *
- * After an exception from any method, or from a callback that the host was given, memory and disk may differ.
- * The host must then call `noteDamage`, drop this object, and make a new one from storage.
+ * If a method or a callback throws, memory and disk may no longer agree. The host must then call
+ * `noteDamage`, discard this object, and create a new one from storage.
  */
 export class Node {
   readonly #host: Host;
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
-  /** Set for a node of a shard that is split off, until it is initialized. */
+  /** Set while this node is copying rows for a new shard. */
   #bootstrapping: Bootstrapping | null = null;
   #damaged: Damaged | null = null;
-  /** See `JoinRequest`. */
+  /** Identifies this instance, so that a delayed `JoinRequest` can't set up a node that was wiped since. */
   #nonce: string | undefined;
 
   constructor(host: Host, options: NodeOptions) {
@@ -60,12 +71,12 @@ export class Node {
   }
 
   /**
-   * If an exception is about a bad checksum, stores that fact: the node takes no further part (decision 30).
-   * Returns whether it did. The host should then let that write become durable before it drops this object.
+   * Marks the node as damaged if the error reports a bad checksum (decision 30), and returns whether it did.
+   * If so, the host should wait for the mark to become durable before it discards this object.
    */
   noteDamage(error: unknown): boolean {
     if (!isFault(error, "damaged")) return false;
-    console.error(`this node takes no further part, and will be replaced: ${error.message}`);
+    console.error(`this node is damaged and will be replaced: ${error.message}`);
     this.#member = null;
     this.#bootstrapping = null;
     this.#damaged = Damaged.after(this.#host, error.message);
@@ -90,7 +101,7 @@ export class Node {
     return this.#boot?.identity ?? null;
   }
 
-  /** The members, as far as this node knows; null for a node that belongs to no shard. */
+  /** The newest configuration that this node knows, or null if it belongs to no shard. */
   get configuration(): Configuration | null {
     return (
       this.#member?.deps.raft.state.configuration ??
@@ -100,9 +111,11 @@ export class Node {
   }
 
   /**
-   * The members to ask, if their configuration is newer than the caller's; else null. A configuration that is
-   * never committed does no harm: it also names the voters of the previous configuration, unless a committed
-   * joint configuration has already removed them. And its index hides no later one.
+   * Returns the members that a Worker should ask from now on, or null if what it knows is recent enough.
+   *
+   * The configuration may be uncommitted, and it does no harm if it never commits. It still includes the
+   * previous voters, unless a committed joint configuration was already removing them. It is also reported
+   * with the lowest index that a replacement could have, so the Worker won't reject later ones as outdated.
    */
   membersAfter(knownIndex: Index): Members | null {
     const state = this.#member?.deps.raft.state;
@@ -114,8 +127,8 @@ export class Node {
   }
 
   /**
-   * Gives the node its identity. It stays silent until `start`. Idempotent. False: it has another one, or is
-   * damaged.
+   * Gives the node its identity. The node stays silent until `start`. This is idempotent, and returns false
+   * if the node is damaged or already has a different identity.
    */
   prepare(identity: Identity): boolean {
     if (this.#damaged !== null) return false;
@@ -126,8 +139,8 @@ export class Node {
   }
 
   /**
-   * Lets the node take part from now on. Idempotent. False: it was never prepared, is damaged, or must be
-   * initialized (`Bootstrapping`).
+   * Turns a prepared node into a member. This is idempotent, and returns false if the node is empty, damaged
+   * or still bootstrapping.
    */
   start(): boolean {
     if (this.#boot === null || this.#bootstrapping !== null || this.#damaged !== null) return false;
@@ -140,9 +153,8 @@ export class Node {
   }
 
   /**
-   * Begins the first election of a new shard, if this is the first node in the best region. There is no
-   * leader to wait for. To consensus this is an early election timeout, and the usual ones follow if it
-   * fails.
+   * Starts a new shard's first election if this is the first node in the most preferred region, since there
+   * is no leader to wait for. To Raft this is an early election timeout, and regular ones follow if it fails.
    */
   campaignIfFirst(): void {
     if (this.#member === null) return;
@@ -159,9 +171,9 @@ export class Node {
   }
 
   /**
-   * Handles messages of one peer. `reply` is called exactly once, with the answers (maybe none). A node that
-   * is only prepared starts now, because the messages show that its shard has started. At a node of a new
-   * shard they wait until it is initialized.
+   * Handles a peer's messages, and calls `reply` exactly once with the replies, if any. A prepared node
+   * starts now, because the messages prove that its shard has started. A bootstrapping node holds them until
+   * it is initialized.
    */
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
@@ -169,14 +181,15 @@ export class Node {
       else if (this.#bootstrapping?.state === "pulling") reply([]);
       else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
     };
-    // An old instance may be empty while the new one is a sound member.
+    // This empty instance may have been replaced by a newer one that has joined the shard. Reporting
+    // `storage-lost` would then make the leader replace a healthy member.
     if (this.#boot === null) this.#host.storage.assertCurrent();
     this.start();
     if (this.#bootstrapping === null) deliver();
     else this.#bootstrapping.wait(this.#options.electionTimeoutMs / 2, deliver);
   }
 
-  /** Messages to this peer were lost, or may have been. */
+  /** Reports that messages to this peer may have been lost. */
   unreachable(peer: NodeId): void {
     const deps = this.#member?.deps;
     deps?.counters.lost(peer);
@@ -184,9 +197,9 @@ export class Node {
   }
 
   /**
-   * Serves a request, and calls `answer` exactly once. `mayForward`: the request may go to the leader, if
-   * this node does not lead. Returns a function that cancels the request, for when its caller is gone.
-   * Appends and reads go on in `requests/admission.ts`.
+   * Serves a request, and calls `give` exactly once. If `mayForward` is set, a follower may forward the
+   * request to its leader. Returns a function that cancels the request when the caller disconnects. Appends
+   * and reads continue in `requests/admission.ts`.
    */
   request(
     request: Request,
@@ -194,7 +207,8 @@ export class Node {
     mayForward: boolean,
     give: (answer: Answer) => void,
   ): () => void {
-    // A damaged node names the voters too: it may be the last source that a new node knows.
+    // Every answer to a pull lists the voters, even a damaged node's failure. This may be the last member
+    // that the bootstrapping node knows, and so its only way to find the others.
     const known = request.kind === "query" && request.query.kind === "pull" ? this.configuration : null;
     const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
     if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
@@ -222,8 +236,9 @@ export class Node {
   }
 
   /**
-   * After the step `split`, a node without an identity has lost its storage. It may have voted, so it is not
-   * initialized again.
+   * Serves a call from the leader of a shard that is splitting. All new nodes were set up before the `split`
+   * step, so one that is empty after that step has lost its storage. It may already have voted, so it must
+   * not be initialized again.
    */
   #bootstrap(request: BootstrapRequest, waitMs: number, answer: (answer: BootstrapAnswer) => void): void {
     const report = (): void => {
@@ -234,22 +249,20 @@ export class Node {
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
-    // Tombstones and added members have another identity than the one in the call. They name the members too.
+    // Members skip `prepare`. The identity of a tombstone, or of a member that was added later, differs from
+    // the one in the call, but the caller still needs their list of members.
     if (isWiped || (this.#member === null && !this.prepare(request.identity)))
       answer({ kind: "bootstrap", state: "absent", upTo: 0 });
     else if (this.#bootstrapping === null) report();
     else this.#bootstrapping.called(request, waitMs, report);
   }
 
-  /**
-   * The replica, which serves reads from this node's rows at once; null while the node takes no part in a
-   * shard.
-   */
+  /** Serves reads directly from this node's rows. Null unless the node is a member. */
   get replica(): Replica | null {
     return this.#member?.deps.replica ?? null;
   }
 
-  /** Call this whenever live readers may have come or gone: they wait for commits, as reads do. */
+  /** Tells the node whether it has live readers. If so, it needs to hear of commits without delay. */
   followed(isFollowed: boolean): void {
     this.#member?.deps.readers.followed(isFollowed);
   }
@@ -259,19 +272,19 @@ export class Node {
     this.#member?.deps.alarm.arm();
   }
 
-  /** The alarm fired: maybe late, early or twice. */
+  /** Handles the alarm, which may fire late, early or twice. */
   alarm(): void {
     this.#bootstrapping?.alarm();
     this.#member?.alarm();
     this.#damaged?.alarm();
   }
 
-  /** How far the handlers are; null unless this node leads. */
+  /** The progress of the handlers. Null unless this node is the leader. */
   get handlers(): readonly HandlerStatus[] | null {
     return this.#member?.deps.handlers.status() ?? null;
   }
 
-  /** What the node has counted; null while it takes no part in a shard. */
+  /** The node's metrics. Null unless it is a member. */
   get measures(): MemberMeasures | null {
     return this.#member && measuresOf(this.#member.deps);
   }
@@ -288,9 +301,11 @@ const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null 
 const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
 
 /**
- * Whether a node was removed, has lost its storage, and was set up again only to name the members
- * (`leaveTombstones`). It has forgotten its votes and entries. A node that has missed the removal would count
- * it, and the two could be a second shard.
+ * Whether the node is a tombstone: a removed member that lost its storage, and was set up again only to point
+ * Workers to the current members (`leaveTombstones`).
+ *
+ * A tombstone must stay out of Raft, because it has forgotten its votes and entries. A member that missed the
+ * removal still counts it as a voter, and together they could form a second majority.
  */
 const isTombstone = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);

@@ -1,3 +1,7 @@
+// The `Host` of a node that runs in a Durable Object. It turns the platform's promises into the callbacks
+// that the synchronous node expects. Every callback runs inside `guard`, so an exception restarts the object.
+// Nothing here waits for the disk before sending, because the output gate already does.
+
 import type { Message } from "../core/raft/messages.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -27,23 +31,20 @@ export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers">
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
   readonly nodes: DurableObjectNamespace;
-  /** The bucket of the archive. Null: there is none. */
+  /** Null if the cluster has no archive. */
   readonly bucket: R2Bucket | null;
   /** Resolves once all writes so far are durable. */
   sync(): Promise<void>;
-  /** How long a peer may take to answer messages, ms. */
+  /** How long to wait for a peer's reply to Raft messages. */
   readonly messageTimeoutMs: number;
   node(): Node;
-  /** Runs an input from outside. If it throws, the object is dropped. */
+  /** Runs a callback into the node, and restarts the object if it throws. */
   guard(run: () => void): void;
 }
 
-/** How long the timer of the deadlines may keep an object without work in memory, ms. */
+/** How long the shared timer may keep an idle object in memory. */
 const LINGER_MS = 100;
 
-/**
- * The world around a node in a Durable Object, whose output gate holds back what must not leave too early.
- */
 export class ObjectHost implements Host {
   readonly storage: Storage;
   readonly ballast: Ballast;
@@ -90,7 +91,8 @@ export class ObjectHost implements Host {
       },
       (error: unknown) => {
         this.#links.delete(to);
-        // The peer may be healthy, and it does no harm if messages come twice.
+        // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
+        // which is safe because Raft tolerates duplicate messages.
         if (isKept && error instanceof TransportError && error.linkBroke) {
           this.send(to, messages);
           return;
@@ -126,7 +128,8 @@ export class ObjectHost implements Host {
   updateBootstrapRecord(lastId: NodeId): void {
     const { nodes, counters, node } = this.#deps;
     const record = { shards: node().identity?.shards ?? 1, lastId };
-    // Only the bootstrap record of a shard that was split off may be new. It then starts near this node.
+    // No region is needed. The record's object already exists unless the shard was split off, and in that
+    // case it is created near this node.
     counters
       .until(askBootstrapRecord(nodes, { shard: this.#shard(), id: 0, region: "" }, record))
       .catch(() => {});
@@ -152,10 +155,12 @@ export class ObjectHost implements Host {
   }
 
   /**
-   * The link for messages, which is kept until a message is lost. Peers call each other in turn, so each new
-   * link would make the chain of calls deeper, and Cloudflare refuses the 16th call in a chain. A kept link
-   * keeps its depth, but fails if the peer's object was reset meanwhile. Messages can then be sent again. But
-   * a request that failed this way would have an unknown outcome, so each request gets a new link.
+   * Returns the link for Raft messages to a peer, which is reused until a call fails.
+   *
+   * Peers call each other back and forth. With a new link each time, every call would extend the chain of
+   * calls that led to it, and Cloudflare rejects the 16th call in a chain. A reused link stays at its depth,
+   * but fails if the peer has restarted in the meantime. Raft messages can simply be resent then. A request
+   * would be left with an unknown outcome, so requests always get a new link.
    */
   #keptLink(to: NodeId): NodeLink {
     const link = this.#links.get(to) ?? { ...this.#linkTo(to), spares: [] };
@@ -171,7 +176,7 @@ export class ObjectHost implements Host {
 
   #shard(): string {
     const { identity } = this.#deps.node();
-    if (identity === null) throw new Error("a node of no shard has no peers");
+    if (identity === null) throw new Error("this node does not belong to a shard");
     return identity.shard;
   }
 }

@@ -3,7 +3,7 @@ import type { Ready } from "../core/raft/ready.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { NodeDeps } from "./host.ts";
 
-/** The answers that go back with one peer's call. */
+/** The messages that are returned in the response to a peer's call. */
 export interface MessageReply {
   readonly to: NodeId | null;
   readonly messages: Message[];
@@ -12,7 +12,7 @@ export interface MessageReply {
 
 type AfterPersist = Ready["afterPersist"];
 
-const questions: ReadonlySet<Message["type"]> = new Set([
+const requestTypes: ReadonlySet<Message["type"]> = new Set([
   "PreVote",
   "RequestVote",
   "AppendEntries",
@@ -20,13 +20,13 @@ const questions: ReadonlySet<Message["type"]> = new Set([
   "TimeoutNow",
 ]);
 
-/** The output of one cycle, kept until all of its inputs have run. */
+/** Collects the output of one cycle, so that each peer gets a single call after all inputs have run. */
 export class CycleOutput {
   readonly #byPeer = new Map<NodeId, Message[]>();
   readonly #replies: MessageReply[] = [];
   readonly reads: AfterPersist["reads"][number][] = [];
 
-  /** Whether nobody learns anything from this cycle. */
+  /** Whether the cycle has produced no message and confirmed no read. */
   get isEmpty(): boolean {
     const isSilent = this.#replies.every(({ messages }) => messages.length === 0);
     return isSilent && this.#byPeer.size === 0 && this.reads.length === 0;
@@ -37,8 +37,8 @@ export class CycleOutput {
   }
 
   /**
-   * Adds output. An answer to the calling peer goes back with its call. All other messages are sent
-   * separately.
+   * Queues Raft's output. Answers to the calling peer go into `reply`, and all other messages need a new
+   * call.
    */
   add({ messages, reads }: AfterPersist, reply: MessageReply | null): void {
     this.reads.push(...reads);
@@ -66,7 +66,10 @@ export class CycleOutput {
   }
 }
 
-/** Only answers may go back with a call: the peer would not process other messages in a reply. */
+/**
+ * Only answers may travel in a response. If a RequestVote did, the peer would have no call on which to return
+ * its vote.
+ */
 function isAnswer({ type }: Message): boolean {
-  return !questions.has(type);
+  return !requestTypes.has(type);
 }

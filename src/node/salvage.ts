@@ -1,3 +1,7 @@
+// The node's side of a salvage, which rescues what the survivors hold after a shard has lost its majority
+// (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
+// a damaged node.
+
 import { decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
 import { NEVER, splitsIn } from "../core/log/splits.ts";
 import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
@@ -8,10 +12,7 @@ import { type Storage, StorageError } from "./storage/contract.ts";
 
 const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reason, leader: null });
 
-/**
- * The next rows up to the node's last index, committed or not. They come straight from the storage, so a node
- * can give them without a leader, and even if it takes no part in its shard. Nothing is written.
- */
+/** Returns the next page of rows, whether they are committed or not. */
 export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged | Failure {
   const boot = storage.load();
   if (boot?.phase !== "started") return failure("not-leader");
@@ -21,7 +22,9 @@ export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged
   return { kind: "salvaged", ...page, lastIndex, lastTerm, isPartial, splits: splitsOf(storage) };
 }
 
-/** A page of rows. It ends at the first damaged row, and names that row. */
+/**
+ * Reads a page that stops before the first damaged row, and reports that row so that the caller can skip it.
+ */
 function intactRows(
   storage: Storage,
   { after, bytesMax, countMax }: SalvageRequest,
@@ -57,19 +60,23 @@ function splitsOf(storage: Storage): Salvaged["splits"] {
   }
 }
 
-/** Answers with the batches of one block of a segment. It needs no row, because any row may be damaged. */
+/**
+ * Answers with the batches in one block of an archived segment. It reads no rows, since any may be damaged.
+ */
 export function salvageBlock(
   { archive }: Host,
   { name, offset, block }: SalvageBlockRequest,
   answer: (answer: Answer) => void,
 ): void {
   const give = (entries: readonly Entry[] | null): void => answer({ kind: "salvaged-block", entries });
-  const putOff = (): void => answer(failure("archive-unavailable"));
-  if (archive === null) putOff();
+  const unavailable = (): void => answer(failure("archive-unavailable"));
+  if (archive === null) unavailable();
   archive?.get(name, offset, block.length, (bytes) => {
     if (bytes !== null) give(isIntactBlock(bytes, block) ? decodeBlock(bytes) : null);
-    // Only a listing tells an object that is gone from an archive that is down.
+    // The object may be gone for good, or the archive may just be down. Only a listing can tell which.
     else
-      archive.list(name.slice(0, -1), (names) => (names?.includes(name) === false ? give(null) : putOff()));
+      archive.list(name.slice(0, -1), (names) =>
+        names?.includes(name) === false ? give(null) : unavailable(),
+      );
   });
 }

@@ -22,14 +22,14 @@ type Deps = Pick<
 /** How many tenants a node reports. Each one adds series to the metrics. */
 const TENANTS_MAX = 20;
 
-/** The status of a node. A node that is only prepared has no `member`, and shows what it has stored. */
+/** Builds a node's status. If the node is not a member, `member` is null and the stored state is reported. */
 export function statusOf(boot: Boot, member: Deps | null, clock: number): Status {
   const { identity, phase } = boot;
   const state = member?.raft.state;
   const { configuration, configurationIndex } = state ?? identity;
   const { lastIndex, lastTerm, snapshot } = state ?? boot;
   const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
-  // Spreads are slow, and the simulator asks for the status after every step.
+  // The fields are listed one by one because spreads are slow, and the simulator calls this after every step.
   const status: Status = {
     identity,
     phase,

@@ -1,3 +1,11 @@
+// The Durable Object that hosts a node. It decodes the platform's events and passes them to `Node`. Objects
+// of this class that are not nodes store a shard's bootstrap record or a cluster's jurisdiction.
+//
+// Invariants:
+// - All lasting state is in storage or in socket attachments, so the object can be stopped at any moment.
+// - Events reach the node through `#run`, which restarts the object after an exception. A node never carries
+//   on with memory that may disagree with its disk.
+
 import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../core/log/packed.ts";
 import type { Identity } from "../core/raft/configuration.ts";
@@ -29,24 +37,25 @@ import { Ballast, type Database, isFullError } from "./storage/database.ts";
 import { SqliteStorage } from "./storage/sqlite.ts";
 
 /**
- * How late an alarm may be before it counts as lost, ms. If it is only late, as in the platform's
- * maintenance, setting it again costs no more than a write.
+ * An alarm that is this late counts as lost and is set again. If it was merely delayed, for example by
+ * platform maintenance, that only wastes one write.
  */
 const ALARM_LOST_AFTER_MS = 2_000;
 
 /**
- * The objects whose last instance ended because their database was full. They could not store this fact. If
- * an object restarts in another isolate, it fails once more, and that isolate notes it.
+ * The ids of objects whose last instance stopped because its database was full. There was no space to store
+ * that fact, so the isolate remembers it. An object that restarts in a different isolate fails once more, and
+ * is then remembered there.
  */
 const endedFull = new Set<string>();
 
 /**
- * The ids of the objects that a limit of the account has stopped. They can't store this fact, but their
+ * The ids of objects that stopped because the account reached a limit. They can't store that fact, but the
  * isolate usually outlives them.
  */
 const stoppedByLimit = new Set<string>();
 
-/** The key of the pin in an object that stands for a cluster in a jurisdiction: see decision 28. */
+/** The key under which an object records the jurisdiction that its cluster is pinned to (decision 28). */
 const JURISDICTION_PIN = "jurisdiction";
 
 /** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
@@ -61,10 +70,7 @@ export interface NodeEnv extends NodeVars {
   readonly TIMBERLINE_TRACE?: string;
 }
 
-/**
- * A node as a Durable Object: a thin shell around `Node`. All of its state is in storage and in the
- * attachments of its sockets, so it can be stopped at any moment and resume from there.
- */
+/** The Durable Object class of a Raft node. Export it from your Worker, and bind it as `TIMBERLINE_NODES`. */
 export class TimberlineNode extends DurableObject<NodeEnv> {
   readonly #alarm: Alarm;
   readonly #node: Node;
@@ -81,8 +87,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     softInvariants.areFatal = env.TIMBERLINE_LOCAL === "on";
     this.#alarm = new Alarm((at) => this.#setAlarm(at), ALARM_LOST_AFTER_MS);
     void ctx.blockConcurrencyWhile(async () => this.#alarm.loaded(await ctx.storage.getAlarm()));
-    // A node follows its own id, not the variable. So it sends nothing out of its jurisdiction while the
-    // variable is wrong.
+    // The jurisdiction comes from the object's own id rather than from the environment. If somebody deploys a
+    // wrong value, the node still sends no data outside its jurisdiction.
     const own = ctx.id.jurisdiction as DurableObjectJurisdiction | undefined;
     const nodes = own ? env.TIMBERLINE_NODES.jurisdiction(own) : env.TIMBERLINE_NODES;
     const options = optionsFrom(env);
@@ -111,7 +117,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     });
     this.#node = new Node(host, options);
     this.#host = host;
-    // These sockets outlived the object's memory. Events must wait until they are served again.
+    // The object is waking from hibernation with open sockets. Restore their sessions before any event runs.
     if (ctx.getWebSockets().length > 0) void ctx.blockConcurrencyWhile(() => this.#loadSockets());
   }
 
@@ -125,8 +131,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * The object's storage, wrapped to count its rows. A statement that writes has run to its end when `exec`
-   * returns.
+   * Wraps the object's storage to count the rows written. A writing statement has finished by the time `exec`
+   * returns, so its count is final.
    */
   #counted(): Database {
     const { storage } = this.ctx;
@@ -163,7 +169,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     }
   }
 
-  /** If this throws, the object is dropped, and the platform fires again. */
+  /** If this throws, the object restarts and the platform retries the alarm. */
   override async alarm(): Promise<void> {
     this.#alarm.fired();
     this.#run(() => this.#node.alarm());
@@ -219,10 +225,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return this.#run(() => sockets.open(request));
   }
 
-  /**
-   * Loads the code for sockets only when the first socket comes. Most nodes have none, and start faster
-   * without that code.
-   */
+  /** Loads the WebSocket code on first use. Most nodes have no sockets, and start faster without it. */
   async #loadSockets(): Promise<Sockets> {
     const { Sockets } = await import("./sessions/sockets.ts");
     this.#sockets ??= new Sockets({
@@ -237,8 +240,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Throws the platform's error while a limit of the account blocks writes. Otherwise a node that can read,
-   * but not write, would seem healthy.
+   * Attempts a write if an account limit has stopped this object before, and throws while the limit still
+   * applies. The status only reads, so a node that can't write would otherwise look healthy.
    */
   #probeLimit(): void {
     const id = this.ctx.id.toString();
@@ -250,8 +253,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   #status(): Status | null {
     this.#probeLimit();
-    // A local process that was killed may have stored entries without the alarm. A request for the status may
-    // be the only event that follows.
+    // A local runtime can be killed after it has stored entries, but before it has stored the alarm. A status
+    // request may be the only event after the restart, so it has to restore the alarm.
     this.#run(() => this.#node.keepAlarm());
     const status = this.#run(() => this.#node.status());
     if (status === null) return null;
@@ -278,15 +281,15 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Every append and read from a Worker comes here, and goes on to `Node.request` in `node.ts`. The caller's
-   * signal aborts if the client hangs up, or if the Worker has waited long enough.
+   * Passes a request, such as an append or a read, to `Node.request`. The caller's signal aborts when the
+   * client disconnects or the Worker stops waiting.
    */
   async #call(body: Uint8Array, caller: Pick<Request, "signal">): Promise<Uint8Array> {
     const { request, timeoutMs, forwarded, knownIndex } = decodeCall(body);
     const arrivedAt = Date.now();
     const answer = await new Promise<Answer>((resolve) => {
       const cancel = this.#run(() => this.#node.request(request, timeoutMs, !forwarded, resolve));
-      // Only a read can wait for long.
+      // Only these requests can wait long enough to be worth cancelling.
       if (request.kind === "query" || request.kind === "idle")
         caller.signal.addEventListener("abort", () => this.#run(cancel));
     });
@@ -311,7 +314,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return hasStarted;
   }
 
-  /** See `askBootstrapRecord`. */
+  /** Serves `askBootstrapRecord`. An update must raise `lastId`, so a delayed call can't undo a newer one. */
   #bootstrapRecord(update: BootstrapRecord | null): BootstrapRecord | null {
     const { kv } = this.ctx.storage;
     const known = kv.get<BootstrapRecord>(BOOTSTRAP_RECORD) ?? null;
@@ -320,7 +323,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return update;
   }
 
-  /** See `jurisdictionAt`. The first pin stays. */
+  /** Serves `jurisdictionAt`. Once a jurisdiction is pinned, later calls can't change it. */
   #jurisdiction(pin: string | null): string | null {
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
     const { kv } = this.ctx.storage;
@@ -329,9 +332,9 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     return known ?? pin;
   }
 
-  /** See `eraseNode`. A node restarts, so that none of its work continues. */
+  /** Serves `eraseNode`. A node also restarts, so that no work in progress outlives its storage. */
   async #erase(): Promise<Response> {
-    // No event may reach the node between the loss of its storage and the loss of its memory.
+    // Block all events, or the node could act on its old memory and write into the empty database.
     await this.ctx.blockConcurrencyWhile(async () => {
       await this.ctx.storage.deleteAll();
       await this.ctx.storage.sync();
@@ -348,12 +351,12 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Runs an event at the node. After an exception, memory and disk may differ. So the object is dropped,
-   * waiting callers learn that their outcome is unknown, and the next event starts a new instance from
+   * Runs an event on the node. After an exception, memory and disk may disagree, so the object is aborted.
+   * Waiting callers learn that their outcome is unknown, and the next event starts a new instance from
    * storage.
    */
   #run<T>(body: () => T): T {
-    if (this.#isEnding) throw new Error("the node is damaged, and starts again");
+    if (this.#isEnding) throw new Error("the node is damaged and is restarting");
     try {
       const result = body();
       this.#sockets?.settled();
@@ -365,8 +368,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * As `#run`, for an event without a caller. To a session, an instance that ends must look like one that has
-   * crashed.
+   * Like `#run`, for callbacks that have no caller to throw to. While a damaged instance is shutting down,
+   * they are dropped silently, so that sessions see the same as in a crash.
    */
   #guard(body: () => void): void {
     try {
@@ -384,26 +387,27 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       this.#end(refusal);
       return;
     }
-    // An object that ends loses the writes that are not durable yet.
+    // Aborting discards writes that aren't durable yet, so wait if the node has just marked itself as
+    // damaged.
     if (!this.#isEnding) this.#end(error);
     else void this.ctx.blockConcurrencyWhile(() => this.ctx.storage.sync().then(() => this.#end(error)));
   }
 
   #end(error: unknown): void {
-    console.error("the node stops and starts again:", error);
+    console.error("the node is restarting after an error:", error);
     if (isFullError(error)) endedFull.add(this.ctx.id.toString());
     if (accountLimitIn(error) !== undefined) stoppedByLimit.add(this.ctx.id.toString());
     this.ctx.abort(String(error));
   }
 }
 
-/** Answers a request. Short bodies travel in the headers, both ways: see `inHeaders`. */
+/** Answers a request. In both directions, a short body travels in the headers (see `inHeaders`). */
 async function exchange(
   request: Request,
   answer: (body: Uint8Array) => Promise<Uint8Array>,
 ): Promise<Response> {
   const body = await answer(bodyInHeaders(request) ?? new Uint8Array(await request.arrayBuffer()));
   const headers = inHeaders(body);
-  // With the status 200, the caller's runtime would make a stream even for an empty body.
+  // With status 200, the caller's runtime would create a stream even for an empty body.
   return headers === null ? new Response(body) : new Response(null, { status: 204, headers });
 }

@@ -23,10 +23,10 @@ import { rankIn } from "./tasks/placement.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 import { createTasks } from "./tasks/task-list.ts";
 
-/** The components that the drive loop in `member.ts` and the requests work with. */
+/** All components of a member. The drive loop holds them, and other code picks the ones that it needs. */
 export type MemberDeps = Readonly<ReturnType<typeof wire>>;
 
-/** Makes the components of a member from what it has stored. */
+/** Creates a member's components from its stored state, and connects them. */
 export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<NodeDeps, "enter" | "write">) {
   const { identity, hardState, sleepState, lastIndex, lastTerm, snapshot } = boot;
   const storage = new WriteBehind(host.storage);
@@ -82,7 +82,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
     readers: new WaitingReaders(serving),
     detector,
     recent: new RecentRequests(),
-    /** The appends of the current cycle that are not decided yet. */
+    /** The appends that are waiting to be coalesced at the end of the current cycle. */
     coalescing: [] as CoalescingAppend[],
   };
 }

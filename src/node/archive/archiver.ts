@@ -1,3 +1,11 @@
+// Moves old records from the leader's rows to the archive, one segment at a time and without blocking
+// requests. The leader gathers the batches, uploads them, reads them back, and then proposes an entry that
+// refers to the segment.
+//
+// Once that entry commits, every node may delete the rows. So it is only proposed for a segment that has no
+// gaps and was read back intact. A failure before that leaves at most an orphaned object, which
+// `reclaimer.ts` removes.
+
 import { archival, nameOf, nextSegment } from "../../core/log/archive.ts";
 import { concat } from "../../core/log/bytes.ts";
 import { encodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
@@ -16,7 +24,7 @@ import type { BackgroundTask } from "../tasks/task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "propose" | "enter" | "now">;
 
-/** By how many blocks a segment may exceed `segmentBytes`. Entries are larger than their records. */
+/** How many blocks a segment may have beyond `segmentBytes`, since entries are larger than their records. */
 const SPARE_BLOCKS_MAX = 8;
 
 /** The batches of a segment that is due, and the slot of their log. */
@@ -24,7 +32,7 @@ interface Due extends Span {
   readonly slot: number;
 }
 
-/** A segment that is being made. */
+/** A segment that is being assembled in memory. */
 interface Draft extends Due {
   readonly term: Term;
   readonly upTo: Index;
@@ -38,26 +46,22 @@ interface Hints {
   readonly archiverScanTo?: Index | null;
 }
 
-/**
- * Lets the leader move old records to the archive: one segment at a time, while all other work continues. A
- * segment counts only once its bytes were read back, and its entry is committed. No request waits for it.
- */
 export class Archiver implements BackgroundTask {
   readonly #deps: Deps;
   readonly #store: ObjectStore;
   /** The end of the pause after a failure. */
   #dueAt = 0;
   isBusy = false;
-  /** Logs that have a segment due, in the order of their turns. */
+  /** The logs that have a segment due, in round-robin order. */
   readonly #due = new Set<string>();
   readonly #scan: LogScan;
   readonly #tails: QuietTails;
   #scanAt = 0;
-  /** The last log name that was checked. Null: all were. */
+  /** The last log name that was checked, or null to start a new pass. */
   #after: string | null;
   /**
-   * The entry of the last segment. The archiver waits for its commit. Otherwise it would make that segment
-   * again.
+   * The index of the last segment's entry. The archiver reads committed state, so it has to wait for this
+   * entry, or it would build the same segment again.
    */
   #lastEntry = toIndex(0);
 
@@ -69,7 +73,7 @@ export class Archiver implements BackgroundTask {
     this.#after = hints.archiver ?? null;
   }
 
-  /** Without hints, each instance would check the same first logs. */
+  /** Saves the position. Otherwise each instance would start over, and might never reach the later logs. */
   sleep(): Hints {
     return { archiver: this.#after, archiverScanTo: this.#scan.sleep() };
   }
@@ -85,7 +89,9 @@ export class Archiver implements BackgroundTask {
     this.#gather({ ...span, term, upTo, blocks: [], pieces: [] });
   }
 
-  /** The next batches to archive. Logs with many such batches take turns. */
+  /**
+   * Picks the next batches to archive. Logs take turns, so that one large backlog can't starve the others.
+   */
   #next(upTo: Index): Due | null {
     const view = this.#deps.storage.view(upTo);
     if (this.#deps.now() >= this.#scanAt) this.#findDue(view, upTo);
@@ -99,7 +105,7 @@ export class Archiver implements BackgroundTask {
     return null;
   }
 
-  /** Looks for logs with a segment due, some at a time. */
+  /** Checks the next few logs for segments that are due. */
   #findDue(view: LogView, upTo: Index): void {
     this.#scanAt = this.#deps.now() + this.#deps.options.archive.scanMs;
     const { changed, limit } = this.#scan.next(upTo);
@@ -145,8 +151,8 @@ export class Archiver implements BackgroundTask {
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
     blocks.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
-    // The span was measured by its records. Whole entries can be many times as large, and all of a segment is
-    // in memory.
+    // The span was sized by its records, but entries with tiny records can be many times larger. The whole
+    // segment is held in memory, so end it early if necessary.
     const { segmentBytes, blockBytes } = this.#deps.options.archive;
     const isFull =
       blocks.reduce((sum, { length }) => sum + length, 0) >= segmentBytes + SPARE_BLOCKS_MAX * blockBytes;
@@ -161,7 +167,10 @@ export class Archiver implements BackgroundTask {
     this.#store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
   }
 
-  /** Reads the segment back, block by block. The object may come from an earlier attempt. */
+  /**
+   * Reads the segment back and verifies each block. `put` doesn't report success and never overwrites, so the
+   * object may be missing, or may come from an earlier attempt.
+   */
   #verify(log: LogId, segment: Segment, at: number, offset: number): void {
     const block = segment.blocks[at];
     if (block === undefined) {
@@ -176,8 +185,9 @@ export class Archiver implements BackgroundTask {
   }
 
   /**
-   * A segment's name has a term. Only that term's leader may propose the entry: other leaders treat the
-   * object as an orphan.
+   * Proposes the segment's entry, but only in the term that is part of the object's name. Suppose that this
+   * node was deposed during the upload and then re-elected. The leader in between may have removed the object
+   * as an orphan, and the entry would make every node delete the only remaining copies.
    */
   #commit(log: LogId, segment: Segment): void {
     const { raft, storage, propose } = this.#deps;
@@ -194,7 +204,8 @@ export class Archiver implements BackgroundTask {
       return;
     }
     this.#lastEntry = raft.state.lastIndex;
-    // Only an accepted segment counts as work. Refusals can continue for as long as a member is absent.
+    // Postpone sleep only if the entry was accepted. Refusals can go on for as long as a member is absent,
+    // and would keep the shard awake all that time.
     if (!isAsleep) raft.wake(this.#deps.now());
   }
 

@@ -1,3 +1,7 @@
+// A least-recently-used cache of archived blocks, shared by all readers at a node. Reads are synchronous, so
+// a read that misses the cache fetches its blocks here and then starts over. The blocks of one fetch enter
+// the cache together, just before the reader is called, so other fetches can't evict them in between.
+
 import { decodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
 import type { Block } from "../../core/log/types.ts";
 import type { Entry } from "../../core/raft/types.ts";
@@ -16,12 +20,12 @@ export interface BlockLocation {
 /** A request or a live reader that waits for blocks. */
 export interface BlocksReader {
   readonly tenant: string;
-  /** False: the reader has left. Nothing is fetched for it, and `done` may not be called. */
+  /** Returns false once the reader has left. Its fetch is then skipped, and `done` might never be called. */
   isWaiting(): boolean;
   /**
-   * Called when all blocks are in the cache together, or when one can't be read now. `hasPaid`: blocks were
-   * fetched for this reader. It must then not wait for its tenant's turn: during each wait, the blocks might
-   * leave the cache again.
+   * Called when all blocks are in the cache (`isThere`), or when one of them can't be read. `hasPaid` means
+   * that the tenant was charged for a download. The reader must then skip the rate limiter, or its blocks
+   * could be evicted while it waits, and it might fetch and wait forever.
    */
   done(isThere: boolean, hasPaid: boolean): void;
 }
@@ -31,13 +35,12 @@ interface Fetch {
   readonly reader: BlocksReader;
 }
 
-/** The size of the cache, bytes. */
+/** The capacity of the cache. */
 const BYTES_MAX = 16_777_216;
 
-/** The most fetches at a time. Each holds the blocks of one page. */
+/** The maximum number of concurrent fetches. Each holds the blocks of one page in memory. */
 const FETCHES_MAX = 4;
 
-/** The most recently read blocks of segments. All readers of a node share them. */
 export class BlockCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #limiter: RateLimiter | null;
@@ -45,20 +48,20 @@ export class BlockCache {
   readonly #blocks = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
   #bytes = 0;
   #inFlight = 0;
-  /** The waiting fetches by tenant, in the order of their turns. */
+  /** The queued fetches of each tenant. Tenants are served round-robin, in the order of this map. */
   readonly #waiting = new Map<string, Fetch[]>();
   #isStarting = false;
 
   /**
-   * `store`: null if there is no archive, so that nothing can be fetched. `limiter` is charged for what is
-   * fetched.
+   * `store` is null if there is no archive, in which case every fetch fails. Downloads are charged to
+   * `limiter`.
    */
   constructor(store: Pick<ObjectStore, "get"> | null, limiter: RateLimiter | null = null) {
     this.#limiter = limiter;
     this.#store = store;
   }
 
-  /** The entries of a block; null: it must be fetched. */
+  /** Returns the entries of a block and marks it as recently used, or returns null if it isn't cached. */
   entries(location: BlockLocation): readonly Entry[] | null {
     const key = keyOf(location);
     const found = this.#blocks.get(key);
@@ -73,14 +76,14 @@ export class BlockCache {
     const queue = this.#waiting.get(reader.tenant) ?? [];
     queue.push({ locations, reader });
     this.#waiting.set(reader.tenant, queue);
-    this.#goOn();
+    this.#startQueued();
   }
 
   /**
-   * Starts waiting fetches. This must not recurse: a fetch whose blocks are cached ends at once, and there
-   * can be thousands of such fetches.
+   * Starts queued fetches. A fetch whose blocks are already cached finishes synchronously and calls this
+   * again. Thousands may be queued, so `#isStarting` keeps that recursion from overflowing the stack.
    */
-  #goOn(): void {
+  #startQueued(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
     for (const [tenant, queue] of this.#waiting) {
@@ -106,7 +109,7 @@ export class BlockCache {
         [...found.values()].every((there) => there !== null),
         hasPaid,
       );
-      this.#goOn();
+      this.#startQueued();
     };
     for (const location of locations)
       this.#read(location, reader.tenant, (entries) => settle(location, entries));

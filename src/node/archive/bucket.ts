@@ -7,21 +7,21 @@ interface BucketDeps {
   /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
   readonly after: After;
-  /** Runs an input from outside. If it throws, the object is dropped. */
+  /** Runs a callback into the node, and restarts the object if it throws. */
   guard(run: () => void): void;
   /** Counts the object as active until the work is done. */
   until<T>(work: Promise<T>): Promise<T>;
 }
 
-/** The time limits for the write of a segment and for any other call, ms. */
+/** Uploading a segment may take longer than any other call. */
 const PUT_TIMEOUT_MS = 60_000;
 const TIMEOUT_MS = 10_000;
 
-/** An R2 bucket with the segments of a cluster. Other clusters may share it. */
+/** The `ObjectStore` on R2. All names get the cluster's prefix, so several clusters can share a bucket. */
 export class Bucket implements ObjectStore {
-  /** Calls that failed, or took too long. */
+  /** The number of calls that have failed or timed out. */
   failures = 0;
-  /** When the last call failed, ms since the epoch. */
+  /** The time of the last failure, on the wall clock. */
   #failedAt = Number.NEGATIVE_INFINITY;
   readonly #deps: BucketDeps;
 

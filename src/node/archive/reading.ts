@@ -1,3 +1,9 @@
+// Reads a log's batches from the node's rows and from archived segments alike. A page ends at the same record
+// wherever its batches are stored, so archiving doesn't change what a reader gets.
+//
+// Reads are synchronous. One that needs a block that isn't cached throws `BlocksMissing`, and its caller
+// fetches the blocks and tries again.
+
 import { nameOf } from "../../core/log/archive.ts";
 import { type Span, seek } from "../../core/log/sweep.ts";
 import { type LogId, type Segment, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
@@ -7,7 +13,7 @@ import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } 
 import { toStoredBatch } from "../storage/row.ts";
 import type { BlockCache, BlockLocation } from "./block-cache.ts";
 
-/** A read needs these blocks of segments, which must be fetched first. */
+/** Thrown by a read that can't continue until these blocks have been fetched. */
 export class BlocksMissing extends Error {
   readonly kind = "blocks-missing";
   readonly locations: readonly BlockLocation[];
@@ -19,13 +25,10 @@ export class BlocksMissing extends Error {
   }
 }
 
-/** The most segments in one lookup. */
+/** The maximum number of segments that are looked up at once. */
 const SEGMENTS_MAX = 16;
 
-/**
- * Reads batches as of one committed entry, from rows or from cached blocks of segments. Throws
- * `StorageError`, or `BlocksMissing` if a block is not cached.
- */
+/** Reads batches as of one committed index. Its methods may throw `StorageError` or `BlocksMissing`. */
 export class Reading {
   readonly #storage: Storage;
   readonly #cache: BlockCache;
@@ -42,8 +45,8 @@ export class Reading {
   }
 
   /**
-   * The batches of `entries`. A range within the batch that was read last needs no row and no checksum. So
-   * all long polls that one commit wakes share one read, and so do small pages of one large batch.
+   * Like `entries`, but returns decoded batches. A range within the most recently read batch is served from
+   * memory. So all long polls that one commit wakes share a single read, as do small pages of a large batch.
    */
   batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
     const { log, from, until, recordsMax } = range;
@@ -57,8 +60,7 @@ export class Reading {
   }
 
   /**
-   * As `Storage.batchEntries`. The log's records before the sequence number `archived` are in segments. A
-   * page ends at the same record, whether it is archived or not.
+   * Like `Storage.batchEntries`, but reads the records before the sequence number `archived` from segments.
    */
   entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
     const { from, until, recordsMax, bytesMax } = range;
@@ -77,13 +79,13 @@ export class Reading {
   }
 
   /**
-   * The first record of a span that was appended at this time or later, or the span's end. `archived` as in
-   * `entries`.
+   * Finds the first record in a span that was appended at or after `timestamp`, or else the end of the span.
+   * The records before `archived` are in segments.
    */
   seekTime(span: Span, timestamp: number, archived: number): Seq {
     const found = seek(span, this.view, (batch) => batch.timestamp < timestamp);
     if (found >= archived || found >= span.until) return found;
-    // So far only the record's segment is known.
+    // For archived records, `seek` only finds the segment. Narrow that down to a block, and then to a batch.
     for (const location of blocksFrom(this.view, span.log, found)) {
       if (location.block.timestamp < timestamp) continue;
       const entries = this.#cache.entries(location);
@@ -104,7 +106,7 @@ export class Reading {
       if (location.done === true) throw missingRecordError(log, next);
       used.push(location.value);
       const entries = this.#cache.entries(location.value);
-      // All blocks of the page are fetched together. Otherwise one could push another out of the cache.
+      // Ask for all of the page's blocks, even the cached ones. Otherwise fetching one could evict another.
       if (entries === null) throw new BlocksMissing([...used, ...upcoming(blocks, location.value, range)]);
       for (const entry of entriesFrom(entries, from)) {
         if (toStoredBatch(entry).start >= until) return;
@@ -115,7 +117,7 @@ export class Reading {
   }
 }
 
-/** The position after the last record; null if there is none. */
+/** The position after the last record, or null if there are no batches. */
 export function endOf(batches: readonly StoredBatch[]): number | null {
   const last = batches.at(-1);
   return last === undefined ? null : last.start + last.count;
@@ -156,7 +158,7 @@ function* blocksOf(log: LogId, segment: Segment, from: number): Generator<BlockL
   }
 }
 
-/** The blocks after `last` that a page may need too. */
+/** The blocks after `last` that the same page may also need. */
 function* upcoming(
   blocks: Iterator<BlockLocation, void>,
   last: BlockLocation,

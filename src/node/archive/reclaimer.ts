@@ -1,3 +1,12 @@
+// Removes archived objects that no log needs any more. The leader does this soon after a trim or a deletion.
+// From time to time it also scans for orphans, which are uploads whose entries never committed.
+//
+// Invariants:
+// - Only committed entries decide what is removed, and an obsolete object stays obsolete. So a removal is
+//   harmless even if it happens late, twice, or at a deposed leader.
+// - All members must have stored those entries. Otherwise a member that missed a trim could be the only
+//   survivor of a disaster, and a salvage from it would need objects that are gone.
+
 import { folderOf, folderOfSlot, isObsolete, parseName } from "../../core/log/archive.ts";
 import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -13,30 +22,23 @@ interface Hints {
   readonly reclaimer?: Index | null;
 }
 
-/**
- * Lets the leader remove archived objects that no log needs any more. It does so soon after a trim or a
- * deletion. It also scans for orphans, which a crashed leader can leave.
- *
- * Only committed entries decide what is removed. So it does no harm if a removal happens late, twice, or at a
- * deposed leader. All members must also have stored these entries. Then a salvage finds the same trims and
- * deletions at any member, and asks for no removed object.
- */
 export class Reclaimer implements BackgroundTask {
   readonly #deps: Deps;
   readonly #store: ObjectStore;
   /** The object names at which scans will begin, because obsolete objects may follow them. */
   readonly #cursors = new Set<string>();
-  /** Entries up to here were checked for trims and deletions. Null: this node was not the leader. */
+  /** The index up to which entries have been checked for trims and deletions. Null unless this node leads. */
   #seen: Index | null;
   isBusy = false;
   #dueAt = 0;
   /**
-   * When the next orphan scan starts. An orphan scan costs a call, so the first one starts at a random time:
-   * most short-lived nodes skip it.
+   * When the next orphan scan starts. A scan costs a billed call, so the first one is at a random time within
+   * the interval, and most short-lived instances never run one.
    */
   #orphanScanAt: number;
   /**
-   * Where the next orphan scan begins. Null: at a random slot, because this instance may die before the end.
+   * Where the next orphan scan continues. While this is null, a random slot is chosen. Instances may not live
+   * to finish a pass, so always starting at the beginning could leave the end unscanned.
    */
   #orphanCursor: string | null = null;
 
@@ -47,7 +49,10 @@ export class Reclaimer implements BackgroundTask {
     this.#orphanScanAt = deps.now() + deps.host.random() * deps.options.archive.orphanScanMs;
   }
 
-  /** If a member is absent, a deletion is noticed only when that member is back. */
+  /**
+   * Saves the position. A deletion is not handled while a member is absent, and the shard may sleep before
+   * then.
+   */
   sleep(): Hints {
     return { reclaimer: this.#seen };
   }
@@ -66,7 +71,7 @@ export class Reclaimer implements BackgroundTask {
       this.#orphanCursor ??= folderOfSlot(from + Math.floor(this.#deps.host.random() * (until - from)));
       this.#cursors.add(this.#orphanCursor);
     }
-    if (!this.isBusy && now >= this.#dueAt) this.#goOn();
+    if (!this.isBusy && now >= this.#dueAt) this.#scanNext();
   }
 
   #notice(after: Index): void {
@@ -79,7 +84,7 @@ export class Reclaimer implements BackgroundTask {
       for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#cursors.add(folder);
   }
 
-  #goOn(): void {
+  #scanNext(): void {
     const [cursor] = this.#cursors;
     this.isBusy = cursor !== undefined;
     if (cursor !== undefined) this.#store.list(cursor, (names) => this.#removeObsolete(cursor, names));
@@ -97,20 +102,20 @@ export class Reclaimer implements BackgroundTask {
       this.#cursors.delete(cursor);
       if (cursor === this.#orphanCursor) this.#orphanCursor = this.#orphanCursorAfter(last);
       if (last !== "" && obsolete.includes(last)) this.#cursors.add(last);
-      this.#goOn();
+      this.#scanNext();
     };
     if (obsolete.length === 0) done();
     else this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
   }
 
   /**
-   * Where an orphan scan goes on after an object's name. It begins again once it has passed the shard's
-   * slots.
+   * Where the orphan scan continues after the name `last`. It wraps around at the end of the shard's slots.
    */
   #orphanCursorAfter(last: string): string {
     const { from, until } = this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
     const isWithin = last !== "" && (parseName(last)?.slot ?? from) < until;
-    return isWithin ? last : from === 0 ? "" : folderOfSlot(from);
+    if (isWithin) return last;
+    return from === 0 ? "" : folderOfSlot(from);
   }
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
@@ -127,16 +132,16 @@ export class Reclaimer implements BackgroundTask {
   }
 
   /**
-   * The last committed entry that all members hold. Null: this node does not lead, or a member needs a
-   * snapshot first.
+   * The last committed index that all members have stored. Null if this node doesn't lead, or if a member
+   * needs a snapshot first.
    */
   #heldByAll(): Index | null {
     const { role, commitIndex, snapshot } = this.#deps.raft.state;
     if (role.name !== "leader") return null;
     const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
     const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
-    // Before `readableIndex`, a log may lack the state that a later entry has replaced. It would seem not to
-    // exist.
+    // This node may have received a snapshot that left out a log's old state, because a later entry replaces
+    // it. Before `readableIndex` that log would seem not to exist, and its segments would be removed.
     return index < Math.max(snapshot.index, snapshot.readableIndex) ? null : index;
   }
 

@@ -1,3 +1,7 @@
+// Admission control, the first stop of every request at a member. A request is either refused immediately, or
+// gets a deadline and is queued for a cycle of `../member.ts`, which passes it to `serve.ts`. Either way, its
+// caller gets exactly one answer.
+
 import { costMs } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../protocol/transport/requests.ts";
 import type { MemberDeps } from "../wiring.ts";
@@ -9,11 +13,7 @@ import { PendingRequest } from "./waiting.ts";
 
 type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm">;
 
-/**
- * Admission control: refuses a request at once, or starts its time limit and queues it for a cycle of
- * `../member.ts`. That cycle calls `serve` in `serve.ts`. Returns a function that cancels the request, for
- * when its caller is gone.
- */
+/** Admits or refuses a request. Returns a function that cancels it when the caller disconnects. */
 export function admit(
   deps: Deps,
   asked: MemberRequest,
@@ -24,7 +24,7 @@ export function admit(
   const { raft, host, splits, load, waiting, coalescing } = deps;
   const answer = (given: Answer): void =>
     give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
-  // Any member refuses the slots of other shards, even in its sleep.
+  // Slots never move back, so any member can answer `moved` without asking the leader or waking the shard.
   if (splits.hasMoved(asked, splits.committedTo)) {
     deps.alarm.arm();
     answer({ kind: "failure", reason: "moved", leader: null });
@@ -36,7 +36,7 @@ export function admit(
   // A removed node learns of no more commits, so it can't serve reads.
   const refusal = deps.replica.isRemoved ? "not-leader" : load.refusal(request, waiting.unconfirmed);
   if (refusal !== null) {
-    // If nothing else arrives, only this call can notice that the alarm was lost.
+    // A refusal runs no cycle. If every request is refused, nothing else would notice a lost alarm.
     deps.alarm.arm();
     measured.answer(failure(deps, refusal));
     return () => {};
@@ -57,15 +57,16 @@ export function admit(
     const { length } = coalescing;
     if (!pending.isAnswered)
       serve(deps, request, { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayForward, seenIndex });
-    // If the append waits for others, nothing is written yet. So the append and the end of a sleep cost one
-    // row together.
+    // Skip the write if the request is waiting to be coalesced. If it woke the shard, the end of the sleep is
+    // then written together with its entry, and the two cost one row.
     if (coalescing.length <= length) deps.write();
   });
   return cancel;
 }
 
 /**
- * A request waits for its tenant's turn. A query that this node does not forward waits later, when it reads.
+ * Queues a request for a cycle once the rate limiter gives its tenant a turn. A query that needs no
+ * forwarding skips this wait, and is limited later, when it reads.
  */
 function enterInTurn(
   deps: Pick<MemberDeps, "raft" | "limiter" | "enter" | "now">,
@@ -81,7 +82,7 @@ function enterInTurn(
     deps.enter(() => input(waitedMs));
   };
   const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
-  // A node that lets a question for the leader wait would seem to hang.
+  // A `leader` request is a liveness probe. If it had to wait, a healthy node would appear to hang.
   if (isOwnQuery || request.kind === "leader") deps.enter(() => input(0));
   else if (!limiter.mustWait(tenant)) enter(0);
   else {
@@ -91,8 +92,9 @@ function enterInTurn(
 }
 
 /**
- * Makes the function that replies to a request. A follower that got a provisional answer gets no other one.
- * The caller of a command with an id learns the leader's window.
+ * Wraps `give` with two rules. A follower that has received a provisional answer does not get the final one
+ * as well. And the answer to a command with an id includes the leader's window (see `recent-requests.ts`),
+ * which lets the Worker hedge its next append.
  */
 function replyTo(
   { raft, recent }: Pick<MemberDeps, "raft" | "recent">,

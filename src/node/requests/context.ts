@@ -1,3 +1,10 @@
+// The steps that requests have in common: waiting for a tenant's turn, forwarding to the leader, waiting for
+// a commit, and confirming leadership.
+//
+// Each step keeps `PendingRequest.ifLate` truthful. Once a command has been forwarded or proposed, it may
+// take effect, so running out of time must be reported as `outcome-unknown`. A caller that was told that
+// nothing happened might retry, and append its records twice.
+
 import type { Asker } from "../../core/raft/state.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
 import type {
@@ -16,9 +23,9 @@ import type { Expected, PendingRequest } from "./waiting.ts";
 /** A request on its way through this node. */
 export interface ServeContext {
   readonly pending: PendingRequest;
-  /** How long the request may still take, ms. */
+  /** The time that the request has left. */
   readonly timeoutMs: number;
-  /** The end of this node's log when the request was first served. */
+  /** The last index of this node's log when the request was first served. */
   readonly seenIndex: Index;
   /**
    * Whether this node may forward the request to the leader. A request from a peer is not forwarded again.
@@ -33,7 +40,7 @@ export const failure = ({ raft }: Pick<MemberDeps, "raft">, reason: FailureReaso
   leader: raft.state.leader,
 });
 
-/** Runs `work` once: when it is the tenant's turn, or when the request ends before that. */
+/** Runs `work` exactly once: when the tenant's turn comes, or earlier if the request ends first. */
 export function awaitTurn(
   deps: Pick<MemberDeps, "raft" | "limiter">,
   tenant: string,
@@ -67,7 +74,7 @@ export type MemberRequest = Exclude<
   BootstrapRequest | JoinRequest | SalvageRequest | SalvageBlockRequest
 >;
 
-/** The failure if the leader's answer to a request is lost. A transfer can simply be asked for again. */
+/** The failure to report if the leader's answer is lost. Requests that are safe to repeat just time out. */
 const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   command: "outcome-unknown",
   commands: "outcome-unknown",
@@ -84,7 +91,10 @@ export type ForwardDeps = Pick<
   "host" | "raft" | "counters" | "detector" | "waiting" | "write" | "enter" | "now"
 >;
 
-/** Forwards a request to the leader, once. */
+/**
+ * Forwards a request to the leader, without retrying. The leader may send a provisional answer, which holds
+ * only if a certain entry commits. This follower then waits for that commit itself (decision 32).
+ */
 export function forward(
   deps: ForwardDeps,
   request: LeaderRequest,
@@ -105,10 +115,10 @@ export function forward(
   };
   context.pending.ifLate = lost;
   context.pending.atEnd(endWatch);
-  const commands = request.kind === "command" || request.kind === "commands";
-  const entered = commands ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
+  const isWrite = request.kind === "command" || request.kind === "commands";
+  const forwarded = isWrite ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
   deps.counters.calls += 1;
-  deps.host.forward(leader, entered, context.timeoutMs, (answer) => {
+  deps.host.forward(leader, forwarded, context.timeoutMs, (answer) => {
     if (answer === null) {
       deps.counters.lost(leader);
       deps.enter(() => detector.ping());
@@ -141,8 +151,8 @@ export function awaitEntry(
 }
 
 /**
- * Returns a function that cancels the wait. `unknown` makes the answer if the log does not show what has
- * happened.
+ * Answers once `index` is committed, and returns a function that cancels the wait. `unknown` supplies the
+ * answer if the log can't tell whether the request took effect.
  */
 function afterCommit(
   deps: Pick<MemberDeps, "raft" | "waiting">,
@@ -151,9 +161,10 @@ function afterCommit(
   unknown: () => Answer,
 ): () => void {
   const run = (): void => {
-    // Null: the entry's term is not known any more.
+    // This is null if the entry has been compacted and its term is no longer known.
     const isCommitted = deps.raft.isOfTerm(index, term);
-    // Of several commands, the first ones may be committed without the last one.
+    // With several commands, `index` is the last one's entry. A new leader may have replaced that entry but
+    // kept the earlier ones, so `superseded` would wrongly promise that nothing happened.
     if (isCommitted === null || (!isCommitted && answer.kind === "outcomes")) give(unknown());
     else give(isCommitted ? answer : failure(deps, "superseded"));
   };

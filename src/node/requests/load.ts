@@ -1,3 +1,6 @@
+// Bounds the work in progress at a node, so that overload leads to quick refusals instead of exhausting its
+// memory. An admitted request holds permits from pools that the tenants share, and returns each exactly once.
+
 import { stepBytes } from "../../core/log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
@@ -5,20 +8,19 @@ import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
-/** The size of a waiting command without its records, bytes. */
+/** The memory that a queued command is assumed to need in addition to its payload. */
 const OVERHEAD_BYTES = 256;
 
 type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
 
 /** An admitted request. Each method is called once. */
 interface Admitted {
-  /** The request's turn has come. */
+  /** Called when a cycle takes the request from the queue. */
   served(): void;
-  /** The request was answered. */
+  /** Called when the request is answered. After a timeout, this can come before `served`. */
   answered(): void;
 }
 
-/** The work in progress in one node, which tenants share. */
 export class Load {
   /** Requests without an answer yet. */
   readonly requests: PermitPool;
@@ -32,8 +34,8 @@ export class Load {
     this.#limits = limits;
     this.requests = new PermitPool(limits.requestsMax);
     this.readers = new PermitPool(limits.readersMax);
-    // All tenants together stay below Raft's limit (`uncommittedBytesMax`), which does not tell tenants
-    // apart.
+    // Stay below Raft's own limit. Raft doesn't tell tenants apart, so if one tenant could reach that
+    // limit, all the others would be refused too.
     this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
   }
 
@@ -43,19 +45,15 @@ export class Load {
   }
 
   /**
-   * Why a request can't be admitted now; null: it can. `unconfirmed` counts the reads that wait for a
-   * majority, even after their requests are over.
+   * Returns why a request can't be admitted now, or null if it can. `unconfirmed` is the number of reads that
+   * are waiting for a majority. They use memory even after their requests have timed out.
    */
   refusal(request: Request, unconfirmed: number): FailureReason | null {
-    // A split must get through when the node is overloaded. Each new node has only one pull in flight.
+    // A split relieves an overloaded shard, so its pulls must get through. Each new node sends one at a time.
     if (request.kind === "query" && request.query.kind === "pull") return null;
-    // A full node must not seem to hang. Each peer and each isolate has only one ping or probe in flight.
-    if (
-      request.kind === "leader" &&
-      request.tenant === undefined &&
-      unconfirmed < 2 * this.#limits.requestsMax
-    )
-      return null;
+    // Probes must get through too, or a busy node would look dead. Each peer and isolate sends one at a time.
+    const isProbe = request.kind === "leader" && request.tenant === undefined;
+    if (isProbe && unconfirmed < 2 * this.#limits.requestsMax) return null;
     const { tenant = "" } = request;
     const { requestsMax, readersMax } = this.#limits;
     const abandoned = unconfirmed - this.requests.total;
@@ -73,18 +71,19 @@ export class Load {
     this.requests.take(tenant, 1);
     this.readers.take(tenant, readers);
     this.bytes.take(tenant, bytes);
-    // A request that has timed out stays in memory until its turn comes.
-    let isHalfOver = false;
-    const over = (): void => {
-      if (isHalfOver) this.bytes.giveBack(tenant, bytes);
-      isHalfOver = true;
+    // A request that times out stays in the queue, with its payload. So its bytes are released only after it
+    // has been both served and answered.
+    let isServedOrAnswered = false;
+    const release = (): void => {
+      if (isServedOrAnswered) this.bytes.giveBack(tenant, bytes);
+      isServedOrAnswered = true;
     };
     return {
-      served: over,
+      served: release,
       answered: () => {
         this.requests.giveBack(tenant, 1);
         this.readers.giveBack(tenant, readers);
-        over();
+        release();
       },
     };
   }
@@ -96,11 +95,11 @@ export class Load {
  */
 const isReader = ({ kind }: Request): boolean => kind === "query" || kind === "idle";
 
-/** What a request costs the leader, ms. */
+/** Estimates how much of the leader's time a request takes. */
 export function requestCostMs(request: Request): number {
   if (request.kind !== "command" && request.kind !== "commands") return costMs.request;
   const commands = request.kind === "commands" ? request.commands.length : 1;
-  // Even for a small snapshot, the leader reads the present one, which may be large.
+  // To store even a small snapshot, the leader reads the current one, which may be large.
   const readBytes =
     request.kind === "command" && request.command.kind === "snapshot" ? APP_SNAPSHOT_BYTES_MAX : 0;
   return (
@@ -115,7 +114,7 @@ function bytesOf(request: Request): number {
   return request.commands.reduce((sum, command) => sum + queuedBytesOf(command), 0);
 }
 
-/** The bytes that a command counts as while it waits. */
+/** The bytes that a command is charged for while it is queued. */
 export const queuedBytesOf = (command: Command): number => OVERHEAD_BYTES + payloadBytes(command);
 
 /** The bytes of the records or the metadata entry in a command. */

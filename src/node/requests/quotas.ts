@@ -1,3 +1,12 @@
+// Enforces tenants' limits on logs, bytes and appends per second, at the leader.
+//
+// Usage is not stored, so tracking it costs no extra writes, and a tenant without limits costs nothing. The
+// leader counts the logs under a prefix once, and then adds what each entry that it proposes will use. It
+// doesn't work out what a trim or a deletion frees. It only notes that the count may be too high, and counts
+// again before it refuses a request because of that count.
+//
+// Counts are valid for one term, during which only this leader's entries change the logs.
+
 import { type Cursor, decodeValue, keys } from "../../core/handlers/state.ts";
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
@@ -30,21 +39,21 @@ import { payloadBytes } from "./load.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
 
-/** The most names that one step counts. Meanwhile the node does nothing else. */
+/** The maximum number of names counted in one step. A step blocks the node, so it must be short. */
 const NAMES_MAX = 500;
 
-/** What it costs to look at one fork, in rows. */
+/** The number of rows that a tenant is charged for each fork that a count examines. */
 const FORK_ROWS = 5;
 
-/** The most tenants that are remembered. If there are more, all are forgotten. */
+/** Each cache is cleared when it reaches this size. */
 const REMEMBERED_MAX = 10_000;
 
-/** The most counts that outlast a sleep. Prefixes with more logs come first. */
+/** The maximum number of counts kept across a sleep. Prefixes with more logs have priority. */
 const HINTED_MAX = 500;
 
-/** The usage of a prefix, as far as it is counted. */
+/** The usage under a prefix that has been counted so far. */
 interface Count extends Record<keyof Usage, number> {
-  /** The last name that was counted. Null: all are counted. */
+  /** The last name counted so far, or null once the count is complete. */
   upTo: string | null;
   /**
    * The first entry that may have freed something after the count began. From that entry on, the true usage
@@ -58,12 +67,6 @@ interface Hints {
   readonly counts?: readonly (readonly [string, Count])[];
 }
 
-/**
- * Keeps tenants within their limits, at the leader. It counts the logs of a prefix once, adds the entries
- * that the leader proposes, and counts again only before it would refuse an entry. So a count costs no write
- * of its own, and a tenant without limits costs nothing. The counts are right as long as this node leads:
- * then only its own entries change a log.
- */
 export class Quotas implements BackgroundTask {
   readonly #deps: Deps;
   /** The logs as of the leader's last entry, committed or not. */
@@ -91,8 +94,8 @@ export class Quotas implements BackgroundTask {
   }
 
   /**
-   * The quotas that these commands must keep to. `"counting"`: their usage is not known yet; each call counts
-   * some more. `seenIndex` is the end of the log when the commands came.
+   * Returns the quotas that apply to these commands, or `"counting"` if the usage is not known yet. Each call
+   * advances the count by one step. `seenIndex` is the last index of the log when the commands arrived.
    */
   of(
     { tenant = "", limits }: RequestHeader,
@@ -110,8 +113,8 @@ export class Quotas implements BackgroundTask {
   }
 
   /**
-   * Why an entry must not be proposed. Null: it may be proposed, and it counts towards the rate of appends.
-   * `quotas` come from `of`; `now` never goes back.
+   * Returns the limit that forbids an entry. If there is none, charges the entry to the append rate and
+   * returns null. `quotas` must come from `of`, and `now` must never go backwards.
    */
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
     const exceeded = this.exceeded(quotas, entry);
@@ -127,18 +130,18 @@ export class Quotas implements BackgroundTask {
     return null;
   }
 
-  /** The limit of logs or bytes that an entry would exceed; null: none. */
+  /** Returns the limit on logs or bytes that an entry would exceed, or null if it fits. */
   exceeded(quotas: readonly Quota[], entry: LogEntry): FailureReason | null {
     const growth = growthOf(entry, this.#view);
     for (const quota of quotas) {
       const count = this.#counts.get(quota.prefix);
-      const passed = count === undefined ? null : limitPassed(quota, count, growth);
-      if (passed !== null) return passed;
+      const limit = count === undefined ? null : exceededLimit(quota, count, growth);
+      if (limit !== null) return limit;
     }
     return null;
   }
 
-  /** Notes an entry for this log, from any caller. The entry is proposed, and not written yet. */
+  /** Updates the counts for an entry that has been proposed but not written yet. */
   proposed(log: string, entry: LogEntry): void {
     if (log === TENANTS_LOG) this.#stored.clear();
     if (log === SHARDS_LOG) this.#counts.clear();
@@ -151,37 +154,38 @@ export class Quotas implements BackgroundTask {
   }
 
   #note(count: Count, name: string, entry: LogEntry): void {
-    // A new log can free something too: it ends an expired one.
-    if (entry.kind === "metadata" ? entry.value === null : entry.kind !== "append") this.#doubt(count);
+    // Even creating a log can free space, because it may replace an expired log of the same name.
+    const mayFree = entry.kind === "metadata" ? entry.value === null : entry.kind !== "append";
+    if (mayFree) this.#markStale(count);
     if (count.upTo !== null && compareUtf8(name, count.upTo) > 0) return;
     add(count, growthOf(entry, this.#view));
     if (!("producer" in entry) || entry.producer?.seq !== 0) return;
-    // A producer begins to count in a compaction, without an entry. Adding it now brings the next count on in
-    // time.
+    // A producer starts to use bytes of its own during a compaction, which no entry announces. So charge for
+    // a new producer in advance. If that brings the tenant to its limit, a recount finds the true usage.
     count.bytes += producerBytes(entry.producer.id);
-    this.#doubt(count);
+    this.#markStale(count);
   }
 
   /** Called when a compaction is done. It may have removed the rows of forgotten producers. */
   collected(): void {
-    for (const count of this.#counts.values()) this.#doubt(count);
+    for (const count of this.#counts.values()) this.#markStale(count);
   }
 
   /** Notes that the true usage may be lower than a count. */
-  #doubt(count: Count): void {
+  #markStale(count: Count): void {
     count.freedAt = Math.min(count.freedAt, this.#deps.raft.state.lastIndex);
   }
 
-  /** Counts one more part of a quota's logs, if that is needed. Returns whether all are counted. */
+  /** Advances the count for a quota by one step if necessary. Returns whether the count is ready to use. */
   #count(quota: Quota, tenant: string, growth: Usage, seenIndex: Index): boolean {
     if (quota.bytes === null && quota.logs === null) return true;
     const { prefix } = quota;
-    // Storage that is freed after the request came does not start a new count. Otherwise counting might never
-    // end.
-    const isInDoubt = (count: Count): boolean =>
-      count.upTo === null && count.freedAt <= seenIndex && limitPassed(quota, count, growth) !== null;
+    // Only space that was freed before the request arrived triggers a recount. Otherwise a tenant that keeps
+    // trimming would invalidate each count before it finished, and the request would never be decided.
+    const needsRecount = (count: Count): boolean =>
+      count.upTo === null && count.freedAt <= seenIndex && exceededLimit(quota, count, growth) !== null;
     let count = this.#counts.get(prefix);
-    if (count === undefined || isInDoubt(count))
+    if (count === undefined || needsRecount(count))
       count = { logs: 0, bytes: 0, upTo: "", freedAt: Number.MAX_SAFE_INTEGER };
     this.#counts.set(prefix, count);
     if (count.upTo === null) return true;
@@ -191,7 +195,7 @@ export class Quotas implements BackgroundTask {
     this.#limiter.charge(tenant, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
-    return part.next === null && !isInDoubt(count);
+    return part.next === null && !needsRecount(count);
   }
 
   #review(): void {
@@ -202,7 +206,7 @@ export class Quotas implements BackgroundTask {
   }
 }
 
-/** The name by whose prefixes an entry of this log counts. */
+/** The name that an entry is charged to. An alias is charged to its own name, not to the system log. */
 function countedName(log: string, entry: LogEntry): string {
   return log === ALIASES_LOG && entry.kind === "metadata" ? entry.key : log;
 }
@@ -216,7 +220,7 @@ function add(count: Count, { logs, bytes }: Usage): void {
  * The limit that `growth` would exceed. A tenant that is beyond a limit can still make changes that add
  * nothing.
  */
-function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
+function exceededLimit({ logs, bytes }: Quota, used: Usage, growth: Usage): FailureReason | null {
   if (logs !== null && growth.logs > 0 && used.logs + growth.logs > logs) return "logs-limit";
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
 }
@@ -224,7 +228,7 @@ function limitPassed({ logs, bytes }: Quota, used: Usage, growth: Usage): Failur
 const mayGrow = ({ kind, name }: Command): boolean =>
   ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || name === ALIASES_LOG;
 
-/** The most that commands can add. */
+/** An upper bound on the usage that these commands can add. */
 function growthMax(commands: readonly Command[], view: LogView): Usage {
   const logs = commands.filter(
     (one) => one.kind === "create" || one.kind === "restore" || autoCreates(one, view),
@@ -233,8 +237,8 @@ function growthMax(commands: readonly Command[], view: LogView): Usage {
 }
 
 /**
- * What an entry adds. `view` does not include the entry. This function reads only what the decision has just
- * read.
+ * The usage that an entry adds. `view` must not include the entry yet. This reads only what deciding the
+ * command has just read.
  */
 function growthOf(entry: LogEntry, view: LogView): Usage {
   if (entry.kind === "metadata") return { logs: 0, bytes: metadataGrowth(entry, view) };
@@ -243,7 +247,7 @@ function growthOf(entry: LogEntry, view: LogView): Usage {
   return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
 }
 
-/** The usage of the next logs after `after` that have the prefix, as of `upTo`. */
+/** Counts one page of the logs under a prefix, starting after the name `after`, as of the index `upTo`. */
 export function usageOf(
   { prefix, after }: Omit<UsageQuery, "kind">,
   storage: Storage,
@@ -253,7 +257,8 @@ export function usageOf(
   const range = { prefix, after, limit: NAMES_MAX, upTo };
   const aliases = aliasesIn(range, storage);
   const found = storage.usages(range);
-  // The part ends where the first of the lists is cut off.
+  // Logs and aliases are listed separately. End the page at the lowest name where either list was cut off, or
+  // the next page would skip the rest of that list.
   const lists = [found.map(({ incarnation }) => incarnation.name), aliases];
   const [next = null] = lists.flatMap((names) => names[NAMES_MAX - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
@@ -261,7 +266,8 @@ export function usageOf(
   const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
   const names = usages.map(({ incarnation }) => incarnation.name);
-  let [logs, bytes] = [0, ownAliases.length * ITEM_BYTES + refusedOutputBytes(names, storage, upTo)];
+  let logs = 0;
+  let bytes = ownAliases.length * ITEM_BYTES + refusedOutputBytes(names, storage, upTo);
   for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
@@ -280,9 +286,9 @@ export function usageOf(
 }
 
 /**
- * The bytes that handlers have emitted for these logs, and that their targets refuse. A tenant could
- * otherwise delete a target, append, and delete the source, again and again. Those outputs would count for
- * nobody.
+ * The size of the outputs that handlers have emitted for these logs, but that their target logs refuse. They
+ * are charged to the source. Otherwise a tenant could delete the target, append to the source and delete it,
+ * over and over, and fill the shard with outputs that count against nobody.
  */
 function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: Index): number {
   const view = storage.view(upTo);
@@ -308,8 +314,8 @@ const ownBytes = ({ incarnation, tail }: LogHead): number =>
   incarnation.deleted ? 0 : tail.bytes - incarnation.state.trimmedBytes;
 
 /**
- * The bytes of a log. Its forks keep the records from `needed` on, even if the log has trimmed or deleted
- * them.
+ * The bytes that a log keeps in storage. These include the records from `needed` onwards, which its forks
+ * still read even if the log itself was trimmed or deleted.
  */
 function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index): number {
   const { incarnation, tail } = head;
@@ -319,7 +325,7 @@ function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index)
   if (from === incarnation.state.start) return tail.bytes;
   const [segment] = from < incarnation.state.archived ? view.segments(incarnation.id, from, 1) : [];
   if (segment !== undefined) {
-    // A segment stays as a whole. Its object is a little larger than its records.
+    // A segment is only ever kept whole. Its length slightly overestimates the records in it.
     const length = segment.blocks.reduce((sum, block) => sum + block.length, 0);
     return tail.bytes - Math.max(0, segment.bytes - length);
   }

@@ -1,17 +1,24 @@
+// Deduplicates hedged appends, and keeps the calls of a session in order (decision 33).
+//
+// When an append is slow, the Worker sends a second copy with the same id. The leader remembers ids only in
+// memory, which is not enough on its own: it could run one copy, restart, and then run the other. So a hedged
+// append also names a window, which is the random id of one table in one instance's memory. An append runs
+// only while that window exists, and its id is remembered for at least as long. At most one copy runs,
+// however late the other arrives, and no clock is involved.
+
 import type { Term } from "../../core/raft/types.ts";
 import { mayRunAgain } from "../../protocol/transport/answers.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { Expected, PendingRequest } from "./waiting.ts";
 
 /**
- * The most requests of one window. A leader has two windows, so it remembers a request for some seconds at
- * its full speed.
+ * The number of requests in a full window. A leader keeps two windows, which last a few seconds at full load.
  */
 const WINDOW_SIZE = 2_048;
 
 /**
- * A request in flight, or what is kept of its answer. `stored`: all appends of a session's call are in the
- * log.
+ * A request in flight, or what is kept of its answer. `stored` means that all appends of a session's call
+ * have succeeded.
  */
 type Remembered =
   | { readonly pending: PendingRequest }
@@ -26,11 +33,6 @@ interface Window {
 
 const newWindow = (): Window => ({ id: crypto.randomUUID(), requests: new Map() });
 
-/**
- * The requests with an id that this instance has served lately, in memory only (decision 33). A hedged append
- * names a window, which no other instance has. Its id is remembered for at least as long as that window is
- * accepted. So at most one copy runs, however late the other one comes, and no clock matters.
- */
 export class RecentRequests {
   #newer = newWindow();
   #older = newWindow();
@@ -45,8 +47,8 @@ export class RecentRequests {
   }
 
   /**
-   * Whether this is the first copy of an append. Any later copy gets the answer of the first one. If that one
-   * has timed out before its commit, the later copy goes on with `awaitCommit`.
+   * Whether this is the first copy of an append. A later copy gets the same answer as the first. If the first
+   * timed out while waiting for its commit, the later copy takes over that wait through `awaitCommit`.
    */
   isFirstCopy(id: string, pending: PendingRequest, awaitCommit: (expected: Expected) => void): boolean {
     const first = this.#find(id);
@@ -67,14 +69,14 @@ export class RecentRequests {
     return false;
   }
 
-  /** Remembers a call of a session, which the session's next call may name. */
+  /** Remembers a session's call, so that the next call can name it as its predecessor. */
   addCall(id: string, pending: PendingRequest): void {
     this.#remember(id, pending, (answer) => (isStored(answer) ? "stored" : null));
   }
 
   /**
-   * Whether all appends of that call are in the log of this leader of `term`. Then no later entry is
-   * committed without them.
+   * Whether all appends of a call are committed, or were proposed by this leader in `term`. If so, an entry
+   * that is proposed now can't commit without them.
    */
   isInLog(id: string, term: Term): boolean {
     const call = this.#find(id);
@@ -87,7 +89,10 @@ export class RecentRequests {
   }
 
   #remember(id: string, pending: PendingRequest, keep: (answer: Answer) => Remembered | null): void {
-    if (this.#newer.requests.size >= WINDOW_SIZE) [this.#older, this.#newer] = [this.#newer, newWindow()];
+    if (this.#newer.requests.size >= WINDOW_SIZE) {
+      this.#older = this.#newer;
+      this.#newer = newWindow();
+    }
     const { requests } = this.#newer;
     requests.set(id, { pending });
     pending.atEnd((answer) => {

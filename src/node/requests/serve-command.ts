@@ -1,3 +1,10 @@
+// The leader's write path: decide a command, check the limits, propose its entry, and answer after the
+// commit.
+//
+// A command is decided against the leader's whole log, including uncommitted entries, so it never has to wait
+// for the previous one. In return, no outcome is reported until the entries that it depends on have
+// committed. Plain appends to the same log within one cycle are coalesced into one entry.
+
 import { decide, isOvertaken } from "../../core/log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-append.ts";
 import { isHandlerStep } from "../../core/log/decide-restore.ts";
@@ -39,15 +46,16 @@ export type CommandDeps = Pick<
   | "now"
 >;
 
-/** A caller, and its part of the outcome. */
+/** A caller, and a function that extracts its part from the outcome of a coalesced append. */
 interface Recipient {
   readonly caller: Caller;
   readonly of: (outcome: Outcome) => Outcome;
 }
 
 /**
- * Serves a command. An append that can be coalesced waits for the rest of its cycle. Any other command is
- * decided after the waiting appends. Returns the refusal or failure, if that is known at once.
+ * Serves a command. An append that can be coalesced is queued until the end of the cycle. Any other command
+ * flushes that queue first, so that a close, for example, can't overtake an earlier append. Returns the
+ * refusal or failure if it is known immediately.
  */
 export function serveCommand(
   deps: CommandDeps,
@@ -59,15 +67,15 @@ export function serveCommand(
   const caller = { near: near ?? null, slot, quotas, pending };
   const now = deps.host.now();
   const began = beganAt ?? now;
-  // A tenant's limits are checked for each append separately, so an append with limits gets an entry of its
-  // own. So does one that creates its log: the appends coalesced with it may have no right to do that.
-  if (
+  // Quotas are checked per append, so an append that is subject to one gets its own entry. So does an append
+  // that creates its log, because the others in its entry might not be allowed to create it.
+  const mayShareEntry =
     command.kind === "append" &&
     quotas.length === 0 &&
     canCoalesce(command) &&
     !autoCreates(command, deps.logs) &&
-    !isOvertaken(command, deps.logs, now, began)
-  ) {
+    !isOvertaken(command, deps.logs, now, began);
+  if (mayShareEntry) {
     deps.coalescing.push({ command, caller });
     return null;
   }
@@ -75,10 +83,7 @@ export function serveCommand(
   return serveAs(deps, command, [{ caller, of: (outcome) => outcome }], began);
 }
 
-/**
- * Decides the appends that wait for each other. Appends to one log become one entry, and so one row at each
- * node.
- */
+/** Decides the queued appends. Those to the same log share one entry, and so cost one row on each node. */
 export function serveCoalesced(deps: CommandDeps): void {
   if (deps.coalescing.length === 0) return;
   for (const appends of groupsOf(deps.coalescing.splice(0))) {
@@ -92,10 +97,7 @@ export function serveCoalesced(deps: CommandDeps): void {
   }
 }
 
-/**
- * Decides a command on all entries so far. Some entries may be uncommitted, so the answer waits for their
- * commit.
- */
+/** Decides a command on behalf of its recipients. Returns the refusal or failure, if there is one. */
 function serveAs(
   deps: CommandDeps,
   command: Command,
@@ -119,15 +121,15 @@ function serveAs(
   return isRefused(decision.outcome) ? answer : null;
 }
 
-/** Why the entry of a dry run would not fit; null: it would. */
+/** Returns why the entry of a dry run would not fit, or null if it would. */
 function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
   const fits = deps.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, deps.logs);
   return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
 
 /**
- * Appends an entry to the Raft log. The cycle in `../member.ts` replicates it, and `awaitEntry` in
- * `context.ts` answers the callers.
+ * Proposes the entry of an accepted command if the limits allow it. The cycle in `../member.ts` replicates
+ * the entry, and `awaitEntry` answers the callers.
  */
 function serveProposal(
   deps: CommandDeps,
@@ -162,9 +164,9 @@ function failAll(deps: CommandDeps, reason: FailureReason, recipients: readonly 
 const toAnswer = (outcome: Outcome): Answer => ({ kind: "outcome", outcome });
 
 /**
- * Decides commands in their order. Answers when every command has an answer. At the deadline, it answers with
- * what is known of each command by then. Each step of a restore needs the earlier steps, so no step runs
- * after a failed one.
+ * Decides several commands in order, and answers once each has an answer. At the deadline, it reports what is
+ * known about each so far. The steps of a restore build on each other, so after one fails the rest are
+ * skipped.
  */
 export function serveCommands(
   deps: CommandDeps,
@@ -191,19 +193,19 @@ export function serveCommands(
     return outcomes;
   };
   pending.ifCommitted = () => ifAllCommitted(each.map(({ one }) => one));
-  let undone: Answer | null = null;
+  let failedStep: Answer | null = null;
   for (const { command, one } of each) {
-    if (undone !== null) one.answer(undone);
+    if (failedStep !== null) one.answer(failedStep);
     else {
       const refusal = serveCommand(deps, command, request, quotas, one);
-      if (command.kind === "restore") undone = refusal;
+      if (command.kind === "restore") failedStep = refusal;
     }
   }
 }
 
 /**
- * The answers to commands that all have an entry. One leader has made these entries, so the commit of the
- * last one commits them all.
+ * The combined answer that holds if the last entry commits, or null unless every command has an entry. All
+ * the entries come from the same leader, so committing the last one commits them all.
  */
 function ifAllCommitted(requests: readonly PendingRequest[]): Expected | null {
   const answers: OutcomeAnswer[] = [];

@@ -1,3 +1,8 @@
+// The read path. Every member answers queries from its own committed rows, once they reach the index that the
+// read must see. For a linearizable read, that is a read index confirmed by the leader (thesis §6.4). For a
+// local read, it is the client's `minIndex`. A long poll that finds nothing waits for its log to change, and
+// then reads again.
+
 import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
@@ -26,12 +31,13 @@ import type { PendingRequest } from "./waiting.ts";
 export type QueryDeps = ForwardDeps &
   Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit">;
 
-type Asked = RequestHeader & QueryRequest;
+type ReadRequest = RequestHeader & QueryRequest;
 
 /**
- * A local read becomes linearizable if this node has not committed the read's `minIndex`. The read then sees
- * all that its client can have seen, and never waits for an index that may not come. A pull waits if this
- * node holds that entry, because the message about its commit is on its way.
+ * Upgrades a local read to a linearizable one if this node has not committed its `minIndex`. That index comes
+ * from the client and might never be reached, so waiting for it is not an option. A linearizable read covers
+ * everything that the client can have seen. A pull does wait if this node already holds the entry, because
+ * news of the commit is on its way.
  */
 export function withConsistency(request: MemberRequest, state: Raft["state"]): MemberRequest {
   if (request.kind !== "query") return request;
@@ -39,16 +45,13 @@ export function withConsistency(request: MemberRequest, state: Raft["state"]): M
   return isAhead ? { ...request, consistency: "linearizable" } : request;
 }
 
-/**
- * Serves a query. Any node answers from its own rows, once they reach the index that the request must see.
- */
-export function serveQuery(deps: QueryDeps, request: Asked, context: ServeContext): void {
+export function serveQuery(deps: QueryDeps, request: ReadRequest, context: ServeContext): void {
   const answerFrom = (index: Index): void => answerQuery(deps, request, index, context.pending);
-  // An anonymous reader must not make the owner pay for rows.
+  // Confirming a read with an entry is billed as a write, and anonymous readers must not run up that bill.
   const mayWrite = deps.options.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
-    // A node that was just restarted does not know yet what is committed, and waits to learn it. There is
-    // always a committed entry after the snapshot, because compaction leaves the last entries.
+    // A node that has just restarted doesn't know what is committed beyond its snapshot, and waits to find
+    // out. The wait ends because compaction always leaves a committed entry after the snapshot.
     answerFrom(toIndex(Math.max(deps.raft.state.snapshot.index + 1, request.minIndex)));
   } else if (deps.raft.state.role.name === "leader") {
     confirmLeadership(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
@@ -60,8 +63,8 @@ export function serveQuery(deps: QueryDeps, request: Asked, context: ServeContex
       else context.pending.answer(isSuperseded ? failure(deps, "not-leader") : given);
     };
     const { id, currentTerm: term } = deps.raft.state;
-    // A newer instance of this object may have voted in a later term. Then this instance must not confirm the
-    // read.
+    // The leader counts this request as this node's acknowledgement of its term. If a newer instance of the
+    // object has voted in a later term, that would let a deposed leader confirm a stale read.
     deps.storage.assertCurrent();
     const { query: _, consistency: _c, minIndex: _i, ...header } = request;
     const asked = {
@@ -75,12 +78,12 @@ export function serveQuery(deps: QueryDeps, request: Asked, context: ServeContex
 }
 
 /**
- * Answers once `index` can be read. An incomplete snapshot can't be read. A snapshot may begin during a wait,
- * so each attempt checks again.
+ * Answers once `index` is committed and the rows are readable, which they are not while a Raft snapshot is
+ * partly installed. A snapshot can start during any wait, so every attempt checks again.
  */
 function answerQuery(
   deps: QueryDeps,
-  request: Asked,
+  request: ReadRequest,
   index: Index,
   pending: PendingRequest,
   hasTurn = false,
@@ -97,11 +100,12 @@ function answerQuery(
   else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));
 }
 
-function answerNow(deps: QueryDeps, request: Asked, pending: PendingRequest): void {
+function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingRequest): void {
   const { query, tenant = "" } = request;
   deps.limiter.charge(tenant, costMs.request);
   const index = deps.raft.state.commitIndex;
-  // The shard is checked as of the same index as the rows: a split may have come while the read waited.
+  // Admission has checked the slot, but a split may have committed while the read waited. The new shard may
+  // have newer records by now, so check again at the index that is actually read.
   if (deps.splits.hasMoved(request, index)) {
     pending.answer(failure(deps, "moved"));
     return;
@@ -135,8 +139,8 @@ function answerNow(deps: QueryDeps, request: Asked, pending: PendingRequest): vo
 }
 
 /**
- * With this many live readers at one node, a log is crowded. Fewer are cheaper to serve by sockets than
- * through the cache.
+ * A log counts as crowded once it has this many live readers at one node. Below that, WebSockets are cheaper
+ * than reading through the cache.
  */
 export const CROWD = 1_000;
 
@@ -146,23 +150,24 @@ function isCrowded({ replica, waiting: { tails } }: QueryDeps, { log }: PageResu
 }
 
 /**
- * Whether a read waits. It waits at the end of a log that may grow, unless the position that it asked for is
- * trimmed.
+ * Whether a read should wait for more records. It waits at the tail of a log that can still grow, unless the
+ * position that it asked for has been trimmed.
  */
 function mayWait({ from, waitMs, allowMissing }: PageQuery, page: PageResult): boolean {
-  // The new log may have a time to live that is shorter than this wait.
+  // A reader that was waiting for the log to exist is told right away, even if the log is empty. With a short
+  // time to live, the log could be gone again by the end of the wait.
   if (allowMissing && !isMissing(page)) return false;
   const isMissed = from.at === "seq" && from.seq < page.from;
   return waitMs > 0 && page.from === page.tail && !isEnd(page) && !isMissed;
 }
 
 /**
- * Waits at the end of a log, and reads again whenever the log changes. When the time is over, the answer is
- * the empty page. Only the first wait sets the timer.
+ * Waits at the tail of a log, and reads again whenever the log changes. If time runs out, the answer is the
+ * empty page. Repeated reads have an infinite `waitMs`, so that only the first sets a timer.
  */
 function awaitTail(
   deps: QueryDeps,
-  request: Asked,
+  request: ReadRequest,
   query: PageQuery,
   page: PageResult,
   pending: PendingRequest,

@@ -1,3 +1,10 @@
+// Dispatches an admitted request. Writes continue in `serve-command.ts` and reads in `serve-query.ts`.
+// Requests that manage the shard are served here.
+//
+// An answer that depends on the log, even a refusal, waits until the entries behind it have committed in the
+// leader's term. A refusal has no entry of its own, so a majority must also confirm that this node still
+// leads. Otherwise a deposed leader could report that a log doesn't exist after its successor has created it.
+
 import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { ConfigurationChange } from "../../core/raft/membership.ts";
@@ -29,14 +36,7 @@ import type { Expected, PendingRequest } from "./waiting.ts";
 
 export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter">;
 
-/**
- * Serves a request that `admission.ts` has let in, within a cycle. Writes go on in `serve-command.ts`, and
- * reads in `serve-query.ts`.
- *
- * Every answer, even a refusal, waits until the entries that it was decided on are committed in the leader's
- * term. A refusal leaves no entry, so it also waits until a majority has confirmed that this node still led
- * when it decided.
- */
+/** Serves a request, or forwards it to the leader. Must be called within a cycle. */
 export function serve(deps: ServeDeps, request: MemberRequest, context: ServeContext): void {
   const { raft } = deps;
   const { pending } = context;
@@ -54,7 +54,10 @@ export function serve(deps: ServeDeps, request: MemberRequest, context: ServeCon
   else lead(deps, request, context);
 }
 
-/** Names the leader. A leader that is pinged begins a read, because that sends each follower a heartbeat. */
+/**
+ * Tells the caller who leads. A leader that finds itself among the suspects is being pinged, and has to prove
+ * that it can still send. It starts a read for that, which sends every follower a heartbeat.
+ */
 function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: PendingRequest): void {
   const { raft, detector } = deps;
   raft.tickForRequest(deps.now());
@@ -72,8 +75,9 @@ function serveLeader(deps: ServeDeps, { suspects }: RequestHeader, pending: Pend
 }
 
 /**
- * Any entry that is appended from now on confirms the read by its commit. The follower that asks may be the
- * first to see that.
+ * Gives a follower a read index. If an entry that is appended from now on commits in this term, that also
+ * proves that this node still led when the read arrived, and the follower may see the commit first. An
+ * earlier entry proves nothing, because a majority may have stored it before electing another leader.
  */
 function serveReadIndex(
   deps: ServeDeps,
@@ -122,8 +126,8 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
 }
 
 /**
- * Serves commands once the usage of their tenant is counted. After a count the request begins again: the
- * leader may have changed.
+ * Serves commands once their tenant's usage is known. Counting can take several cycles, and this node may be
+ * deposed in between, so the request starts over after each step.
  */
 function serveWrite(
   deps: ServeDeps,
@@ -131,8 +135,8 @@ function serveWrite(
   context: ServeContext,
 ): void {
   const { pending } = context;
-  // An uncommitted split counts too: the command's entry would follow it. The answer waits for its commit,
-  // and so can name the split.
+  // Even an uncommitted split counts. The command's entry would come after it, and the new shard would never
+  // copy that entry. The answer waits for the split to commit, so that it can point to the new shard.
   const { lastIndex } = deps.raft.state;
   if (deps.splits.hasMoved(request, lastIndex)) {
     confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
@@ -145,14 +149,14 @@ function serveWrite(
     deps.write();
   };
   if (quotas === "counting") awaitTurn(deps, request.tenant ?? "", pending, () => deps.enter(again));
-  else if (lacksDate(deps, request, commands)) pending.answer(failure(deps, "undated"));
+  else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (isFirstCopy(deps, request, pending))
     serveCommand(deps, request.command, request, quotas, pending);
 }
 
-/** Whether no other copy of a command can have run. Otherwise this one gets its answer here. */
+/** Returns true if no other copy of a hedged command can have run. Otherwise, takes care of the answer. */
 function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: PendingRequest): boolean {
   if (id === undefined) return true;
   const awaitCommit = ({ index, term, answer }: Expected): void =>
@@ -163,7 +167,10 @@ function isFirstCopy(deps: ServeDeps, { id, window }: CommandRequest, pending: P
   return false;
 }
 
-/** Whether a session's call comes after the one before it. Otherwise it gets its answer here. */
+/**
+ * A session has several calls in flight, which may overtake each other or get lost. Returns true if this
+ * call's predecessor is in the log. Otherwise, refuses the call, and the session sends it again.
+ */
 function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: PendingRequest): boolean {
   if (after !== undefined) {
     serveCoalesced(deps);
@@ -176,21 +183,22 @@ function isInOrder(deps: ServeDeps, { id, after }: CommandsRequest, pending: Pen
   return true;
 }
 
-/** How long a call may be on its way, ms: far longer than the platform tries to deliver it. */
-const WAY_MS_MAX = 60_000;
+/** An upper bound on how long a call can be in transit. The platform gives up on delivery far sooner. */
+const TRANSIT_MS_MAX = 60_000;
 
 /**
- * Whether the request does not say when it began, although a command needs that time because its log changed
- * recently.
+ * Whether the request has to be sent again with the time at which it began. Suppose that a command is delayed
+ * while its log is deleted and created again. Only that time shows that it was meant for the old log. A
+ * caller that doesn't know this node's clock sends no time, which is fine unless the log changed recently.
  */
-function lacksDate(
+function needsBeganAt(
   { logs, host }: ServeDeps,
   { beganAt }: CommandRequest | CommandsRequest,
   commands: readonly Command[],
 ): boolean {
   if (beganAt !== null) return false;
   const now = host.now();
-  return commands.some((command) => isOvertaken(command, logs, now, now - WAY_MS_MAX));
+  return commands.some((command) => isOvertaken(command, logs, now, now - TRANSIT_MS_MAX));
 }
 
 /**
@@ -201,8 +209,7 @@ const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 
 /**
- * Begins a leadership transfer. The answer says only that it has begun. Whether leadership moves shows in the
- * status.
+ * Starts a leadership transfer without waiting for it. The caller checks the status to see if it succeeded.
  */
 function serveTransfer(deps: ServeDeps, to: NodeId, pending: PendingRequest): void {
   const { raft, placement } = deps;
@@ -227,7 +234,7 @@ function serveMembers(deps: ServeDeps, change: ConfigurationChange, pending: Pen
   }
 }
 
-/** Plans or cancels a split. The other steps follow by themselves. */
+/** Plans or cancels a split. The splitter carries out the remaining steps in the background. */
 function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingRequest): void {
   const { splitter, raft } = deps;
   const before = raft.state.lastIndex;
@@ -243,7 +250,10 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
   else confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
 }
 
-/** An operation may take several entries, and an election may keep only the first ones. */
+/**
+ * Serves an operation on a handler. It may need several entries, of which a new leader might keep only the
+ * first few. So once anything has been proposed, every failure is reported as `outcome-unknown`.
+ */
 function serveHandler(deps: ServeDeps, request: HandlerRequest, pending: PendingRequest): void {
   const { raft, handlers } = deps;
   const before = raft.state.lastIndex;
@@ -255,7 +265,10 @@ function serveHandler(deps: ServeDeps, request: HandlerRequest, pending: Pending
   else confirmLeadership(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
 }
 
-/** The wait begins like a linearizable read, so it covers every record that was acknowledged before. */
+/**
+ * Waits until the handlers are idle. The wait starts like a linearizable read, so it covers every record that
+ * was acknowledged before the request.
+ */
 function serveIdle(deps: ServeDeps, { waitMs }: IdleRequest, pending: PendingRequest): void {
   const { raft, host, handlers } = deps;
   confirmLeadership(deps, raft.state.lastIndex, pending, () => {

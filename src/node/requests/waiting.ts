@@ -1,3 +1,7 @@
+// The requests that are waiting at a node: for a read to be confirmed, for a commit, or for a log to change.
+// The drive loop resumes them after each cycle. A request is answered exactly once, at its deadline if not
+// before. Waits live only in memory, because a restart also breaks the calls that they belong to.
+
 import type { Quota } from "../../core/log/metadata.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import type { Message } from "../../core/raft/messages.ts";
@@ -11,23 +15,16 @@ import type { Load } from "./load.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
 
-/** A follower waits for the answer to a request that it has forwarded. */
+/** A request that a follower has forwarded, and is waiting for. */
 interface FollowerWait {
   readonly follower: NodeId;
   readonly pending: PendingRequest;
   readonly give: (answer: Answer) => void;
 }
 
-/**
- * A read that waits for a majority; `index` is null if this node stopped leading before the read was
- * confirmed.
- */
+/** Resumes a read once a majority has confirmed it, or with null if this node stopped leading first. */
 type ReadWait = (index: Index | null) => void;
 
-/**
- * Everything that waits in one node: for a confirmed read, a commit, or a change of a log. It is kept only in
- * memory.
- */
 export class Waiting {
   readonly #deps: Deps;
   /** Writes that wait for their own entries. */
@@ -38,7 +35,7 @@ export class Waiting {
   readonly tails = new Waits<{ readonly log: WatchKey }>();
   readonly #reads = new Map<number, ReadWait>();
   readonly #followers = new Set<FollowerWait>();
-  /** The commit index up to which waits for changed logs were notified. */
+  /** The commit index up to which long polls have been notified of changes. */
   #notifiedIndex: Index = toIndex(0);
 
   constructor(deps: Deps) {
@@ -50,24 +47,26 @@ export class Waiting {
   }
 
   /**
-   * Gives a provisional answer as soon as the follower can commit by itself. The request stays open here
-   * until its real answer.
+   * Sends a follower a provisional answer as soon as it can detect the commit by itself, which saves it
+   * waiting for the leader to hear back (decision 32). The request stays open here until its final answer.
    */
   forFollower(wait: FollowerWait): void {
     this.#followers.add(wait);
     wait.pending.atEnd(() => this.#followers.delete(wait));
   }
 
-  /** Reads that no majority has confirmed. Their requests may be over. */
+  /**
+   * The number of reads that no majority has confirmed yet, including those whose requests have timed out.
+   */
   get unconfirmed(): number {
     return this.#reads.size;
   }
 
   /**
-   * Ends the waits that are over. Called after a cycle, with the reads that it confirmed.
+   * Resumes everything that is done waiting. Called after a cycle, with the reads that it confirmed.
    *
-   * A deposed leader fails its reads at once. Its writes wait on, because the next leader may still commit
-   * their entries. `awaitEntry` in `context.ts` chooses their answers.
+   * A deposed leader fails its reads immediately. Its writes keep waiting, because the next leader may still
+   * commit their entries. `awaitEntry` in `context.ts` chooses their answers.
    */
   settle(reads: readonly ConfirmedRead[]): void {
     for (const { context, index } of reads) {
@@ -94,14 +93,14 @@ export class Waiting {
     wait.give({ kind: "provisional", index, answer, durable });
   }
 
-  /** This node does not lead any more, so its reads can't be confirmed. */
+  /** Fails all unconfirmed reads, because this node no longer leads. */
   #loseReads(): void {
     const waits = [...this.#reads.values()];
     this.#reads.clear();
     for (const wait of waits) wait(null);
   }
 
-  /** Lets requests read again if their log has changed. A snapshot or a split may have changed any log. */
+  /** Resumes the long polls whose logs have changed. After a snapshot or a split, that may be any of them. */
   #notifyTails(commitIndex: Index): void {
     const notified = this.#notifiedIndex;
     const { snapshot } = this.#deps.raft.state;
@@ -151,11 +150,11 @@ export interface Expected {
 
 const notKnown = (): null => null;
 
-/** One request in flight: answered exactly once, in time or by its deadline. */
+/** A request in flight. Only its first answer counts, so a result and a timeout can safely race. */
 export class PendingRequest {
   /** The answer if the request's time runs out now. */
   ifLate: () => Answer;
-  /** Null: the answer depends on more than one commit. */
+  /** The answer if the request's entry commits, or null if a commit alone does not determine the answer. */
   ifCommitted: () => Expected | null = notKnown;
   readonly #give: (answer: Answer) => void;
   readonly #atEnd: ((answer: Answer) => void)[] = [];
@@ -192,11 +191,11 @@ export interface CoalescingAppend {
 
 /** The request that a command came with. */
 export interface Caller {
-  /** The member nearest to the request's client. Null: not known. */
+  /** The member nearest to the request's client, if known. */
   readonly near: NodeId | null;
   /** See `RequestHeader`. */
   readonly slot: number | undefined;
-  /** The limits of its tenant. */
+  /** The quotas of the request's tenant. */
   readonly quotas: readonly Quota[];
   readonly pending: PendingRequest;
 }
@@ -207,14 +206,17 @@ interface ReaderDeps extends Pick<NodeDeps, "host" | "raft" | "splits" | "option
 }
 
 /**
- * Lets a follower hear of commits at once while readers wait at that follower. Without readers it costs
- * nothing. Each answer to the leader says whether readers wait, so the leader learns of new readers with the
- * next entry. If readers wait for entries that this node already holds, the node asks the leader for a read
- * index. That round tells the leader of the readers, and this node of the commit.
+ * Makes sure that a follower hears of commits immediately while readers are waiting there. Without readers,
+ * the leader saves that call.
+ *
+ * Every reply to the leader says whether the follower has readers. But suppose that the follower acknowledges
+ * an entry, and a reader arrives just afterwards. The reader would not see the entry until the next
+ * heartbeat. So the follower asks for a read index, which tells the leader about the reader, and the follower
+ * about the commit.
  */
 export class WaitingReaders {
   readonly #deps: ReaderDeps;
-  /** Whether live readers follow logs here. */
+  /** Whether this node has live readers. */
   #isFollowed = false;
   /** Whether the leader knows that readers wait here. */
   #isReported = false;
@@ -223,26 +225,26 @@ export class WaitingReaders {
     this.#deps = deps;
   }
 
-  /**
-   * Call this before consensus handles messages. The answers to them tell the leader whether readers wait.
-   */
+  /** Called before Raft handles messages, so that its replies tell the leader whether readers are waiting. */
   report(messages: readonly Message[]): void {
     const { raft, load, waiting, splits } = this.#deps;
-    // The nodes of a new shard will ask for the step `split` as soon as it is committed, and their logs are
-    // away until then.
+    // The nodes of a new shard count as readers. They pull the `split` step as soon as it commits, and the
+    // logs that move are unavailable until they have it.
     const isSplitting = splits.openAt(raft.state.lastIndex) !== null;
     const hasReaders = this.#isFollowed || isSplitting || load.readers.total > 0 || waiting.entries.size > 0;
     raft.expectCommits(hasReaders);
     if (messages.some(({ type }) => type === "AppendEntries")) this.#isReported = hasReaders;
   }
 
-  /** Call this whenever live readers may have come or gone. */
+  /** Called whenever live readers may have arrived or left. */
   followed(isFollowed: boolean): void {
     this.#isFollowed = isFollowed;
     this.review();
   }
 
-  /** Call this after each cycle. */
+  /**
+   * Asks for a read index if the leader doesn't know yet that readers are waiting. Called after each cycle.
+   */
   review(): void {
     const { raft, host, counters, options } = this.#deps;
     const { leader, id } = raft.state;
@@ -257,8 +259,7 @@ export class WaitingReaders {
     const { raft, waiting } = this.#deps;
     const { sleepState, lastIndex, commitIndex } = raft.state;
     if (sleepState !== null) return false;
-    return (
-      waiting.commits.size > 0 || (lastIndex > commitIndex && (this.#isFollowed || waiting.tails.size > 0))
-    );
+    const hasTailReaders = this.#isFollowed || waiting.tails.size > 0;
+    return waiting.commits.size > 0 || (lastIndex > commitIndex && hasTailReaders);
   }
 }

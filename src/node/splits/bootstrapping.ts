@@ -1,3 +1,12 @@
+// The new shard's side of a split (decision 25). Each new node pulls the old shard's committed rows up to the
+// `split` step. It is then initialized as a sleeping member in the next term, with the leader that the step
+// names, so no election is needed.
+//
+// Invariants:
+// - This is the only way for such a node to start. Until then, it neither votes nor serves requests.
+// - The result depends only on the old shard's log. Late, lost or duplicated calls can only delay it.
+// - A node that has been abandoned is never initialized.
+
 import { firstSlotsOf } from "../../core/log/slot.ts";
 import type { Identity, Origin } from "../../core/raft/configuration.ts";
 import { createEntry, isIntact } from "../../core/raft/messages.ts";
@@ -15,11 +24,11 @@ import { Load } from "../requests/load.ts";
 import type { Boot, Write } from "../storage/contract.ts";
 
 /**
- * A node that gets no calls checks its plan once in this many election timeouts. So it learns if the plan is
- * cancelled.
+ * A node that gets no calls still pulls at this interval, in election timeouts. That is how it finds out that
+ * its split was cancelled.
  */
 const CHECK_EVERY_TIMEOUTS = 10;
-/** The pause after a pull that brought nothing, as a share of the heartbeat interval. */
+/** The pause after an empty or failed pull, as a fraction of the heartbeat interval. */
 const RETRY_PAUSE = 1 / 10;
 /** How many indexes an abandoned node removes in one step. */
 const REMOVED_MAX = 2_000;
@@ -30,12 +39,7 @@ interface Wait {
   readonly end: () => void;
 }
 
-/**
- * A node of a new shard, before it is initialized (decision 25). It pulls the old shard's committed rows up
- * to the step `split`. Then it is initialized asleep, in the next term, with the leader that the step names.
- * This is the only way in which such a node starts: it never votes and answers nothing before. Late, lost or
- * doubled calls can delay the initialization, but don't change its result.
- */
+/** A node of a new shard that has not been initialized yet. */
 export class Bootstrapping {
   readonly #host: Host;
   readonly #options: NodeOptions;
@@ -49,7 +53,7 @@ export class Bootstrapping {
    * copies.
    */
   #sources: Origin["members"];
-  /** How many pulls have brought nothing. After each, the next source is asked. */
+  /** The number of empty or failed pulls. Each one moves on to the next source. */
   #misses = 0;
   /** How many sources in a row have said that they belong to no shard. */
   #unknownAnswers = 0;
@@ -59,7 +63,7 @@ export class Bootstrapping {
   /** `abandoned` is a durable promise never to be initialized. */
   state: Exclude<BootstrapAnswer["state"], "absent">;
 
-  /** `onInitialized` is called once the node's storage is that of a started node. */
+  /** `onInitialized` is called once the storage is ready to be loaded as a member's. */
   constructor(host: Host, options: NodeOptions, boot: Boot, origin: Origin, onInitialized: () => void) {
     this.#host = host;
     this.#options = options;
@@ -73,8 +77,8 @@ export class Bootstrapping {
   }
 
   /**
-   * Serves a call of the old shard's leader. Calls `done` once the node has what the call names, or after
-   * `timeoutMs`.
+   * Serves a call from the old shard's leader. Calls `done` once the node has the rows up to `index`, or
+   * after `timeoutMs`.
    */
   called({ members, index }: BootstrapRequest, timeoutMs: number, done: () => void): void {
     this.#sources = members;
@@ -83,8 +87,8 @@ export class Bootstrapping {
   }
 
   /**
-   * Calls `done` once: at the initialization, after `timeoutMs`, or as soon as the node can't be initialized.
-   * Meanwhile the node pulls.
+   * Pulls until the node has the rows up to `index`, is initialized or is abandoned, and then calls `done`.
+   * After `timeoutMs`, calls `done` regardless.
    */
   wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
     if (this.state !== "pulling") {
@@ -101,7 +105,7 @@ export class Bootstrapping {
     this.#pull();
   }
 
-  /** As `wait`, for a request. It does not wait if a member would have no room for it. */
+  /** Like `wait`, for a request. A member's load limits apply, so that waiting requests can't pile up. */
   hold(request: Request, timeoutMs: number, done: () => void): void {
     if (this.#load.refusal(request, 0) !== null) {
       done();
@@ -116,8 +120,8 @@ export class Bootstrapping {
   }
 
   alarm(): void {
-    // No leader calls. The members that the last one has named may all be lost, and an earlier one may know
-    // the way.
+    // The members that the last call listed may all be gone, and no leader may call again. Also try the
+    // original members, since one of them may know the current ones.
     this.#addSources(this.#origin.members);
     if (this.state === "abandoned" && this.upTo > 0) this.#removeRows(null);
     else this.#pull();
@@ -144,27 +148,29 @@ export class Bootstrapping {
       bytesMax,
       ...(source !== this.#sources[0] && { isSpare: true }),
     } as const;
-    // The first pull must see the step `split` if that is committed: see `Splits.pulled`.
+    // The first pull is linearizable. If this node was wiped after the `split` step, the source has to know
+    // of that step to turn it away (see `Splits.pulled`), and a lagging follower might not.
     const consistency = this.upTo === 0 ? "linearizable" : "local";
     const request: Request = { kind: "query", query, consistency, minIndex };
     this.#host.ask({ shard: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
-      const hasMore = this.#take(answer);
+      const hasMore = this.#handlePulled(answer);
       if (hasMore) this.#pull();
       else if (this.#waits.size > 0) this.#host.after(heartbeatMs * RETRY_PAUSE, () => this.#pull());
     });
   }
 
-  /** Stores a page. Returns whether the source has more. */
-  #take(answer: Answer | null): boolean {
+  /** Handles the answer to a pull. Returns whether to pull again immediately. */
+  #handlePulled(answer: Answer | null): boolean {
     if (this.state !== "pulling") return false;
     const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
-    // After a cancellation no leader calls any more, and all members that this node knows may be replaced.
+    // Keep up with the old shard's members. After a cancellation no leader calls, and all the members that
+    // this node knows might be replaced before it finds out.
     this.#addSources(answer?.voters ?? []);
     this.#unknownAnswers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
-    // A late call has set up this node after its cluster was erased. No split can rely on a node without
-    // rows.
+    // If no source belongs to a shard, a delayed call has set up this node after its cluster was erased.
+    // Giving up is safe as long as the node has no rows, because no split can depend on it yet.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
     if (isOrphan || page?.isOver) {
       this.#abandon();
@@ -182,13 +188,15 @@ export class Bootstrapping {
   }
 
   /**
-   * Every node of the shard is initialized with the same log, so all of it counts as committed. It ends with
-   * a no-op of the new term, as the log of any sleeping shard ends with an entry of its leader.
+   * Turns the copied rows into a member's storage. All new nodes start with the same log, so all of it counts
+   * as committed. A no-op is added because a sleeping shard's log always ends with an entry of its leader's
+   * term.
    */
   #initialize({ entries, upTo }: Pulled, leader: NodeId): void {
     const { storage } = this.#host;
     const lastTerm = entries.at(-1)?.term ?? 0;
-    const [index, term] = [toIndex(upTo + 1), lastTerm + 1];
+    const index = toIndex(upTo + 1);
+    const term = lastTerm + 1;
     storage.transaction(() => {
       storage.write({
         ...snapshotTo(upTo, entries, lastTerm),
@@ -199,7 +207,7 @@ export class Bootstrapping {
       storage.start();
     });
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
-    // Handlers must go on even if that leader is lost, and no request comes.
+    // Followers need an alarm too. If the first leader is lost and no request arrives, handlers would stall.
     else if (this.#host.handlers.declarations.length > 0)
       this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
     this.state = "initialized";
@@ -213,7 +221,7 @@ export class Bootstrapping {
     this.#endWaits();
   }
 
-  /** Removes the newest rows, in one write with `hardState`. Sets the alarm for the other rows. */
+  /** Removes the newest rows atomically with `hardState`, and sets the alarm to continue if any are left. */
   #removeRows(hardState: HardState | null): void {
     this.upTo = toIndex(Math.max(0, this.upTo - REMOVED_MAX));
     this.#host.storage.write({
@@ -230,8 +238,7 @@ export class Bootstrapping {
 }
 
 /**
- * The write that adds rows to a snapshot, which then ends at `index`. Its term counts only at the
- * initialization.
+ * A write that adds rows to the snapshot and extends it to `index`. The term matters only in the final write.
  */
 function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
   const snapshot = { metadata: { index, term, readableIndex: index }, rows };

@@ -1,3 +1,9 @@
+// Decides at the leader when to split its shard. Load or storage must stay above its threshold for `afterMs`,
+// and both halves of the slots must have a fair share of it. Splitting would not help a shard with a single
+// hot log, for example.
+//
+// Load is measured in writes rather than CPU time, because the clock in Workers stands still while code runs.
+
 import { holds, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import { NEVER } from "../../core/log/splits.ts";
 import type { Incarnation, LogView } from "../../core/log/view.ts";
@@ -12,13 +18,13 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | 
 
 /** The load must be over its threshold in this many windows in a row. */
 const WINDOWS = 6;
-/** After a split, the next one waits this many times `afterMs`. */
+/** The pause after a split, as a multiple of `afterMs`. */
 const COOL_DOWN = 3;
 /** A split helps only if each half has at least this share. */
 const SHARE_MIN = 0.25;
 /** If a split would not help, the logs are weighed again once the storage has grown by this factor. */
 const WEIGH_AGAIN_AT = 1.1;
-/** The most logs that are weighed at a time. */
+/** The maximum number of logs whose size is added up ("weighed") in one tick. */
 const WEIGHED_MAX = 500;
 
 /** Writes or bytes, in the lower and in the upper half of the slots. */
@@ -27,33 +33,28 @@ type Halves = [number, number];
 const isEven = ([lower, upper]: Halves): boolean => Math.min(lower, upper) > SHARE_MIN * (lower + upper);
 
 interface Hints {
-  /** Since when the storage is over its threshold, and its size when a split would not have helped. */
+  /** The values of `#largeSince` and `#unevenBytes`. */
   readonly large?: readonly [number, number];
 }
 
-/**
- * Decides at the leader when its shard needs a split: load or storage is over its threshold for minutes, and
- * both halves have a good part of it. The leader counts writes, because its clock stands still while it
- * works.
- */
 export class Growth implements BackgroundTask {
   readonly #deps: Deps;
   readonly #splitter: Splitter;
   readonly #limit: StorageLimit;
   /**
-   * The writes of the present window. They are told apart by their halves only if the window before was over
-   * the threshold.
+   * The writes in the current window. They are also counted per half, but only if the previous window was
+   * hot, meaning above the threshold.
    */
   #writes = 0;
   #halves: Halves = [0, 0];
-  /** When the present window began, on the clock of consensus. */
+  /** When the current window began, on Raft's clock. */
   #windowAt: number;
-  /** How many windows in a row were over the threshold, and how many of the last ones were even too. */
+  /** The number of consecutive hot windows, and how many of the latest ones were also evenly spread. */
   #hotWindows = 0;
   #evenWindows = 0;
-  /** Since when the storage is over its threshold, ms since the epoch; null: it is not. */
+  /** When the storage went above its threshold, on the wall clock. Null while it is below. */
   #largeSince: number | null;
-  /** The size of the storage when a split would not have helped; 0: the logs were not weighed. */
+  /** The size of the storage when its halves were last found too uneven to split, or 0 if they were not. */
   #unevenBytes: number;
   #weighing: { readonly halves: Halves; after: string | null } | null = null;
 
@@ -75,10 +76,7 @@ export class Growth implements BackgroundTask {
     return this.#weighing !== null;
   }
 
-  /**
-   * Why a shard that is over a threshold does not split. Null: it is not over a threshold, or a split is on
-   * its way.
-   */
+  /** Why an overloaded shard is not splitting. Null if it is not overloaded, or if a split is coming. */
   get overload(): Overload | null {
     const { role, sleepState } = this.#deps.raft.state;
     const isHot = this.#hotWindows >= WINDOWS && sleepState === null;
@@ -91,7 +89,7 @@ export class Growth implements BackgroundTask {
   }
 
   /**
-   * Counts writes to a log. `read` gives its incarnation, and is called only while the load is over its
+   * Counts writes to a log. `read` looks up the log, and is only called while the load is above the
    * threshold.
    */
   wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void {
@@ -102,8 +100,7 @@ export class Growth implements BackgroundTask {
 
   tick(): void {
     if (!this.#shouldSplit() || typeof this.#splitter.plan() !== "string") return;
-    // The split was refused. The times over a threshold start anew, so that the next attempt does not come at
-    // once.
+    // The split was refused. Restart both measurements, so that it is not retried on every tick.
     this.#evenWindows = Math.min(1, this.#evenWindows);
     this.#largeSince = null;
   }
@@ -117,12 +114,12 @@ export class Growth implements BackgroundTask {
       raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.highWaterMark / 2;
     this.#largeSince = isOverHalf ? (this.#largeSince ?? host.now()) : null;
     if (!isOverHalf) this.#unevenBytes = 0;
-    // Each attempt is billed. So the pause doubles with each further split in a row that was cancelled.
+    // Every attempt copies rows, which is billed. So the pause doubles with each consecutive cancellation.
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
-    const restMs = COOL_DOWN * afterMs * 2 ** Math.max(0, cancelled - 1);
-    const isResting = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < restMs);
-    const mayBegin = !isResting && maySplit(this.#slots, shardsMax);
+    const coolDownMs = COOL_DOWN * afterMs * 2 ** Math.max(0, cancelled - 1);
+    const isCoolingDown = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < coolDownMs);
+    const mayBegin = !isCoolingDown && maySplit(this.#slots, shardsMax);
     const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * WEIGH_AGAIN_AT;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
     return mayBegin && (this.#evenWindows >= WINDOWS || (isUnweighed && this.#weigh()));
@@ -157,7 +154,7 @@ export class Growth implements BackgroundTask {
     this.#windowAt = now;
   }
 
-  /** Weighs some more logs. True: all are weighed, and a split would help. */
+  /** Weighs the next page of logs. Returns true once all have been weighed and a split would help. */
   #weigh(): boolean {
     const { raft, storage } = this.#deps;
     const upTo = raft.state.lastIndex;

@@ -1,3 +1,10 @@
+// Tracks the splits in a node's log, which determine the slots that its shard owns at each index (decision
+// 25). It also serves the rows that the nodes of a new shard pull.
+//
+// Each step of a split is an entry: `planned`, `split`, `released` and `cleared`, or `cancelled` instead of
+// `split`. The slots change owner exactly at the `split` step, and never come back once it has committed. A
+// shard that was split off also has its ancestors' earlier splits in its log.
+
 import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../../core/log/slot.ts";
 import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../../core/log/splits.ts";
@@ -10,23 +17,18 @@ import type { Pulled, PullQuery, Request } from "../../protocol/transport/reques
 import type { Storage } from "../storage/contract.ts";
 import { toLogEntry } from "../storage/row.ts";
 
-/** The most rows of one pulled page. */
+/** The maximum number of rows in the answer to a pull. */
 const PULLED_ROWS_MAX = 2_000;
 
 /** The system logs whose metadata entries a new shard inherits. */
 const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG];
 
-/**
- * The splits in a node's log, and so the slots of its shard at each index (decision 25). A shard that was
- * split off also has the earlier splits of its ancestors. They are kept in memory, because every request
- * needs them.
- */
 export class Splits {
   readonly #raft: Raft;
   readonly #storage: Storage;
   /** The slots that the shard would have without any split. */
   readonly #first: Slots;
-  /** Null: they must be read again. */
+  /** The splits are cached because every request needs them. Null if they have to be read again. */
   #known: readonly Split[] | null = null;
 
   constructor(identity: Identity, raft: Raft, storage: Storage) {
@@ -35,13 +37,13 @@ export class Splits {
     this.#first = firstSlotsOf(identity);
   }
 
-  /** All splits, with their uncommitted steps too. */
+  /** All splits, including their uncommitted steps. */
   get all(): readonly Split[] {
     this.#known ??= splitsIn(this.#storage.steps());
     return this.#known;
   }
 
-  /** Called with each write. */
+  /** Invalidates the cache if a write adds a step, or may have truncated one. */
   written({ truncateFrom, snapshot, append }: Persist): void {
     const hasStep = ({ kind, data }: Entry): boolean => kind === "command" && isStep(data);
     const mayBeLost = truncateFrom !== null && this.#known?.length !== 0;
@@ -62,8 +64,8 @@ export class Splits {
   }
 
   /**
-   * The last index that is known to be committed. A node that has started again may know no commit, but a
-   * release proves one.
+   * The last index known to be committed. A restarted node may have forgotten its commit index, but a
+   * `released` step proves that the `split` step before it has committed.
    */
   get committedTo(): Index {
     let index = this.#raft.state.commitIndex;
@@ -72,7 +74,7 @@ export class Splits {
     return index;
   }
 
-  /** What Workers learn of the splits. Only committed steps count. */
+  /** The splits that are reported to Workers. A Worker never unlearns one, so they must be committed. */
   get splitPoints(): readonly SplitPoint[] {
     const { committedTo } = this;
     return this.all.flatMap(({ at, regions, steps }) => (steps.split <= committedTo ? { at, regions } : []));
@@ -85,7 +87,7 @@ export class Splits {
     return this.all.findLast(isOpen) ?? null;
   }
 
-  /** The split after which this shard still holds logs of the other shard, and may delete them. */
+  /** The split, if any, that has left logs of the other shard here which can now be deleted. */
   get uncleared(): Split | null {
     const isDue = ({ at, steps }: Split): boolean =>
       steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
@@ -98,19 +100,22 @@ export class Splits {
     return !isWhole(slots) && isForeign(request, slots);
   }
 
-  /** The next committed rows for a node of a new shard, up to the step `split` at most. */
+  /** Returns the next committed rows for a node of a new shard, never going past the `split` step. */
   pulled({ at, after, bytesMax, isSpare }: PullQuery, upTo: Index): Pulled {
     const split = this.openAt(upTo);
     const nothing = { kind: "pulled", entries: [], upTo: after, leader: null } as const;
-    // A node that lacks the plan proves no end.
+    // `isOver` makes the new node give up for good. A member that has never seen the plan may just be
+    // lagging, so it must not say that.
     if (split?.at !== at) return { ...nothing, isOver: this.all.some((one) => one.at === at) };
-    // Every new node had rows before the step `split`. So this one has lost its storage, and may have voted
-    // before that.
+    // Every new node had rows before the `split` step, so one that starts from zero afterwards has lost its
+    // storage. It may already have voted in the new shard, and could vote twice if it were initialized again.
     if (after === 0 && split.steps.split <= upTo) return { ...nothing, isOver: true };
     const end = toIndex(Math.min(upTo, split.steps.split));
+    // A spare source is one that the new node was not assigned to copy. A follower only steps in after the
+    // `split` step, when the logs are unavailable, because its copy may lack a row and should not spread.
     const mayGive = !isSpare || this.#raft.state.role.name === "leader" || split.steps.split <= upTo;
     if (after >= end || !mayGive) return { ...nothing, isOver: false };
-    // The new node can't tell that a step is missing.
+    // Verify the checksum of the steps, which throws if one is missing. The new node could not detect that.
     this.#storage.steps();
     const rows = this.#storage.rows(toIndex(after + 1), end, bytesMax, PULLED_ROWS_MAX);
     const reached = rows.at(-1)?.index ?? end;
@@ -121,15 +126,16 @@ export class Splits {
   }
 
   /**
-   * Which rows a new shard with these slots needs. It gets the states of all logs. A name may belong to one
-   * half while its newest incarnation is a fork in the other half, and only the states show that.
+   * Returns a filter for the rows that a new shard needs: the records of its own logs, but the states of all
+   * logs. A fork lives in its source's slot, even if its name hashes to the other shard. That shard needs the
+   * fork's state to redirect requests for the name.
    */
   #isNeededIn(slots: Slots, upTo: Index): (row: Entry) => boolean {
     const view = this.#storage.view(upTo);
     const known = new Map<LogId, boolean>();
     const moves = (log: LogId): boolean => {
       const incarnation = view.incarnationOf(log);
-      // A row too many does no harm: the new shard clears it.
+      // When in doubt, send the row. The new shard clears what it doesn't own.
       if (incarnation === null) return true;
       return systemLogs.includes(incarnation.name)
         ? inherited.includes(incarnation.name)
@@ -154,7 +160,7 @@ function slotsIn(request: Request): readonly number[] {
   const slotOfLog = (name: string) => (systemLogs.includes(name) ? [] : (request.slot ?? slotOf(name)));
   if (request.kind === "query") return "name" in request.query ? [slotOfLog(request.query.name)].flat() : [];
   if (request.kind !== "command" && request.kind !== "commands") return [];
-  // An alias belongs to the shard of the name that it is for.
+  // An alias is stored in the shard that its name hashes to.
   return (request.kind === "command" ? [request.command] : request.commands).flatMap((command) =>
     command.kind === "metadata" && command.name === ALIASES_LOG
       ? slotOf(command.key)

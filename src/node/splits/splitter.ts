@@ -1,3 +1,13 @@
+// The leader's side of a split (decision 25). The leader writes these steps to its log:
+//
+// 1. `planned`: the new shard's nodes start to copy rows, while this shard still serves everything.
+// 2. `split`: they have caught up, and own the upper half of the slots from this entry on.
+// 3. `released`: each of them has been initialized or replaced, so none needs this shard's rows any more.
+// 4. `cleared`: the logs that belong to the other shard have been deleted here.
+//
+// A split can be `cancelled` only before the `split` step. The steps in the log say what is left to do, so a
+// new leader can continue without anything that this one had in memory.
+
 import { decide } from "../../core/log/decide.ts";
 import { deletion } from "../../core/log/decision.ts";
 import { SHARDS_LOG } from "../../core/log/limits.ts";
@@ -19,42 +29,44 @@ type Deps = Pick<
   "host" | "raft" | "storage" | "splits" | "identity" | "options" | "propose" | "enter" | "now"
 >;
 
-/** The most logs that one step of the clearing looks at. */
+/** The maximum number of logs that one round of clearing examines. */
 const CLEARED_MAX = 100;
 
-/** What the leader knows of a node of the new shard. Times are on the clock of consensus. */
+/** What the leader knows about a node of the new shard. Times are on Raft's clock. */
 interface Target {
   readonly id: NodeId;
   isCalling: boolean;
-  /** Its last answer. Null: the last call got none, or no call has ended yet. */
+  /** The answer to the last call. Null if that call failed, or if none has finished yet. */
   answer: BootstrapAnswer | null;
-  /** When the last call began that the node answered with all rows up to that call. */
+  /** The start of the latest call in which the node caught up with the commit index. */
   readyAt: number;
-  /** The most rows that it has reported, and when it first reported them. */
+  /** The highest index that the node has reported, and when it first did so. */
   upTo: number;
-  movedAt: number;
+  progressedAt: number;
 }
 
 function newTarget(id: NodeId, now: number): Target {
-  return { id, isCalling: false, answer: null, readyAt: Number.NEGATIVE_INFINITY, upTo: 0, movedAt: now };
+  return {
+    id,
+    isCalling: false,
+    answer: null,
+    readyAt: Number.NEGATIVE_INFINITY,
+    upTo: 0,
+    progressedAt: now,
+  };
 }
 
 const hasEnded = ({ answer }: Target): boolean => answer !== null && answer.state !== "pulling";
 
-/**
- * The leader's part of a split (decision 25). It writes the steps, calls the nodes of the new shard, and at
- * last deletes the logs of the other shard. It keeps nothing that the next leader needs: the steps in the log
- * say what is left to do.
- */
 export class Splitter implements BackgroundTask {
   readonly #deps: Deps;
-  /** The term, the split and the step that the fields below are for. */
+  /** Identifies the term, split and step that the fields below apply to. */
   #stage = "";
   #targets: readonly Target[] = [];
-  /** The members that the new shard has added since its initialization, as far as answers have named them. */
+  /** The members that the new shard has added since its initialization, according to its nodes' answers. */
   #added: Target[] = [];
   #beganAt = 0;
-  /** The last name that the clearing has looked at, and the entry that its next step waits for. */
+  /** The last name that clearing has examined, and the index that must commit before its next round. */
   #clearedTo: string | null = null;
   #clearedIndex = 0;
 
@@ -89,8 +101,7 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Lets a leader that is awake plan a split. Returns the first slot of the new shard, or why nothing was
-   * planned.
+   * Plans a split. The node must be awake. Returns the new shard's first slot, or the reason for refusing.
    */
   plan(): number | SplitRefusal | "not-leader" {
     const { raft, splits } = this.#deps;
@@ -102,28 +113,25 @@ export class Splitter implements BackgroundTask {
     if (isJoint(configuration) || configuration.learners.length > 0) return "change-in-progress";
     if ([...role.peers.values()].some(({ isAbsent, fault }) => isAbsent || fault !== null))
       return "members-silent";
-    // The nodes of a cancelled split are abandoned for good, so the next attempt takes the next slot, and
-    // with it another name.
+    // A shard is named after its first slot, and the nodes of a cancelled split are abandoned for good. So a
+    // new attempt moves up by one slot to get fresh objects.
     let at = middleOf(slots);
     while (splits.all.some((split) => split.at === at)) at += 1;
     if (at >= slots.until) return "too-many-shards";
     const { voters } = configuration;
     const regions = voters.map((id) => configuration.regions[id] ?? "");
-    const isTaken =
-      this.#carryOut(createCommand(SHARDS_LOG)) &&
-      this.#write(at, "planned", encodePlan({ regions, voters }));
-    return isTaken ? at : "not-leader";
+    const isProposed =
+      this.#execute(createCommand(SHARDS_LOG)) && this.#write(at, "planned", encodePlan({ regions, voters }));
+    return isProposed ? at : "not-leader";
   }
 
-  /**
-   * Lets a leader that is awake cancel a split, unless its log has the step `split`. From that step on, a
-   * split only goes forward.
-   */
+  /** Cancels a split, unless the `split` step is already in the log. The node must be awake. */
   cancel(at: number): number | SplitRefusal | "not-leader" {
     const { raft, splits } = this.#deps;
     const { role, commitIndex } = raft.state;
-    // Otherwise an earlier leader's step `split` may still be committed, and this node's log would deny it to
-    // a salvage.
+    // Until an entry of this term has committed, an earlier leader's `split` step may survive on another node
+    // and still commit. If a salvage then had only this node, it would see `cancelled` and miss the new
+    // shard.
     if (role.name !== "leader" || commitIndex < role.termStart) return "not-leader";
     if (splits.all.some((split) => split.at === at && split.steps.cancelled !== NEVER)) return at;
     const split = this.#open;
@@ -132,13 +140,13 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Called in each cycle. Only an alarm repeats calls: any other event would make the chain of calls deeper
-   * each time.
+   * Drives the split forward. Called in each cycle, but calls to the new nodes are only repeated on an alarm.
+   * If each answer triggered the next call, the chain of calls would reach Cloudflare's depth limit.
    */
   review(isAlarm: boolean): void {
     const { raft, splits, now } = this.#deps;
     const { role, sleepState, commitIndex } = raft.state;
-    // A shard that was initialized asleep has logs to clear. Its alarm wakes it for that.
+    // A new shard starts asleep but has logs to clear, so its alarm is allowed to wake it.
     if (role.name !== "leader" || (sleepState !== null && !isAlarm) || !this.isBusy) return;
     raft.wake(now());
     if (sleepState !== null) return;
@@ -155,7 +163,7 @@ export class Splitter implements BackgroundTask {
     return `${this.#deps.raft.state.currentTerm} ${split.at} ${Object.values(split.steps)}`;
   }
 
-  /** Forgets what was known for an earlier term or step. False: it is still the same one. */
+  /** Resets the in-memory progress if the term or the step has changed, and returns whether it has. */
   #begin(split: Split): boolean {
     if (this.#stage === this.#stageOf(split)) return false;
     const now = this.#deps.now();
@@ -180,25 +188,26 @@ export class Splitter implements BackgroundTask {
     const targets = this.#targets;
     if (split.steps.split !== NEVER)
       return targets.every((target) => this.#isBootstrapped(target)) ? "released" : null;
-    // The leader's copy must lead first, because a follower's copy may lack a row unnoticed. No new node
-    // copies a member that was added.
+    // A follower may have lost a row without noticing, so the new shard's first leader has to be the node
+    // that copies this leader. If this leader joined after the plan was made, there is no such node.
     if (!split.voters.includes(this.#deps.raft.state.id)) return "cancelled";
-    // A faulty member is replaced only after the split, and it may never hold the plan.
+    // The split would wait for a faulty member to store the plan, while its replacement waits for the split.
     if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
-    // A salvage finds the new shard through any one member. So each must hold the plan, and no earlier
-    // leader's step `cancelled`. An entry of this term has replaced any such step.
+    // A salvage must be able to find the new shard through any one surviving member. So each member must hold
+    // the plan, and must not hold an earlier leader's uncommitted `cancelled` step. Storing an entry of this
+    // term has truncated any such step.
     const needed = Math.max(split.steps.planned, termStart);
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
     if (isKnown && targets.every((target) => this.#isReady(target))) return "split";
-    // A node that has all rows gets no more while the shard is idle, but it is not stuck.
+    // In an idle shard, a node that has caught up gets no new rows. So being ready counts as progress too.
     const times = isKnown
-      ? targets.map(({ movedAt, readyAt }) => Math.max(movedAt, readyAt))
+      ? targets.map(({ progressedAt, readyAt }) => Math.max(progressedAt, readyAt))
       : [this.#beganAt];
     const isStuck = this.#deps.now() - Math.min(...times) > this.#deps.options.split.afterMs;
     return isStuck || targets.some(hasEnded) ? "cancelled" : null;
   }
 
-  /** Whether a node lacks only the newest rows, so that the slots will be away only for a moment. */
+  /** Whether a node has caught up recently, so that the logs that move will be unavailable only briefly. */
   #isReady({ readyAt }: Target): boolean {
     return this.#deps.now() - readyAt < this.#deps.options.electionTimeoutMs;
   }
@@ -209,7 +218,7 @@ export class Splitter implements BackgroundTask {
     return isReplaced || answer?.state === "initialized";
   }
 
-  /** The members of the new shard: one list for each node whose last answer has named them. */
+  /** The members of the new shard, with one list from each node that has reported them. */
   get #members(): readonly (readonly NodeId[])[] {
     return [...this.#targets, ...this.#added].flatMap(({ answer }) =>
       answer?.members ? [answer.members] : [],
@@ -217,9 +226,9 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * The nodes to call. A removed node knows only the members up to its removal, so maybe only an added one
-   * knows that a first node was replaced. Only a call before the step `split` sets up a node, so added ones
-   * are called only after it.
+   * The nodes to call, including members that the new shard has added. A removed node stops hearing of
+   * membership changes, so an added member may be the only one to know that an original node was replaced.
+   * Added members are called only after the `split` step, when a call can no longer set up an empty node.
    */
   #toCall({ steps, regions }: Split): readonly Target[] {
     if (steps.split === NEVER) return this.#targets;
@@ -240,18 +249,16 @@ export class Splitter implements BackgroundTask {
       enter(() => {
         target.isCalling = false;
         target.answer = answer?.kind === "bootstrap" ? answer : null;
-        if (
-          target.answer?.state === "initialized" &&
-          this.#targets.some((one) => hasEnded(one) && !this.#isBootstrapped(one))
-        )
-          // The new shard must replace a node that will never be initialized. If that is its first leader,
-          // nothing else wakes it.
+        const hasLostNode = this.#targets.some((one) => hasEnded(one) && !this.#isBootstrapped(one));
+        if (target.answer?.state === "initialized" && hasLostNode)
+          // Wake the new shard, so that it replaces the node that will never be initialized. If that node was
+          // meant to be its first leader, nothing else would wake it.
           host.ask({ shard, id, region }, { kind: "read-index" }, options.electionTimeoutMs, () => {});
         const upTo = target.answer?.state === "pulling" ? target.answer.upTo : 0;
         if (upTo >= request.index) target.readyAt = calledAt;
         if (upTo <= target.upTo) return;
         target.upTo = upTo;
-        target.movedAt = now();
+        target.progressedAt = now();
       }),
     );
   }
@@ -262,7 +269,8 @@ export class Splitter implements BackgroundTask {
     const { configuration, commitIndex, id: leader } = this.#deps.raft.state;
     const own = bootstrapIdentity(shardNameAt(clusterNameOf(shard), at), id, regions);
     const isSplit = steps.split !== NEVER;
-    // No checksum shows that a member has lost a row. So no follower is copied twice.
+    // Each new node copies a different member, or the leader if that member is gone. A follower can lose a
+    // row without any checksum showing it. If two new nodes copied it, one bad copy would become a majority.
     const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
     const members = votersIn(configuration).toSorted(
       (a, b) => Number(b.id === source) - Number(a.id === source),
@@ -273,15 +281,16 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Deletes some logs of the other shard. Compaction then removes their rows. The row of each deletion stays,
-   * and leads requests for its name to the log's slot.
+   * Deletes the next few logs that belong to the other shard, and compaction later removes their rows. The
+   * row of each deletion stays, and redirects requests for that name to the log's slot.
    */
   #clear({ at }: Split): void {
     const { raft, storage, splits, host, enter, propose } = this.#deps;
     const { lastIndex: upTo, commitIndex } = raft.state;
     if (commitIndex < this.#clearedIndex) return;
     const names = storage.names({ prefix: "", after: this.#clearedTo, limit: CLEARED_MAX, upTo });
-    const [view, slots] = [storage.view(upTo), splits.slotsAt(upTo)];
+    const view = storage.view(upTo);
+    const slots = splits.slotsAt(upTo);
     for (const head of storage.heads(names, upTo)) {
       if (holds(slots, head.incarnation)) continue;
       const entry = deletion({ ...head, view, now: host.now() });
@@ -296,13 +305,14 @@ export class Splitter implements BackgroundTask {
 
   #write(at: number, step: SplitStep, value = encodeStep()): boolean {
     const key = stepKey(at, step);
-    return this.#carryOut({ kind: "metadata", name: SHARDS_LOG, key, value, expectedVersion: 0 });
+    return this.#execute({ kind: "metadata", name: SHARDS_LOG, key, value, expectedVersion: 0 });
   }
 
-  /** Proposes the entry of a command, if it needs one. False: the leader accepts no more. */
-  #carryOut(command: Command): boolean {
+  /** Proposes a command's entry, if it needs one. Returns false if Raft accepts no entry right now. */
+  #execute(command: Command): boolean {
     const { raft, storage, host, propose } = this.#deps;
-    // If a damaged column hides a step, the decision would write that step again.
+    // Verify the checksum of the steps first. If a damaged column hid a step, it would be written a second
+    // time.
     storage.steps();
     const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
     if (decision.kind === "answer") return true;

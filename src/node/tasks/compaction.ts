@@ -1,3 +1,11 @@
+// Log compaction and garbage collection, which each node runs independently.
+//
+// Records stay in the rows of their Raft entries, so compaction copies nothing. It advances the snapshot
+// index, and garbage collection then removes the obsolete rows up to that index, a few in each cycle. A
+// bounded number of trailing entries is left uncompacted, so that a slow follower can catch up without a
+// snapshot. They are compacted early if that frees space: after a trim or a deletion, or once a lot of state
+// and metadata has been overwritten.
+
 import type { Persist } from "../../core/raft/ready.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
@@ -6,20 +14,15 @@ import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "write" | "enter" | "now">;
 
-/** How often a node checks for entries that call for compaction, ms. */
+/** How often a node looks for entries that have made rows obsolete. */
 const CHECK_EVERY_MS = 10_000;
 
 /**
- * The pause between two removals of obsolete rows if nothing else happens, as a share of the heartbeat
+ * The pause between two rounds of garbage collection on an idle node, as a fraction of the heartbeat
  * interval.
  */
 const REMOVAL_PAUSE = 1 / 50;
 
-/**
- * Compacts a node's log, independently of other nodes, and removes some obsolete rows in each cycle. It keeps
- * a bounded number of trailing entries for slow followers, unless they have trimmed or deleted records, or
- * have replaced many bytes of states and metadata.
- */
 export class Compaction implements BackgroundTask {
   readonly #deps: Deps;
   readonly #limit: StorageLimit;
@@ -29,7 +32,7 @@ export class Compaction implements BackgroundTask {
   /** The last entry that made rows obsolete, as of the last check. */
   #freeing = toIndex(0);
   #checkAt = 0;
-  /** Whether a timer waits for the next removal of obsolete rows. */
+  /** Whether a timer is set for the next round of garbage collection. */
   #isRemoving = false;
 
   constructor(deps: Deps, limit: StorageLimit) {
@@ -47,14 +50,14 @@ export class Compaction implements BackgroundTask {
     const { raft, write } = this.#deps;
     this.check(isLast);
     if (this.#freeing !== raft.state.lastIndex) return;
-    // The rows that the last entry made obsolete can be removed only after another entry is appended.
+    // The last entry is never compacted. If it is a trim and nothing follows, its space would never be freed.
     raft.appendNoop();
     write();
   }
 
   /**
-   * Checks for obsolete rows, at intervals or `atOnce`. If the storage is almost full, no entries are kept
-   * for slow followers.
+   * Looks for obsolete rows if a check is due or `atOnce` is set. When the storage is almost full, no
+   * trailing entries are kept for slow followers.
    */
   check(atOnce: boolean): void {
     const now = this.#deps.now();
@@ -63,7 +66,7 @@ export class Compaction implements BackgroundTask {
     const isDue = now >= this.#checkAt || atOnce || isShort;
     if (sleepState !== null || !isDue) return;
     this.#checkAt = now + CHECK_EVERY_MS;
-    // After half of a snapshot, obsolete rows stay until the snapshot index reaches `readableIndex`.
+    // After a partial snapshot, garbage collection is blocked until compaction reaches `readableIndex`.
     const freeing = Math.max(
       snapshot.readableIndex,
       this.#deps.storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
@@ -72,8 +75,8 @@ export class Compaction implements BackgroundTask {
   }
 
   /**
-   * Lets consensus compact the entries before the trailing ones. Call `Raft.ready` afterwards. Most calls do
-   * nothing, and cost little.
+   * Compacts everything before the trailing entries. The caller must take Raft's `Ready` afterwards. Most
+   * calls have nothing to do and are cheap.
    */
   advance(): void {
     const { snapshot, commitIndex } = this.#deps.raft.state;
@@ -84,11 +87,13 @@ export class Compaction implements BackgroundTask {
   }
 
   /**
-   * How far to compact if the log is committed up to `commitIndex`: up to the last entry that made rows
-   * obsolete. Also, trailing entries that have grown to twice their limit, in number or in bytes, are cut
-   * back to the limit. One committed entry always stays, however large, because a restarted node learns from
-   * it what is committed. Until a split is released, its new nodes must find the rows as they were at the
-   * step `split`, so nothing after that step is compacted.
+   * The index to compact up to, given a commit index. Compaction covers the last entry that made rows
+   * obsolete. It also cuts the trailing entries back to their limit once they reach twice that, in number or
+   * in bytes. Two rules hold it back:
+   *
+   * - One committed entry always stays, however large. A restarted node learns from it what is committed.
+   * - Nothing after a `split` step is compacted until the split is released. The new nodes copy the rows as
+   *   of that step, and would miss any that a later entry has made obsolete.
    */
   #trailingStart(commitIndex: Index): Index {
     const { snapshot } = this.#deps.raft.state;
@@ -106,7 +111,7 @@ export class Compaction implements BackgroundTask {
     return !this.isClean || this.#trailingStart(lastIndex) > snapshot.index;
   }
 
-  /** Removes some obsolete rows. False: there were none. */
+  /** Removes a bounded number of obsolete rows. Returns false if there was nothing to do. */
   collectGarbage(): boolean {
     if (this.isClean) return false;
     const { index } = this.#deps.raft.state.snapshot;
@@ -116,7 +121,10 @@ export class Compaction implements BackgroundTask {
     return true;
   }
 
-  /** Frees space even if nothing else happens. If the timer is lost, the next event continues the removal. */
+  /**
+   * Schedules a cycle, so that an idle node keeps freeing space. If the timer is lost, the next event
+   * resumes.
+   */
   #removeMoreSoon(): void {
     const { host, options, enter } = this.#deps;
     this.#isRemoving = true;
@@ -127,9 +135,8 @@ export class Compaction implements BackgroundTask {
   }
 
   /**
-   * Whether no obsolete rows are left up to the snapshot index. A node with an incomplete snapshot can't tell
-   * which rows are obsolete: the missing rows may keep other rows alive, as a fork keeps the rows of its
-   * source.
+   * Whether garbage collection has nothing to do. It must not run during a partial snapshot: the node may
+   * have received the deletion of a log, but not yet the state of a fork that still needs the log's records.
    */
   get isClean(): boolean {
     const { index, readableIndex } = this.#deps.raft.state.snapshot;
@@ -141,13 +148,13 @@ export class Compaction implements BackgroundTask {
 const PARTS = 8;
 
 /**
- * The size of the entries at the end of the log, bytes. Counts only entries that this instance of the object
- * has written. That is enough to bound the garbage between two checks: the first check of an instance finds
- * all earlier garbage in the rows.
+ * Tracks the size of the entries at the end of the log. It only sees what this instance of the object has
+ * written. That is enough to bound the garbage between two checks, because an instance's first check finds
+ * all older garbage in the rows.
  */
 export class TrailingEntries {
   readonly #partBytes: number;
-  /** The last entry and the bytes of each whole part, oldest first. */
+  /** The last index and the size of each completed part, oldest first. */
   #checkpoints: { readonly index: Index; readonly bytes: number }[] = [];
   #open = 0;
 
@@ -155,7 +162,7 @@ export class TrailingEntries {
     this.#partBytes = bytesMax / PARTS;
   }
 
-  /** Bytes in whole parts. */
+  /** The total size of the completed parts. */
   get bytes(): number {
     return this.#checkpoints.reduce((sum, { bytes }) => sum + bytes, 0);
   }
@@ -170,7 +177,7 @@ export class TrailingEntries {
     }
   }
 
-  /** The last entry before the newest `bytesMax` bytes; 0 if there are fewer. */
+  /** The last index before the newest `bytesMax` bytes, or 0 if the entries are smaller than that. */
   before(bytesMax: number): Index {
     let bytes = 0;
     const at = this.#checkpoints.findLastIndex((checkpoint) => {

@@ -2,37 +2,37 @@ import { type Incarnation, presentIncarnation } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
-/** How many logs are checked in turn in one step. */
+/** How many logs a step normally checks. */
 const LOGS_MAX = 100;
-/** How many logs are checked in turn in the first step after a sleep. */
+/** How many logs the first step after a sleep checks, in addition to those that have changed. */
 const LOGS_AFTER_SLEEP = 8;
 
 interface ScanStep {
   /** Logs that are checked out of turn, because they have changed. */
   readonly changed: readonly Incarnation[];
-  /** How many logs are checked in turn. */
+  /** How many logs to check next in round-robin order. */
   readonly limit: number;
 }
 
 /**
- * A leader goes through all logs in turn, a few in each step. This decides how many logs a step checks. Rows
- * read are billed, and most wakes are for one request. So the first step after a sleep takes only the logs
- * that have changed since the last step, and a few others.
+ * Paces a task that visits all logs round-robin, a few in each step. Every row read is billed, and a shard
+ * usually wakes up for a single request. So the first step after a sleep checks only the logs that have
+ * changed since the previous step, plus a few others.
  */
 export class LogScan {
   readonly #storage: Storage;
-  /** The end of the log at the last step; null: there was none. */
+  /** The last index of the Raft log at the previous step, or null before the first step. */
   #scannedTo: Index | null;
   #hasSlept: boolean;
 
-  /** `scannedTo`: what `sleep` returned in an earlier instance. */
+  /** `scannedTo` is the value that `sleep` returned in an earlier instance. */
   constructor(storage: Storage, scannedTo: Index | null = null) {
     this.#storage = storage;
     this.#scannedTo = scannedTo;
     this.#hasSlept = scannedTo !== null;
   }
 
-  /** The hint of a leader that falls asleep. */
+  /** Called when the leader falls asleep. Returns the position to store as a hint. */
   sleep(): Index | null {
     this.#hasSlept = true;
     return this.#scannedTo;

@@ -1,3 +1,7 @@
+// Moves leadership close to the writers. If a clear majority of the appends keeps coming from near another
+// member, the leader hands over to that member. This affects only latency, so the counts are kept in memory
+// and start over in each term.
+
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { NodeId, Options } from "../../core/raft/types.ts";
@@ -6,19 +10,17 @@ import type { Host, NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 import { Writers } from "./writers.ts";
 
-/** The most entries that a successor may lack. A leadership transfer waits while it catches up. */
+/**
+ * How many entries a successor may lag behind. The leader accepts no writes while the successor catches up.
+ */
 const LAG_MAX = 64;
 
 type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
 
-/**
- * Moves leadership to the writers: to the member that is nearest to a clear and lasting majority of the
- * appends.
- */
 export class Placement implements BackgroundTask {
   readonly #deps: Deps;
   #writers: Writers;
-  /** The term that `#writers` counts in. */
+  /** The term that the counts in `#writers` belong to. */
   #term: number;
   /** The last leadership transfer that this node began since its object started. */
   lastTransfer: LeadershipTransfer | null = null;
@@ -30,14 +32,14 @@ export class Placement implements BackgroundTask {
   }
 
   /**
-   * Counts an append that the leader has accepted. `near` is the member nearest to its client; null: not
-   * known. A removed member does not count.
+   * Counts an append that the leader has accepted. `near` is the member nearest to the client, if known. The
+   * append is ignored if that member has been removed.
    */
   appended(near: NodeId | null, now: number): void {
     const { id, configuration } = this.#deps.raft.state;
     if (near !== null && !isMember(configuration, near)) return;
     const { regions } = configuration;
-    // Another member in the leader's own region is not nearer.
+    // Nothing is gained by handing over to another member in the leader's own region.
     const isHere = near === null || regions[near] === regions[id];
     this.#ofTerm(now).appended(isHere ? id : near, now);
   }
@@ -49,18 +51,18 @@ export class Placement implements BackgroundTask {
     const to = this.#ofTerm(now).winner(now);
     if (!this.#deps.options.followWriters || to === null || !this.#isReady(to, now)) return;
     if (this.transfer(to, "writers") !== "begun") return;
-    // If the leadership transfer fails, it is not tried again at once.
+    // Start counting again, so that a failed transfer is not retried immediately.
     this.#writers = new Writers(this.#deps.options.writers, now);
   }
 
-  /** Begins a transfer. Whether leadership moves shows in the state of consensus. */
+  /** Starts a leadership transfer, which may still fail later, and records it for the status. */
   transfer(to: NodeId, cause: LeadershipTransfer["cause"]): ReturnType<Raft["transfer"]> {
     const begun = this.#deps.raft.transfer(to, this.#deps.now());
     if (begun === "begun") this.lastTransfer = { to, cause, at: this.#deps.host.now() };
     return begun;
   }
 
-  /** The share of a member in the appends of the leader's last window, 0 to 1. */
+  /** The fraction of the last window's appends that came from near this member. */
   shareOf(id: NodeId): number {
     return this.#deps.raft.state.currentTerm === this.#term ? this.#writers.shareOf(id) : 0;
   }

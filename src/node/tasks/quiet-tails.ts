@@ -3,17 +3,17 @@ import type { LogView, Tail } from "../../core/log/view.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { Storage } from "../storage/contract.ts";
 
-/** The most tails in memory. */
+/** The maximum number of cached tails. */
 const TAILS_MAX = 10_000;
 
-/** To look through this many new entries costs about as much as to read one tail again. */
+/** Scanning this many new entries costs about as much as reading one tail again. */
 const ENTRIES_PER_TAIL = 20;
 
 /**
- * The tails of logs that have not changed since a background task last checked them. Reading a tail scans
- * runs of the sparse index. For 100 idle logs, that would bill thousands of rows each second.
+ * Caches the tails of logs that have not changed since a background task last checked them. Reading a tail
+ * scans part of the sparse index, so checking 100 idle logs would be billed as thousands of rows a second.
  *
- * A task uses these tails only to skip logs. Before it acts, it reads the tail from the storage.
+ * A task uses a cached tail only to skip a log. Before it acts, it reads the tail from storage.
  */
 export class QuietTails {
   readonly #storage: Storage;
@@ -25,7 +25,10 @@ export class QuietTails {
     this.#storage = storage;
   }
 
-  /** Forgets the logs that have changed up to `upTo`. Between two terms, entries may have been replaced. */
+  /**
+   * Evicts the logs that have changed up to `upTo`. A new term clears the cache, because another leader may
+   * have replaced entries.
+   */
   advance(term: Term, upTo: Index): void {
     const entries = upTo - this.#upTo;
     if (term !== this.#term || entries > ENTRIES_PER_TAIL * this.#tails.size) this.#tails.clear();
@@ -34,7 +37,7 @@ export class QuietTails {
     this.#upTo = upTo;
   }
 
-  /** `view` is as of the last `advance`. */
+  /** `view` must be as of the index that was last passed to `advance`. */
   get(log: LogId, view: LogView): Tail {
     const tail = this.#tails.get(log) ?? view.tail(log);
     if (this.#tails.size < TAILS_MAX) this.#tails.set(log, tail);

@@ -1,3 +1,7 @@
+// Replaces a member that reports that it is damaged or has lost its storage (decision 30). The leader sets up
+// a node with a new id in the same region, and starts an ordinary membership change. Any later leader
+// completes that change, so this task stores nothing.
+
 import { type Identity, isJoint, isMember } from "../../core/raft/configuration.ts";
 import { type ConfigurationChange, dueReplacement } from "../../core/raft/membership.ts";
 import type { NodeId } from "../../core/raft/types.ts";
@@ -7,24 +11,17 @@ import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "splits" | "identity" | "write" | "enter" | "now">;
 
-/**
- * The pause after an attempt is one election timeout, and doubles with each further attempt, at most this
- * often.
- */
+/** The backoff between attempts starts at one election timeout, and doubles at most this many times. */
 const DOUBLINGS_MAX = 9;
 
-/**
- * Lets a leader replace a member that says that it is damaged or has lost its storage (decision 30). It sets
- * up a new node in the same region, and begins an ordinary change of the members. Any later leader completes
- * that change, so nothing here is stored.
- */
 export class Replacer implements BackgroundTask {
   readonly #deps: Deps;
   /**
-   * The attempts since the last calm time. Successes count too: the new nodes may fail one after the other.
+   * The number of attempts since the last long quiet period. Successful ones count too. Otherwise, if every
+   * new node failed in turn, the shard would keep copying its data at full speed.
    */
   #attempts = 0;
-  /** When the next attempt may begin, on the clock of consensus. */
+  /** When the next attempt may start, on Raft's clock. */
   #dueAt = Number.NEGATIVE_INFINITY;
   /** Whether this leader has seen a replacement in flight, and has not left tombstones since. */
   #owesTombstones = false;
@@ -33,13 +30,13 @@ export class Replacer implements BackgroundTask {
     this.#deps = deps;
   }
 
-  /** A faulty member keeps its shard awake, so the ticks go on until it is replaced. */
+  /** A faulty member keeps its shard awake, so ticks continue until it has been replaced. */
   tick(): void {
     const { role, sleepState, configuration, configurationIndex, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || sleepState !== null || configurationIndex > commitIndex) return;
     const { learners, replacement } = configuration;
     if (learners.some((id) => role.peers.get(id)?.fault)) {
-      // Such a learner never catches up, and its change would block all others.
+      // A faulty learner never catches up, and would block all other membership changes. Call its change off.
       this.#change({ add: [], remove: learners, expectedIndex: configurationIndex });
     } else if (learners.length > 0 || isJoint(configuration)) {
       this.#owesTombstones ||= replacement !== undefined;
@@ -49,7 +46,9 @@ export class Replacer implements BackgroundTask {
     }
   }
 
-  /** The replacement that may begin now. A split copies the members, so it goes first. */
+  /**
+   * The replacement that may start now, if any. A split copies from the current members, so it goes first.
+   */
   #due(): ReturnType<typeof dueReplacement> {
     const { raft, splits, now } = this.#deps;
     return splits.openAt(raft.state.lastIndex) === null ? dueReplacement(raft.state, now()) : null;
@@ -77,10 +76,10 @@ export class Replacer implements BackgroundTask {
     const isWanted = (): boolean =>
       raft.state.configurationIndex === expectedIndex && this.#due()?.member === due.member;
     this.#join(this.#identityOf(id, region), isWanted, (isJoined) => {
-      // An abandoned change has left a node with this number in another region.
+      // The id is taken, for example by a node that an abandoned change has left in another region.
       if (!isJoined) return this.#setUp(id + 1);
       host.updateBootstrapRecord(id);
-      console.error(`node ${due.member} of ${identity.shard} says "${due.fault}": node ${id} replaces it`);
+      console.error(`node ${due.member} of ${identity.shard} reports "${due.fault}": node ${id} replaces it`);
       const count = (configuration.replacement?.count ?? 0) + 1;
       const replacement = { ...due, by: id, timestamp: host.now(), count };
       this.#change({ add: [{ id, region }], remove: [due.member], expectedIndex, replacement });
@@ -89,8 +88,8 @@ export class Replacer implements BackgroundTask {
   }
 
   /**
-   * A new Worker knows only the first nodes. Those that were replaced and are empty must name the members:
-   * see `leaveTombstones`.
+   * A Worker that has just started knows only the shard's original nodes. If they were wiped and replaced, it
+   * could not find the shard. So each becomes a tombstone that points to the current members.
    */
   #leaveTombstones(): void {
     const { raft, identity } = this.#deps;
@@ -100,7 +99,7 @@ export class Replacer implements BackgroundTask {
         this.#join(this.#identityOf(at + 1, region), () => true);
   }
 
-  /** The identity of another node of this shard, with the configuration in force. */
+  /** The identity for another node of this shard, with the current configuration. */
   #identityOf(id: NodeId, region: string): Identity {
     const { configuration, configurationIndex } = this.#deps.raft.state;
     const { origin: _, ...own } = this.#deps.identity;
@@ -108,8 +107,8 @@ export class Replacer implements BackgroundTask {
   }
 
   /**
-   * Gives an object an identity, as long as that `isWanted`. `done` is not called if the object does not
-   * answer.
+   * Gives an object its identity, using the two calls that `JoinRequest` describes. `done` is not called if
+   * the object doesn't answer, or if `isWanted` has become false in the meantime.
    */
   #join(identity: Identity, isWanted: () => boolean, done?: (isJoined: boolean) => void): void {
     const { raft, host, enter } = this.#deps;
@@ -124,7 +123,9 @@ export class Replacer implements BackgroundTask {
     ask({ kind: "join", identity });
   }
 
-  /** A refusal needs no handling: the member says its fault again at each heartbeat. */
+  /**
+   * A refusal can be ignored. The member reports its fault at every heartbeat, so a later tick tries again.
+   */
   #change(change: ConfigurationChange): void {
     const { raft, now, write } = this.#deps;
     raft.changeMembers(change, now());

@@ -1,37 +1,36 @@
+// Verifies the checksums of a node's committed rows, a few at a time, in repeated passes. Without this,
+// damage in a row that nobody reads could go unnoticed until the other copies were damaged too. A bad
+// checksum throws as it does in any read, and `Node.noteDamage` takes it from there.
+
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options" | "now">;
 
-/** The rows of one check in a quiet shard. */
+/** How many rows a check reads in a quiet shard. */
 const ROWS_MIN = 16;
-/** The most rows of one check, and of one second. Faster heartbeats make the checks smaller. */
+/** The maximum number of rows per check and per second. Faster heartbeats lead to smaller checks. */
 const ROWS_MAX = 1_024;
 /**
- * The rows to check for each new commit. So a pass keeps up with a log that grows. A row read costs a
- * thousandth of one written.
+ * How many rows to check per committed entry, so that scrubbing keeps up with a growing log. Reading a row
+ * costs a thousandth as much as writing one.
  */
 const ROWS_PER_COMMIT = 8;
-/** The bytes of data that a check may read for each of its rows. A check has at least one row. */
+/** A check's byte budget per row. At least one row is checked, however large it is. */
 const BYTES_PER_ROW = 4_096;
-/** The rows of the first check after a sleep. Most wakes are for one request, and rows read are billed. */
+/**
+ * The first check after a sleep is small, because a shard usually wakes for one request and reads are billed.
+ */
 const ROWS_AFTER_SLEEP = 3;
 /** The time between two checks, in heartbeats. */
 const EVERY_HEARTBEATS = 2;
 
-/**
- * Checks the committed rows of a node that is awake, a few at a time and repeatedly. So the node finds damage
- * in rows that nobody reads, while the other members still have good copies. A bad checksum throws, as in any
- * read: see `Node.noteDamage`.
- */
 export class Scrubber implements BackgroundTask {
   readonly #deps: Deps;
   #dueAt = 0;
   #hasSlept: boolean;
-  /**
-   * The last row that was checked, and the commit index at that time. Null: this instance has checked none.
-   */
+  /** The last row checked and the commit index at that time, or null before this instance's first check. */
   #last: { readonly checked: Index; readonly commitIndex: Index } | null = null;
   /**
    * The last row of this pass. Newer rows wait for the next pass, so they don't delay the check of old rows.
@@ -66,8 +65,8 @@ export class Scrubber implements BackgroundTask {
   }
 
   /**
-   * The row after which a check begins. Objects are short-lived, so each instance starts at a random row. The
-   * clock is random enough.
+   * The index after which the next check starts. Objects are short-lived, so if every instance started at the
+   * beginning, later rows would never be checked. Each starts at an arbitrary row taken from the clock.
    */
   #start(commitIndex: Index): Index {
     const last = this.#last;

@@ -1,3 +1,10 @@
+// Keeps a shard from filling up so far that it can't recover. Freeing space takes a trim or a deletion, which
+// is itself an entry, so every member must always have room for one. Two mechanisms ensure that:
+//
+// - The leader refuses new records at a high-water mark, which leaves a reserve below the configured size.
+// - The platform may run out of space before that. For this case each node keeps a ballast of filler data,
+//   which it then deletes. Such a node is called exhausted, and reports itself as full.
+
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { BACKUPS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
 import { metadataGrowth } from "../../core/log/metadata.ts";
@@ -16,10 +23,10 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;
 
 /** The reserve's share of the storage. */
 const RESERVE_SHARE = 0.25;
-/** The largest reserve, bytes. It has space for entries in flight, and for entries that free storage. */
+/** The maximum size of the reserve, which holds entries in flight and entries that free space. */
 const RESERVE_BYTES_MAX = 268_435_456;
 
-/** Once a leader has freed this much, its exhausted peers may have space again, bytes. */
+/** Once a leader has freed this much, it assumes that its exhausted peers may have space again. */
 const RELIEF_BYTES = 131_072;
 
 interface Hints {
@@ -27,21 +34,18 @@ interface Hints {
   readonly exhausted?: readonly NodeId[];
 }
 
-/**
- * Decides at the leader whether the members have space for an entry. Among the members that keep up, the
- * fullest one counts: no member may get so full that it can't write an entry that frees storage.
- */
+/** Decides at the leader whether an entry fits on the fullest of the members that are keeping up. */
 export class StorageLimit implements BackgroundTask {
   /** Measures the storage of this node. */
   readonly gauge: Gauge;
-  /** At this size a storage takes no more records, bytes. */
+  /** The size in bytes above which new records are refused. */
   readonly highWaterMark: number;
   readonly #raft: Raft;
   readonly #reserveBytes: number;
   readonly #keeper: BallastKeeper | null;
   /**
-   * Peers whose last report said that they are exhausted. The sizes of peers are forgotten in a sleep, but
-   * this set must be kept, because these peers have no reserve.
+   * The peers that last reported being exhausted. The leader forgets its peers' sizes during a sleep, but
+   * keeps this set, because these peers have no reserve to absorb a write that is accepted by mistake.
    */
   readonly #exhausted: Set<NodeId>;
   /** The bytes that this node has freed since its last sleep, while peers were exhausted. */
@@ -63,7 +67,7 @@ export class StorageLimit implements BackgroundTask {
     return this.#keeper?.isInUse === true;
   }
 
-  /** The size that this node reports, bytes. An exhausted node counts as full. */
+  /** The size that this node reports to its leader. An exhausted node reports itself as full. */
   get bytes(): number {
     return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
   }
@@ -93,7 +97,10 @@ export class StorageLimit implements BackgroundTask {
     else this.#exhausted.delete(peer);
   }
 
-  /** The peers free the same rows as their leader, but their last answers don't show that. */
+  /**
+   * Peers free the same rows as their leader, but may do so after their last report. Unless the leader
+   * assumes that they did, it would wake up and refuse appends although there is space.
+   */
   sleep(): Hints {
     if (this.#freedBytes >= RELIEF_BYTES) this.#exhausted.clear();
     this.#freedBytes = 0;
@@ -105,18 +112,19 @@ export class StorageLimit implements BackgroundTask {
     return this.highWaterMark + 1;
   }
 
-  /** Whether there is space for an entry of `bytes`. `logs` are the logs before the entry. */
+  /** Whether there is space for an entry of this size. `logs` must not include the entry yet. */
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
     if (freesSpace(entry)) return true;
     const after = this.#usedBytes + bytes;
-    // A consumer's position, a fencing token or a close replaces an older row, which is removed soon.
+    // A consumer's position, a fencing token or a close only replaces an older row, which will soon be
+    // removed. Such entries may use half of the reserve.
     if (after > this.#limit && !isGrowth(entry, logs))
       return after <= this.highWaterMark + this.#reserveBytes / 2;
     this.#isFull = after > this.#limit;
     return !this.#isFull;
   }
 
-  /** Whether the leader refuses records and logs. */
+  /** Whether the leader currently refuses new records and new logs. */
   get isFull(): boolean {
     return this.#usedBytes > this.#limit;
   }
@@ -127,8 +135,8 @@ export class StorageLimit implements BackgroundTask {
   }
 
   /**
-   * The size at which records are refused. A full storage stays full until it has space for more than one
-   * batch.
+   * The size above which records are refused. It is lowered while the storage is full, so that the shard
+   * doesn't flip between full and not full with every batch.
    */
   get #limit(): number {
     return this.highWaterMark - (this.#isFull ? this.#reserveBytes / 8 : 0);
@@ -151,9 +159,9 @@ function freesSpace(entry: LogEntry): boolean {
   return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
 }
 
-/** Whether an entry brings records, a new log, new metadata such as a consumer, or a larger snapshot. */
+/** Whether an entry adds records, a log, new metadata such as a consumer, or a larger snapshot. */
 function isGrowth(entry: LogEntry, logs: LogView): boolean {
-  // The ways out of a full shard stay open: to limit a tenant, and to back up before a trim.
+  // The operator of a full shard must still be able to limit a tenant, and to take a backup before trimming.
   const name = "name" in entry ? entry.name : logs.incarnationOf(entry.log)?.name;
   if (name === TENANTS_LOG || name === BACKUPS_LOG) return false;
   if (entry.kind === "metadata") return metadataGrowth(entry, logs) > 0;
@@ -170,7 +178,7 @@ class Gauge {
   #writtenBytes = 0;
   #hasShrunk = false;
 
-  /** The size is read again after `stepBytes` were written. */
+  /** The real size is read again each time `stepBytes` have been written. */
   constructor(storage: Pick<Storage, "size">, stepBytes: number) {
     this.#storage = storage;
     this.#stepBytes = stepBytes;
@@ -193,7 +201,7 @@ class Gauge {
     this.#hasShrunk = true;
   }
 
-  /** Called after each cycle, when all is written. */
+  /** Called after each cycle, once its writes have been flushed. */
   review(): void {
     if (!this.#hasShrunk && this.#writtenBytes < this.#stepBytes) return;
     this.#readBytes = this.#storage.size();
@@ -204,17 +212,16 @@ class Gauge {
 
 /** The ballast's approximate size, as a share of the data. */
 const BALLAST_SHARE = 1 / 8;
-/** The smallest ballast, bytes. */
 const BALLAST_BYTES_MIN = 131_072;
 /**
- * Up to this size the ballast is twice the data, bytes. Dropping it must free more than a batch, which can be
- * 1 MiB.
+ * Up to this size, the ballast is twice as large as the data. Dropping it must free more than one batch,
+ * which can be 1 MiB.
  */
 const BATCH_SPACE_BYTES = 2_097_152;
-/** The largest ballast, bytes: as much as a leader can have in flight. */
+/** The ballast never needs to be larger than what a leader can have in flight. */
 const BALLAST_BYTES_MAX = 16_777_216;
 
-/** How often a node without ballast checks whether the platform has space again, ms. */
+/** How often an exhausted node checks whether the platform has space again. */
 const RETRY_MS = 60_000;
 
 /**
@@ -224,9 +231,9 @@ const RETRY_MS = 60_000;
 class BallastKeeper {
   readonly #ballast: Ballast;
   readonly #bytesMax: number;
-  /** The size of the ballast. Null: it was dropped. */
+  /** The size of the ballast, or null if it has been dropped. */
   #held: number | null;
-  /** When the platform last had no space, and the size of the data then. Null: never in this instance. */
+  /** When this instance last found the platform out of space, and how much data it had then. */
   #refused: { readonly at: number; readonly dataBytes: number } | null = null;
   #mustWait: boolean;
 
@@ -244,14 +251,17 @@ class BallastKeeper {
   }
 
   /**
-   * Without a leader a node writes nothing. So it would never drop its ballast, although the other nodes may
-   * need that space to vote.
+   * Probes for space with a write. Suppose that the platform is full, and the other nodes can't store their
+   * votes. Without a leader this node writes nothing, so it would never notice, and never drop the ballast
+   * whose space they need.
    */
   leaderless(): void {
     if (this.#held !== null) this.#ballast.touch();
   }
 
-  /** Fits the ballast to a storage of this size, in few large steps. Returns whether it wrote. */
+  /**
+   * Resizes the ballast to suit the storage, in powers of two so that this is rare. Returns whether it wrote.
+   */
   review(storageBytes: number, now: number): boolean {
     const dataBytes = storageBytes - (this.#held ?? 0);
     if (this.#mustWait) this.#refused = { at: now, dataBytes };
@@ -264,8 +274,9 @@ class BallastKeeper {
     const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
     if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
     const refused = this.#refused;
-    if (refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted)
-      return false;
+    const isProbablyStillFull =
+      refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted;
+    if (isProbablyStillFull) return false;
     this.#ballast.take(wanted);
     this.#held = this.#ballast.read();
     this.#refused = this.#held === null ? { at: now, dataBytes } : null;

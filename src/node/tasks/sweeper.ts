@@ -1,3 +1,7 @@
+// Deletes expired logs, and trims records that are past their retention. The leader checks a few logs at a
+// time while the shard is awake. No request depends on the sweeper being prompt, because the leader also
+// checks a log's expiry on every request.
+
 import { sweep } from "../../core/log/sweep.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
@@ -9,7 +13,7 @@ import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "now">;
 
-/** How often a leader checks logs, ms. */
+/** The time between two checks. */
 const INTERVAL_MS = 1_000;
 
 interface Hints {
@@ -18,11 +22,6 @@ interface Hints {
   readonly sweeperScanTo?: Index | null;
 }
 
-/**
- * Lets the leader delete expired logs, and trim records that retention does not keep. It checks a few logs at
- * a time, in turn, while the shard is awake. No request depends on it: the leader checks a log's expiry at
- * every request.
- */
 export class Sweeper implements BackgroundTask {
   readonly #deps: Deps;
   readonly #scan: LogScan;
@@ -40,12 +39,14 @@ export class Sweeper implements BackgroundTask {
     [this.#lastIndex, this.#passEnd] = hints.sweeper ?? [toIndex(0), toIndex(0)];
   }
 
-  /** Without hints, each instance would check the same first logs. */
+  /** Saves the position. Otherwise each instance would start over, and might never reach the later logs. */
   sleep(): Hints {
     return { sweeper: [this.#lastIndex, this.#passEnd], sweeperScanTo: this.#scan.sleep() };
   }
 
-  /** A leader with peers already has an alarm for its heartbeats. */
+  /**
+   * Only a leader without peers needs an alarm for this task. Any other already has one for its heartbeats.
+   */
   get tickAt(): number | null {
     const { role, sleepState } = this.#deps.raft.state;
     return role.name === "leader" && role.peers.size === 0 && sleepState === null ? this.#dueAt : null;
@@ -65,7 +66,7 @@ export class Sweeper implements BackgroundTask {
     }
     const { changed, limit: logsMax } = this.#scan.next(lastIndex);
     const page = storage.swept(this.#lastIndex, logsMax, lastIndex);
-    // An entry of one log changes nothing for the others.
+    // One view is enough for the whole page, because an entry for one log doesn't affect the others.
     const view = storage.view(lastIndex);
     this.#tails.advance(raft.state.currentTerm, lastIndex);
     const check = (incarnation: Incarnation): boolean => {

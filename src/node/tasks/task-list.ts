@@ -13,8 +13,8 @@ import { Sweeper } from "./sweeper.ts";
 import type { BackgroundTask } from "./task.ts";
 
 /**
- * Makes a node's background tasks, in the order in which they run. Those that other code calls are also
- * returned by name.
+ * Creates a node's background tasks, in the order in which they run. Tasks that other code calls directly are
+ * also returned by name.
  */
 export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, quotas: Quotas) {
   const { archive } = deps.host;

@@ -4,17 +4,17 @@ import type { WriterOptions } from "../../protocol/platform/node-options.ts";
 type Counts = Map<NodeId, number>;
 
 /**
- * Counts appends by the member that is nearest to their client, in fixed windows from `now` on. It has no
- * timer: a window ends with the first call after its end.
+ * Counts appends in fixed time windows, grouped by the member nearest to the client. A member wins a window
+ * if it has a large enough share. There is no timer: a window is closed by the first call after it has ended.
  */
 export class Writers {
   readonly #options: WriterOptions;
   readonly #since: number;
   #windowStart: number;
   #counts: Counts = new Map();
-  /** Appends of the window before. */
+  /** The counts of the previous window. */
   #lastCounts: Counts = new Map();
-  /** The member that won the last windows. `#streak`: how many in a row. */
+  /** The winner of the previous window, which has now won `#streak` windows in a row. */
   #winner: NodeId | null = null;
   #streak = 0;
 
@@ -30,14 +30,14 @@ export class Writers {
     this.#counts.set(near, (this.#counts.get(near) ?? 0) + 1);
   }
 
-  /** The member that has won enough windows in a row; null: none, or it is too early to tell. */
+  /** The member that has won enough consecutive windows. Null if there is none, or during the cool-down. */
   winner(now: number): NodeId | null {
     this.#endWindows(now);
     const { windows, coolDownMs } = this.#options;
     return this.#streak >= windows && now - this.#since >= coolDownMs ? this.#winner : null;
   }
 
-  /** The share of a member in the last whole window's appends, 0 to 1. */
+  /** A member's fraction of the appends in the last completed window. */
   shareOf(id: NodeId): number {
     return (this.#lastCounts.get(id) ?? 0) / Math.max(1, totalOf(this.#lastCounts));
   }
@@ -47,7 +47,7 @@ export class Writers {
     const passed = Math.floor((now - this.#windowStart) / windowMs);
     if (passed === 0) return;
     this.#endWindow();
-    // There were no appends in the windows that ended unnoticed.
+    // Any further windows that have passed were empty, which ends the streak.
     if (passed > 1) this.#endWindow();
     this.#windowStart += passed * windowMs;
   }

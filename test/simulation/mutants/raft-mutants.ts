@@ -167,7 +167,7 @@ export const raftMutants: readonly Mutant[] = [
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
     file: "src/node/member.ts",
-    original: "    if (isNew && !isProved && !outbox.isEmpty) storage.assertCurrent();\n",
+    original: "    if (needsCheck && !isCheckedByWrite && !outbox.isEmpty) storage.assertCurrent();\n",
     fault: "",
   },
   {
