@@ -79,8 +79,8 @@ describe("what is done to a log", () => {
   test("reaches waiting readers: a close, and a deletion, end a long poll", async () => {
     await send("PUT", "awaited");
     await send("PUT", "deleted");
-    const closing = read("awaited", "from=tail&wait=30000&timeout_ms=5000");
-    const deletion = read("deleted", "from=tail&wait=30000&timeout_ms=5000");
+    const closing = read("awaited", "from=tail&wait=30000");
+    const deletion = read("deleted", "from=tail&wait=30000");
     await eventually(readersWaiting).toBeGreaterThan(1);
     await send("POST", "awaited/close");
     await send("DELETE", "deleted");
@@ -98,22 +98,7 @@ describe("what is done to a log", () => {
     // The local runtime does not notice that a connection was only closed.
     socket.resetAndDestroy();
     // It takes a moment. A permit that is kept is free only after the 30 s.
-    await expect.poll(readersWaiting, { interval: 50, timeout: 10_000 }).toBe(0);
-  });
-
-  test("is kept by an event stream, and not by one whose reader is lost", async () => {
-    // Long enough for renewals that are late on a busy machine.
-    await send("PUT", "watched", { ttl_s: 3 });
-    const headers = { Accept: "text/event-stream" };
-    const response = await fetch(new URL("/v1/logs/watched/records", cluster.url), { headers });
-    let keepAlives = 0;
-    // Leaving the loop cuts the connection.
-    for await (const chunk of response.body ?? []) {
-      if (new TextDecoder().decode(chunk).startsWith(":") && ++keepAlives === 3) break;
-    }
-    expect(keepAlives).toBe(3);
-    expect((await send("HEAD", "watched")).status).toBe(200);
-    await eventually(async () => (await send("HEAD", "watched")).status).toBe(404);
+    await expect.poll(readersWaiting, { interval: 50, timeout: 25_000 }).toBe(0);
   });
 });
 

@@ -1,12 +1,13 @@
 import { evictDurableObject, runDurableObjectAlarm } from "cloudflare:test";
 import { env } from "cloudflare:workers";
-import { expect, it, vi } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { everything } from "../../src/protocol/auth/grant.ts";
 import { requestAbort } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
 const patience = { timeout: 50_000, interval: 50 };
+const hourMs = 3_600_000;
 const producer = { id: "writer", epoch: 0, seq: 0 };
 
 /** All nodes, once they all sleep. */
@@ -66,7 +67,7 @@ it("a leader reaches followers whose objects were reset since its last message, 
 it("a session in a cluster that sleeps ends with its token, though its client still sends pings", async () => {
   const cluster = await new TestCluster(3, env.DROWSY).bootstrap();
   await cluster.leader();
-  const expiresAt = Date.now() + 3_000;
+  const expiresAt = Date.now() + hourMs;
   const client = await Client.open(cluster, 1, { grant: { ...everything, expiresAt } });
   await untilAsleep(cluster);
   await vi.waitFor(async () => {
@@ -76,7 +77,10 @@ it("a session in a cluster that sleeps ends with its token, though its client st
   }, patience);
   client.say({ kind: "ping" });
   await client.until("pong");
-  await vi.waitFor(() => expect(Date.now()).toBeGreaterThanOrEqual(expiresAt), patience);
+  // The objects run in this isolate, so their clock jumps too.
+  const { now } = Date;
+  const clock = vi.spyOn(Date, "now").mockImplementation(() => now() + hourMs);
+  onTestFinished(() => clock.mockRestore());
   await runDurableObjectAlarm(cluster.stub(1));
   expect(await client.untilClosed()).toEqual({ code: 1008, reason: "the token has expired" });
   await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);

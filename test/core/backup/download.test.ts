@@ -121,7 +121,7 @@ test("a file that can't continue the earlier backup is closed again", async () =
   const path = join(directory, "file");
   writeFileSync(path, encodeSection(head(2)));
   await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
-  await expect.poll(() => isOpen(path), { timeout: 5_000 }).toBe(false);
+  await expect.poll(() => isOpen(path)).toBe(false);
 });
 
 test("a disk that fails is no lost connection", async () => {

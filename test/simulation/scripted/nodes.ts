@@ -50,7 +50,8 @@ interface CallEvent {
  * break them. Nodes are named like `main/2`.
  *
  * The Worker shares the cluster's clock. Time passes by itself only while a Worker sleeps or waits for an
- * answer, so a test can simply await a long poll of 30 seconds.
+ * answer, so a test can simply await a long poll of 30 seconds. An open socket is no such wait: a test that
+ * expects events from one calls `cluster.wait`.
  */
 export class ScriptedNodes implements Nodes {
   readonly cluster: ScriptedCluster;

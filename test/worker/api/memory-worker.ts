@@ -27,7 +27,9 @@ const mebibyte = 1_048_576;
 setFlagsFromString("--expose-gc");
 const collectGarbage: () => void = runInNewContext("gc");
 
-/** Node limits only the heap of a thread. An isolate's limit includes its buffers, so they are counted here. */
+/**
+ * Node limits only the heap of a thread. An isolate's limit includes its buffers, so they are counted here.
+ */
 function fitsIsolate(): boolean {
   const fits = (): boolean => {
     const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();

@@ -8,7 +8,9 @@ type Headers = Record<string, string>;
 
 /** A `Harness` with the requests of the Durable Streams API. */
 export class Streams extends Harness {
-  /** What other clients do while a reader waits. Each action ends one wait, and is over before the next read. */
+  /**
+   * What other clients do while a reader waits. Each action ends one wait, and is over before the next read.
+   */
   readonly meanwhile: (() => Promise<unknown>)[] = [];
 
   constructor(vars?: Vars) {

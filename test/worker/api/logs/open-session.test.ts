@@ -94,7 +94,7 @@ describe("a socket is opened", () => {
   });
 
   test("for a session, if the token allows to read or append something here, until it expires", async () => {
-    const exp = Math.floor(Date.now() / 1_000) + 60;
+    const exp = Math.floor(Date.now() / 1_000) + 3_600;
     await open("/v1/sessions", await bearer({ actions: ["read"], prefix: "a", exp }));
     const grant = {
       actions: ["read"],
@@ -138,7 +138,7 @@ describe("an event stream", () => {
   });
 
   test("lasts until its token expires, and is cut off at the node too", async () => {
-    const exp = Math.floor(Date.now() / 1_000) + 60;
+    const exp = Math.floor(Date.now() / 1_000) + 3_600;
     const token = await sign({ actions: ["admin", "read"], prefix: "", exp }, secret);
     const headers = { Accept: "text/event-stream", Authorization: `Bearer ${token}` };
     api = new Harness({ TIMBERLINE_JWT_SECRET: secret });

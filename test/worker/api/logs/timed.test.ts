@@ -126,7 +126,7 @@ test("reads of other logs write nothing, and ask no other node", async () => {
   expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["query", "query"]);
 });
 
-test("an event stream keeps its log, as polls would", async () => {
+test("an event stream keeps its log, as polls would, until its reader is lost", async () => {
   vi.useFakeTimers();
   const response = await api.request("GET", "/v1/logs/a/records", {
     headers: { Accept: "text/event-stream" },
@@ -135,10 +135,12 @@ test("an event stream keeps its log, as polls would", async () => {
     api.cluster.pass(60_000);
     await vi.advanceTimersByTimeAsync(50_000);
   }
-  expect((await api.send("GET", "/v1/logs/a/records")).status).toBe(200);
+  expect((await api.send("GET", "/v1/logs/a")).status).toBe(200);
   await response.body?.cancel();
   expect(vi.getTimerCount()).toBe(0);
   vi.useRealTimers();
+  api.cluster.pass(111_000);
+  expect(await api.send("GET", "/v1/logs/a")).toMatchObject(missing);
 });
 
 test("an event stream ends after a few renewals, because each is a write", async () => {
