@@ -1,3 +1,9 @@
+/**
+ * What a node needs from its storage. The Raft log is the only copy of the data: there is no separate state
+ * machine, and the state of a log is read from its entries. So most queries have a parameter `upTo`, and
+ * answer as of that Raft index. Compaction keeps the entries that still matter, and removes the rest.
+ */
+
 import type { LogId, Seq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry, Tail } from "../../core/log/view.ts";
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
@@ -13,18 +19,17 @@ import type {
 } from "../../core/raft/types.ts";
 
 /**
- * The durable state of one node. It is synchronous: the next read sees a write at once, and the write reaches
- * the disk later. Writes reach the disk in order. The writes of one `transaction` arrive together or not at
- * all.
+ * The durable state of one node. All methods are synchronous: the next read sees a write at once, and the
+ * write reaches the disk later. Writes reach the disk in order.
  *
- * Each read checks the rows that it returns, and throws `StorageError` for a damaged one. Only `touched`,
- * `freed`, `lastFreeing` and `obsoleteBytes` don't, because they only say where to look, and the two that
- * list keys.
+ * Reads verify the checksums of the rows that they return, and throw `StorageError` for a damaged one. The
+ * exceptions are those that only estimate or say where to look, such as `touched`, `freed`, `lastFreeing`,
+ * `obsoleteBytes`, `keys` and `presentKeys`.
  */
 export interface Storage extends LogReader {
   /**
-   * Null for a node that was never bootstrapped. Writes nothing. It checks the node's own row and the last
-   * entries, unless the storage is marked as damaged.
+   * Returns the state to resume from, or null if the node was never bootstrapped. Verifies the node's own row
+   * and the last entries, unless the storage is already marked as damaged.
    */
   load(): Boot | null;
   /**
@@ -32,38 +37,36 @@ export interface Storage extends LogReader {
    * partition the runtime may not know. Then only a write shows that this instance is old (decision 21).
    */
   assertCurrent(): void;
-  /** Bytes in use. What was removed does not count. */
+  /** The number of bytes in use. Removed rows don't count. */
   size(): number;
-  /** Creates the schema and writes the identity, as `prepared`. Only on a node that `load`s as null. */
+  /** Creates the schema and stores the identity, in the phase `prepared`. The storage must be empty. */
   prepare(identity: Identity): void;
-  /** From `prepared` to `started`. */
+  /** Moves the node from the phase `prepared` to `started`. */
   start(): void;
-  /** Stores `Boot.damage`, for good. */
+  /** Marks the storage as damaged, permanently. `load` returns the reason as `Boot.damage`. */
   markDamaged(reason: string): void;
-  /**
-   * Runs `body` as one transaction. If it throws, none of its writes has happened. Transactions don't nest.
-   */
+  /** Runs `body` as one transaction, which is rolled back if it throws. Transactions don't nest. */
   transaction<T>(body: () => T): T;
   /** Writes the hard state, the sleep state, the truncation, the snapshot and the entries, in that order. */
   write(persist: Write): void;
   /**
-   * Removes obsolete rows up to the snapshot index: `rowsMax` of them or a few more. False: there may be
-   * more. Reads as of the snapshot index or later give the same results as before.
+   * Removes about `rowsMax` obsolete rows up to the snapshot index, and returns true once none are left.
+   * Reads as of the snapshot index or later give the same results as before.
    */
   collectGarbage(rowsMax: number): boolean;
   /**
-   * Checks the rows after `after`, in order: at most `countMax` rows, and at most about `bytesMax` bytes of
-   * data. Returns the index up to which they are checked.
+   * Verifies the rows in (after, upTo] in order, and stops after `countMax` rows or about `bytesMax` bytes.
+   * Returns the index that it reached.
    */
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index;
-  /** The name of a row's log, even if the row is damaged. Null: it belongs to no log, or is gone. */
+  /** The name of a row's log, even if the row is damaged. Null if the row is gone or belongs to no log. */
   logNameOf(index: Index): string | null;
   /**
-   * The last entry in (after, upTo] that calls for compaction; null: there is none. It trimmed, archived or
-   * ended a log, or with it enough states and metadata are replaced.
+   * The last entry in (after, upTo] that makes a compaction worthwhile, if there is one. Such an entry trims,
+   * archives or ends a log, or pushes the size of replaced states and metadata over a threshold.
    */
   lastFreeing(after: Index, upTo: Index): Index | null;
-  /** About how many bytes of records are trimmed or deleted as of `upTo`, and not removed yet. */
+  /** Estimates the bytes of records that are trimmed or deleted as of `upTo`, but still stored. */
   obsoleteBytes(upTo: Index): number;
   /** The state of all logs as of the entry `upTo`, which need not be committed. */
   view(upTo: Index): LogView;
@@ -75,24 +78,19 @@ export interface Storage extends LogReader {
   names(range: NameRange): readonly string[];
   /** Like `names`, but only for the newest `limit` forks of a log. */
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[];
-  /**
-   * The newest incarnations of these names, deleted or not, with their ends. Names that no log ever had are
-   * left out.
-   */
+  /** The newest incarnation of each name, deleted or not, with its tail. Unknown names are left out. */
   heads(names: readonly string[], upTo: Index): readonly LogHead[];
   /** The newest incarnations of all names in a range, deleted or not, in code point order. */
   usages(range: NameRange): readonly LogUsage[];
   /** Metadata entries of one log, in code point order of their keys. */
   listMetadata(range: MetadataRange): readonly MetadataEntry[];
-  /** Like `listMetadata`, but only the keys, and also those of removed metadata entries. */
+  /** The keys of one log's metadata entries in code point order, including removed entries. */
   keys(range: MetadataRange): readonly string[];
-  /** Like `listMetadata`, but only the keys. */
+  /** Like `keys`, but without the removed entries. */
   presentKeys(range: MetadataRange): readonly string[];
   /** The next rows that belong to any log, in order. */
   changes(range: ChangeRange): readonly LogChange[];
-  /**
-   * The steps of all splits, committed or not. Throws `StorageError` if they are not those that were written.
-   */
+  /** The steps of all splits, committed or not. Throws `StorageError` if one is missing or has changed. */
   steps(): readonly MetadataEntry[];
   /**
    * The incarnations that entries in (after, upTo] created, appended to, changed or deleted. For a created
@@ -101,14 +99,11 @@ export interface Storage extends LogReader {
   touched(after: Index, upTo: Index): readonly LogId[];
   /** The names that entries in (after, upTo] gave to a new log, or to an alias. */
   claimed(after: Index, upTo: Index): readonly string[];
-  /**
-   * Like `touched`, but only incarnations that have ended, or whose records were trimmed, deleted or
-   * archived.
-   */
+  /** Like `touched`, but only the incarnations that ended, or had records trimmed or archived. */
   freed(after: Index, upTo: Index): readonly LogId[];
   /**
-   * Logs that may expire or have a retention, in the order of their last change of state, after index
-   * `after`.
+   * The logs that the sweeper must check, because they can expire or have a retention policy. They are
+   * ordered by the index of their newest state, starting after the index `after`.
    */
   swept(after: Index, limit: number, upTo: Index): readonly Incarnation[];
 }
@@ -123,8 +118,8 @@ export interface Boot {
   /** The hints that were written with the sleep state. */
   readonly hints?: string;
   /**
-   * What the node has found wrong with its storage. It must take no part, and the other fields may be wrong
-   * too.
+   * The damage that the node has found in its storage. If this is set, the node must stay out of the Raft
+   * group, and the other fields may be wrong.
    */
   readonly damage?: string;
   readonly lastIndex: Index;
@@ -144,7 +139,7 @@ export interface BatchRange extends PageLimits {
   readonly from: Seq;
   /** Batches that begin at or after this record are left out. */
   readonly until: Seq;
-  /** Only entries up to here. */
+  /** Entries after this index are ignored. */
   readonly upTo: Index;
 }
 
@@ -154,8 +149,9 @@ export interface ChangeRange {
   readonly upTo: Index;
   readonly limit: number;
   /**
-   * If set, the result has only the rows with a log's state, and the metadata of one log. Indexes find those.
-   * Each key appears with its first row in the range, and its later rows may be left out.
+   * If set, the result has only the rows that hold a log's state, and the metadata of the log `metadataOf`.
+   * These can be found through indexes, without a scan of all appends. Each key appears with its first row in
+   * the range, but its later rows may be left out.
    */
   readonly rescan: { readonly metadataOf: LogId | null } | null;
 }
@@ -169,13 +165,13 @@ export interface LogChange {
 
 export interface NameRange {
   readonly prefix: string;
-  /** Only names after this one; null for all. */
+  /** The range starts after this name, or at the first name if this is null. */
   readonly after: string | null;
   readonly limit: number;
   readonly upTo: Index;
 }
 
-/** An incarnation of a name, and its end. */
+/** An incarnation of a name, and its tail. */
 export interface LogHead {
   readonly incarnation: Incarnation;
   readonly tail: Tail;
@@ -185,9 +181,9 @@ export interface LogHead {
 export interface LogUsage extends LogHead {
   /** How many metadata keys have rows. A removed metadata entry keeps a row. */
   readonly metadataKeys: number;
-  /** The size of the entry that holds the log's snapshot, bytes; 0: it has none. */
+  /** The size of the entry that holds the application's snapshot of this log, or 0 if there is none. */
   readonly appSnapshotBytes: number;
-  /** The sum of `producerBytes` over the batches that this node keeps only for their producers. */
+  /** The sum of `producerBytes` over the batches that are only kept to recognize a producer's retry. */
   readonly producerBytes: number;
   /** Whether `LogView.forksOf` finds any. */
   readonly hasForks: boolean;
@@ -209,7 +205,7 @@ export interface MetadataRange extends NameRange {
  */
 export type StorageFault = "damaged" | "unreadable" | "newer-schema" | "misuse";
 
-/** A storage holds something impossible, or was asked for something impossible. */
+/** Thrown when the stored data is invalid, or when the caller asks for something impossible. */
 export class StorageError extends Error {
   readonly fault: StorageFault;
   /** The index of the entry at fault, if there is one. */
@@ -229,20 +225,20 @@ export const damagedRow = (index: Index): StorageError =>
 export const isFault = (error: unknown, fault: StorageFault): error is StorageError =>
   error instanceof StorageError && error.fault === fault;
 
-/** The limits of an answer. An answer holds at least one item, unless `mayBeEmpty` is set. */
+/**
+ * The limits of a page. Unless `mayBeEmpty` is set, the first item is included whatever its size, so a reader
+ * always makes progress.
+ */
 export interface PageLimits {
   /** Stop once this many records are covered. */
   readonly recordsMax: number;
   /** Stop before the item that exceeds this many encoded bytes. */
   readonly bytesMax: number;
-  /** The answer has items already, so nothing needs to be added. */
+  /** Set when the caller continues a page that already has items. */
   readonly mayBeEmpty?: boolean;
 }
 
-/**
- * The items of an answer, up to `recordsMax` records and `bytesMax` bytes. Takes no more of `items` than
- * needed.
- */
+/** Returns the first items that fit the limits. It consumes no more of `items` than it has to. */
 export function takeWithin<T>(
   items: Iterable<T>,
   { recordsMax, bytesMax, mayBeEmpty = false }: PageLimits,

@@ -1,35 +1,34 @@
+/** The part of the Durable Object storage API that a node uses, a few query helpers, and the ballast. */
+
 /** A value of a column. */
 export type SqlValue = ArrayBuffer | string | number | null;
 
 /** A parameter of a statement. */
 export type Binding = SqlValue | ArrayBufferView;
 
-/** The rows of one statement. They can be read once, in one form. */
+/** The result of a statement. Its rows can be read only once, with one of these methods. */
 export interface SqlCursor<T> {
   toArray(): T[];
-  /** Throws unless there is exactly one. */
+  /** Throws unless there is exactly one row. */
   one(): T;
   raw<U extends SqlValue[]>(): IterableIterator<U>;
 }
 
-/** Runs statements, and prepares each text once. */
+/** Runs statements, and caches the prepared statement for each query text. */
 export interface Sql {
   exec<T extends Record<string, SqlValue>>(query: string, ...bindings: Binding[]): SqlCursor<T>;
-  /** Bytes of the pages in use. Reading this costs a statement. */
+  /** The size of the pages in use, in bytes. Reading this runs a statement. */
   readonly databaseSize: number;
 }
 
-/**
- * The part of a Durable Object's storage that a node uses. Anything else with this interface can hold a node
- * too.
- */
+/** A subset of `DurableObjectStorage`, so that a node can also run on another SQLite database. */
 export interface Database {
   readonly sql: Sql;
   readonly kv: { get(key: string): unknown };
   transactionSync<T>(body: () => T): T;
 }
 
-/** The texts that `withFixedPlans` has rewritten. No text contains a value, so there are only a few dozen. */
+/** The queries that `withFixedPlans` has rewritten. Values are always bound, so this stays small. */
 const rewritten = new Map<string, string>();
 
 /**
@@ -57,25 +56,26 @@ export function withFixedPlans(sql: Sql): Sql {
 export const column = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T[] =>
   Array.from(sql.exec(query, ...bindings).raw<[T]>(), ([value]) => value);
 
-/** The first value of a query with one column; null if there is none. */
+/** The first value of a query with one column, or null if it has no rows. */
 export const firstValue = <T extends SqlValue>(sql: Sql, query: string, ...bindings: Binding[]): T | null =>
   column<T>(sql, query, ...bindings)[0] ?? null;
 
 /**
- * With a bare `LIMIT ?`, SQLite's plan depends on the value. So it prepares the statement at each use, at
- * twice the cost.
+ * A `LIMIT` clause for the parameter with this number. With a bare `LIMIT ?`, SQLite's plan would depend on
+ * the value, so it would prepare the statement again at each use, which doubles the cost.
  */
 export const limitTo = (parameter: number) => `LIMIT CAST(?${parameter} AS INTEGER)`;
 
-/** A row of ballast has at most this size, bytes. */
+/** The maximum size of one row of ballast. */
 const PIECE_BYTES_MAX = 1_048_576;
 
 /** Whether the platform has refused a write, because the object or its account has no space. */
 export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
 
 /**
- * Rows without meaning that hold space in a database. A full database can still remove rows. So a node can
- * drop the ballast, and then has space for an election and for trims. No other state depends on the ballast.
+ * Rows of zeros that reserve space for an emergency. To free space, a shard must commit a trim or a deletion,
+ * and it may have to elect a leader first. Both need writes, which a full database refuses. But it can still
+ * delete rows, so the node drops its ballast to make room. No other state depends on these rows.
  */
 export class Ballast {
   /** Whether the previous instance of this object ended because the database was full. */
@@ -87,7 +87,7 @@ export class Ballast {
     this.wasFull = wasFull;
   }
 
-  /** The size of the ballast, bytes. Null: it was dropped. */
+  /** The size of the ballast in bytes, or null if it was dropped. */
   read(): number | null {
     return this.#sql.exec<{ bytes: number | null }>("SELECT max(until) AS bytes FROM ballast").one().bytes;
   }
@@ -96,19 +96,19 @@ export class Ballast {
     this.#sql.exec("DELETE FROM ballast");
   }
 
-  /** Writes a row that needs no space. Throws if the platform takes no write at all. */
+  /** Rewrites a row without using more space. Throws if the platform refuses all writes. */
   touch(): void {
     this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
   }
 
   /**
-   * Reserves `bytes`, a power of two, if the database has space for twice that much. Otherwise the ballast is
-   * dropped.
+   * Reserves `bytes`, which must be a power of two, if the database has room for twice that much. Otherwise
+   * it leaves the node without ballast.
    */
   take(bytes: number): void {
     const piece = Math.min(bytes, PIECE_BYTES_MAX);
-    // If an INSERT with SELECT finds no space, SQLite undoes only the statement. With VALUES it undoes the
-    // transaction, which ends the object.
+    // If an INSERT with SELECT runs out of space, SQLite rolls back only that statement. With VALUES it would
+    // roll back the whole transaction, and the platform would reset the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
     this.drop();
     try {
@@ -118,8 +118,8 @@ export class Ballast {
       this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
     } catch (error) {
       if (!isFullError(error)) throw error;
-      // If more than the statement was undone, the platform throws here too, and lets no message leave the
-      // object.
+      // If SQLite rolled back more than the statement, this throws too, and the platform lets no further
+      // message leave the object.
       this.drop();
     }
   }

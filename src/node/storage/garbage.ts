@@ -1,39 +1,44 @@
+/**
+ * Garbage collection decides which compacted rows are obsolete. `sqlite-garbage.ts` has the SQL that removes
+ * them. The rows that remain are the node's Raft snapshot.
+ *
+ * These rows are obsolete:
+ * - no-ops;
+ * - configurations, states and metadata entries that a later one replaces (a batch in the same row stays);
+ * - batches that have been archived in segments;
+ * - batches and segments that are trimmed or belong to a deleted log, unless a fork still reads them;
+ * - all incarnations of a name except the newest, whose tail is where the next incarnation will start;
+ * - incarnations that a received snapshot left without a state (see `removeOrphans`).
+ *
+ * Invariants:
+ * - Only rows up to the snapshot index are removed, and only because of entries up to that index. Those are
+ *   committed, so no truncation can make a removed row necessary again.
+ * - A row can safely be visited twice, so the work can stop when its budget runs out and resume later.
+ */
+
 import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
 import type { CompactedRows, StateChange, VisitedRow } from "./sqlite-garbage.ts";
 
-/** What the steps of one `removeObsoleteRows` share. */
+/** The state of one call of `removeObsoleteRows`. */
 interface Pass {
   readonly rows: CompactedRows;
-  /** As of the snapshot index. */
+  /** The logs as of the snapshot index. */
   readonly view: LogView;
-  /** The rows up to here may have come in a snapshot, without rows that were obsolete at the sender. */
+  /** Rows up to this index may have arrived in a snapshot, which lacks those that its sender had removed. */
   readonly readableIndex: Index;
-  /**
-   * The results of `firstNeeded` so far. Each call looks at all forks of its log, and many rows may ask about
-   * the same log.
-   */
+  /** Caches `firstNeeded`, which looks at all forks of a log. Many rows may ask about the same log. */
   readonly needed: Map<LogId, number>;
-  /** The same for `isHeld`. */
+  /** Caches `isHeld`, for the same reason. */
   readonly held: Map<LogId, boolean>;
 }
 
 /**
- * Garbage collection: removes the rows that are obsolete as of the snapshot index. `view` is as of that index
- * too. These rows are obsolete:
- * - no-ops;
- * - configurations, states and metadata entries that later ones replace (a batch that came with a state
- *   stays);
- * - batches that are in segments;
- * - batches and segments that are trimmed or belong to deleted logs, unless a fork reads them;
- * - all incarnations of a name except the newest (the end of the newest stays, because the next incarnation
- *   continues there);
- * - incarnations that a snapshot left without a state, once all rows up to `readableIndex` are visited.
- *
- * It visits the rows after `collectedIndex` in order, reads or removes about `rowsMax` of them, and returns
- * the index up to which all rows are visited.
+ * Visits the rows after `collectedIndex` in order, and removes what each of them made obsolete. Stops after
+ * reading or removing about `rowsMax` rows, and returns the index up to which the work is complete. `view`
+ * must be as of the snapshot index.
  */
 export function removeObsoleteRows(
   rows: CompactedRows,
@@ -62,8 +67,9 @@ export function removeObsoleteRows(
 }
 
 /**
- * The chunks of a snapshot are read at different times. If a log was deleted and its name was used again
- * meanwhile, an early chunk has rows of an incarnation that later chunks do not mention.
+ * Removes incarnations that have rows but no state. The chunks of a snapshot are read at different times.
+ * Suppose that an early chunk has batches of a log. The log is then deleted and created again, and the sender
+ * removes the old incarnation. No later chunk mentions it, so no row would lead us to those batches.
  */
 function removeOrphans(rows: CompactedRows, rowsMax: number): number {
   let removed = 0;
@@ -96,8 +102,12 @@ function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number 
 }
 
 /**
- * Removes the previous state, and also earlier incarnations and trimmed records. The sender of a snapshot may
- * have removed the row that began or trimmed this incarnation. Then this node never visited that row.
+ * Removes what a new state of a log makes obsolete: the previous state, earlier incarnations, and archived or
+ * trimmed records.
+ *
+ * Any state can stand in for an earlier creation or trim. Suppose that this node falls behind, and a log is
+ * trimmed and then altered. The leader removes the trim's row, because the later state replaces it, and sends
+ * a snapshot. This node still has the trimmed batches, but it will never see the trim.
  */
 function removeBeforeState(
   pass: Pass,
@@ -112,8 +122,8 @@ function removeBeforeState(
   if (kind === "archive" && removed < rowsMax) removed += removeArchived(pass, log, rowsMax - removed);
   if (removed >= rowsMax) return removed;
   const incarnation = view.incarnationOf(log);
-  // The row of a segment may also hold the state. Then the row stays, although the segment's records are
-  // trimmed.
+  // An earlier trim may have left rows behind in two cases: a snapshot skipped the trim, or the row of a
+  // trimmed segment had to stay because it also held the log's state.
   const mayBeLeft = isTrimmed(incarnation) && (index <= readableIndex || incarnation.state.archived > 0);
   if (kind !== "trim" && kind !== "delete" && !mayBeLeft) return removed;
   return removed + reap(pass, log, timestamp, rowsMax - removed);
@@ -147,8 +157,8 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
   let removed = 0;
   let incarnation = rows.incarnationBefore(name, index);
   while (incarnation !== null && removed < rowsMax) {
-    // Reap the source first, while the incarnation's rows still name it. The incarnation counts as over even
-    // before its rows are removed.
+    // If the incarnation is a fork, clean up its source first, because only the fork's rows lead there. The
+    // fork has ended, so it no longer holds on to the source's records.
     const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
     if (source !== null) removed += reap(pass, source, 0, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
@@ -158,8 +168,8 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
 }
 
 /**
- * Removes the unreadable records of a log and of its sources: a fork that is over or trimmed may have been
- * their last reader.
+ * Removes the records of a log that nobody can read any more. If the log is a fork, it then does the same for
+ * its source, because the fork may have been the last reader of some records there.
  */
 function reap(pass: Pass, log: LogId, now: number, rowsMax: number): number {
   const { rows, view } = pass;

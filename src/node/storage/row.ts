@@ -1,3 +1,5 @@
+/** The kinds of rows, how to decode them, and the checks that a write must pass. One row is one entry. */
+
 import { batchOf, decodeLogEntry } from "../../core/log/entry-codec.ts";
 import { ENTRY_BYTES_MAX } from "../../core/log/limits.ts";
 import type { LogEntry, Segment, StoredBatch } from "../../core/log/types.ts";
@@ -5,20 +7,23 @@ import type { Persist, SnapshotWrite } from "../../core/raft/ready.ts";
 import { type Entry, type EntryKind, type Index, toIndex } from "../../core/raft/types.ts";
 import { StorageError } from "./contract.ts";
 
-/** `ENTRY_BYTES_MAX` bounds a batch. This bounds the rest of an entry, with a log's state at its limits. */
+/** How much an entry may exceed `ENTRY_BYTES_MAX`, which only limits its batch. The largest state fits. */
 const FRAMING_BYTES_MAX = 20_000;
 
-/** About the size of a row without the data of its entry, but with its index entries, bytes. */
+/** The approximate overhead of a row: its columns and index entries, without the entry's data. */
 export const ROW_BYTES = 300;
 
 /**
- * Null for a no-op or a configuration, which belong to no log. Throws `CodecError` for data that no encoder
- * wrote.
+ * Decodes an entry. Returns null for a no-op or a configuration, which belong to no log. Throws `CodecError`
+ * for malformed data.
  */
 export const toLogEntry = ({ kind, data }: Entry): LogEntry | null =>
   kind === "command" ? decodeLogEntry(data) : null;
 
-/** The last index once `persist` is written to a log that ends at `lastIndex`. Throws `StorageError`. */
+/**
+ * Validates a write to a Raft log that ends at `lastIndex`, and returns the new last index. Throws
+ * `StorageError` if the write would leave a gap, or if an entry is too large.
+ */
 export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, lastIndex: number): number {
   if (truncateFrom !== null && truncateFrom < 1)
     throw new StorageError("misuse", "truncation before the first entry");
@@ -33,7 +38,7 @@ export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, last
   return last;
 }
 
-/** A snapshot's rows have gaps, but come after the existing rows. */
+/** The rows of a snapshot may have gaps, but they must be in order and come after the existing rows. */
 function lastAfterSnapshot({ metadata, rows }: SnapshotWrite, lastIndex: number): number {
   let last = lastIndex;
   for (const row of rows) {
@@ -49,13 +54,13 @@ function lastAfterSnapshot({ metadata, rows }: SnapshotWrite, lastIndex: number)
   return Math.max(last, metadata.index);
 }
 
-/** The platform does not enforce its limit for a row everywhere, so it is checked here. */
+/** Checks the size of a row, because the platform does not enforce its own limit everywhere. */
 function assertFits({ index, data }: Entry): void {
   if (data.length <= ENTRY_BYTES_MAX + FRAMING_BYTES_MAX) return;
   throw new StorageError("misuse", `entry ${index} has ${data.length} bytes, too many for a row`, index);
 }
 
-/** Throws `StorageError` unless the rows follow each other from `from` on. */
+/** Throws `StorageError` unless the entries have consecutive indexes that start at `from`. */
 export function assertNoGap(entries: readonly Entry[], from: Index): void {
   const gap = entries.findIndex(({ index }, i) => index !== from + i);
   if (gap === -1) return;
@@ -75,44 +80,41 @@ export function toStoredBatch({ index, data }: Entry): StoredBatch {
 export function toSegmentOf({ index, data }: Entry): Segment {
   const logged = decodeLogEntry(data);
   if (logged.kind === "archive") return logged.segment;
-  throw new StorageError("misuse", `entry ${index} tells of no segment`, index);
+  throw new StorageError("misuse", `entry ${index} holds no segment`, index);
 }
 
-/**
- * The value that a metadata entry's row holds; null if it removes the value. Throws `StorageError` for any
- * other row.
- */
+/** The value that a metadata row sets, or null for a removal. Throws `StorageError` for other rows. */
 export function toMetadataValue({ index, data }: Entry): Uint8Array | null {
   const logged = decodeLogEntry(data);
   if (logged.kind === "metadata") return logged.value;
   throw new StorageError("misuse", `entry ${index} holds no metadata`, index);
 }
 
-/** A row has the kind of its log entry, but a change that trims has a kind of its own. */
+/** A row has the kind of its entry, except that an `alter` entry that trims is stored as `trim`. */
 export type RowKind = Exclude<EntryKind, "command"> | LogEntry["kind"] | "trim";
 
 interface RowTraits {
-  /** The kind of the entry for consensus. */
+  /** The kind of the entry as Raft sees it. */
   readonly entry: EntryKind;
-  /** Its effect on the incarnation of a log; null if it belongs to no log. */
-  readonly effect: "begins" | "goes on" | "ends" | null;
-  /** Whether it may change what readers of the log see. */
+  /** What the row does to the incarnation of its log. Null if it belongs to no log. */
+  readonly effect: "begins" | "continues" | "ends" | null;
+  /** Whether the row may change what readers of the log see. */
   readonly touches: boolean;
-  /** Whether records may be obsolete once it is committed. */
+  /** Whether records may become obsolete when the row is committed. */
   readonly frees: boolean;
 }
 
-/** The traits of each kind of row, from which the statements are built. */
+/** SQL conditions are generated from this table, so a new kind of row is described in one place. */
 const rowKinds = {
   noop: { entry: "noop", effect: null, touches: false, frees: false },
   configuration: { entry: "configuration", effect: null, touches: false, frees: false },
   create: { entry: "command", effect: "begins", touches: true, frees: false },
-  append: { entry: "command", effect: "goes on", touches: true, frees: false },
-  alter: { entry: "command", effect: "goes on", touches: true, frees: false },
-  trim: { entry: "command", effect: "goes on", touches: true, frees: true },
+  append: { entry: "command", effect: "continues", touches: true, frees: false },
+  alter: { entry: "command", effect: "continues", touches: true, frees: false },
+  trim: { entry: "command", effect: "continues", touches: true, frees: true },
   delete: { entry: "command", effect: "ends", touches: true, frees: true },
-  metadata: { entry: "command", effect: "goes on", touches: false, frees: false },
-  archive: { entry: "command", effect: "goes on", touches: false, frees: true },
+  metadata: { entry: "command", effect: "continues", touches: false, frees: false },
+  archive: { entry: "command", effect: "continues", touches: false, frees: true },
 } as const satisfies Readonly<Record<RowKind, RowTraits>>;
 
 /** A row with only a batch. It is the only kind that makes no other row obsolete. */
@@ -123,11 +125,11 @@ export const SEGMENT = "archive" satisfies RowKind;
 
 export const traitsOf = (kind: RowKind): RowTraits => rowKinds[kind];
 
-/** A condition on the column `kind`: one of the kinds for which `isOne` holds. */
-export function kindIn(isOne: (traits: RowTraits) => boolean): string {
-  const kinds = Object.entries(rowKinds).filter(([, traits]) => isOne(traits));
+/** An SQL condition that matches the kinds of rows whose traits satisfy `matches`. */
+export function kindIn(matches: (traits: RowTraits) => boolean): string {
+  const kinds = Object.entries(rowKinds).filter(([, traits]) => matches(traits));
   return `kind IN (${kinds.map(([kind]) => `'${kind}'`).join(", ")})`;
 }
 
-/** A condition for the rows after which records of their own log may be obsolete. */
+/** An SQL condition for the rows that may make records of their own log obsolete. */
 export const IS_FREEING = `frees = 1 AND ${kindIn(({ frees }) => frees)}`;

@@ -1,18 +1,24 @@
+/**
+ * The tables of a node, and their migrations. All indexes are partial, because each index entry is billed as
+ * a row written. In an append, only `entries` has to change.
+ */
+
 import { StorageError } from "./contract.ts";
 import { firstValue, type Sql } from "./database.ts";
 
 /**
- * The node's own state.
+ * The node's own state, in a single row.
  *
- * - `sleep_…` is the sleep state; it is stale or null while the node is awake. `sleep_absent` lists the
- *   absent peers.
- * - Garbage collection has removed all rows that the rows up to `collected_index` made obsolete.
- * - `is_removed` is 1 once the node knows that it was removed.
+ * - The `sleep_…` columns hold the sleep state. They are null or out of date while the node is awake.
+ *   `sleep_absent` is a comma-separated list of the absent peers.
+ * - `collected_index` is how far garbage collection has come.
+ * - `is_removed` is 1 once the node knows that it was removed from its shard.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
- * - `checksum` covers the columns before it. `damage` says what is wrong, once the node has found a bad
- *   checksum anywhere.
- * - `ballast`: `until` counts the bytes of a row and of all earlier rows. The table is empty only after the
- *   ballast was dropped.
+ * - `checksum` covers the columns before it.
+ * - `damage` describes what is wrong, once the node has found damage in any table.
+ *
+ * In `ballast`, `until` is the total size of a row and all rows before it. That table is empty only after the
+ * ballast was dropped.
  */
 const NODE_TABLE = `
   CREATE TABLE node (
@@ -41,23 +47,26 @@ const NODE_TABLE = `
 `;
 
 /**
- * The log is the database: an entry is a row, and a log's state is read from its rows.
+ * The Raft log, with one row for each entry. The state of every log is read from these rows too.
  *
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
- * - `name` and `state` are set if an incarnation begins, changes or ends, `key` if a metadata entry changes.
- * - `until` is set for a segment of the archive: the record up to which it reaches.
- * - `frees` is 1 if a row calls for compaction, else null: records may be obsolete after it, or `obsolete`
- *   has reached its threshold.
- * - `obsolete` is a running total: about how many bytes of states and metadata were replaced since the last
- *   row that frees. It is in the rows, so it outlasts a restart without a write of its own.
- * - `removes` is 1 if the row removes a metadata entry, else null. Such rows stay, so `entries_by_key` keeps
- *   them apart, and lists skip them.
- * - `previous` is the index of the log's batch before this batch. Pages follow it: see `sqlite-pages.ts`.
- * - `checksum` is that of the entry. `header_checksum` covers all columns but `data`.
+ * - `name` and `state` are set if an incarnation begins, changes or ends.
+ * - `key` is set if a metadata entry changes.
+ * - `source` is set in the state of a fork, and identifies the log that it was forked from.
+ * - `until` is set for a segment of the archive, and is the position at which the segment ends.
+ * - `swept` is 1 in a state that the sweeper must check, and `EMPTIED` in a batch without its records.
+ * - `frees` is 1 if the row makes a compaction worthwhile. Either it may make records obsolete, or the total
+ *   in `obsolete` has reached its threshold.
+ * - `obsolete` estimates the bytes of states and metadata that were replaced since the last row with `frees`.
+ *   Because this running total is kept in the rows, it survives a restart without an extra write.
+ * - `removes` is 1 if the row removes a metadata entry. Garbage collection keeps such rows, so
+ *   `entries_by_key` sorts them separately, and a listing can skip them. For the same reason,
+ *   `entries_by_living_name` leaves out deleted logs.
+ * - `previous` is the index of the log's previous batch: see `sqlite-pages.ts`.
+ * - `checksum` is the checksum of the entry. `header_checksum` covers all columns except `data`.
  * - `data` comes last, so that reading the other columns never touches its pages.
- * - `entries_by_living_name` leaves out deletions, whose rows stay too.
- * - `run` and `producer_run` decide whether a row is in the last four indexes: see `sparse-index.ts`. Scans
- *   compare them, and SQLite reaches the first columns of a row fastest.
+ * - `run` and `producer_run` decide whether a row is in the last four indexes: see `sparse-index.ts`. They
+ *   come first because scans compare them, and SQLite reaches the first columns of a row fastest.
  */
 const ENTRIES_TABLE = `
   CREATE TABLE entries (
@@ -105,9 +114,11 @@ const ENTRIES_TABLE = `
 `;
 
 /**
- * The record up to which a log's batches are gone or have lost their records. The last batch of each producer
- * stays without records, so there can be millions of such rows, which need not be read again. A wrong value
- * costs only time or space. `producer_bytes` is what these rows count as in a quota.
+ * How far garbage collection has come in each log: the batches before the position `until` are gone, or have
+ * lost their records. The last batch of each producer stays as a tombstone. There can be millions of those,
+ * and without this table each trim would read them all again. A wrong value costs only time or space.
+ *
+ * `producer_bytes` is how much the tombstones count towards a tenant's quota.
  */
 const EMPTIED_TABLE =
   "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
@@ -118,13 +129,13 @@ const VERSION_TABLE = `
 `;
 
 /**
- * Migration k brings a database from version k to k + 1. A migration that has shipped is never changed. Read
- * decision 17 before you add one. A new migration rules out a rollback to the last release, and must not read
- * all rows of `ENTRIES_TABLE`.
+ * Migration k brings a database from version k to k + 1. Never change a migration that has shipped, and read
+ * decision 17 before you add one. A new migration rules out a rollback to the previous release, and it must
+ * not read all rows of `entries`.
  */
 const migrations: readonly string[] = [VERSION_TABLE + NODE_TABLE + ENTRIES_TABLE + EMPTIED_TABLE];
 
-/** The value of the column `swept` for a row whose records are gone. */
+/** The value of the column `swept` in a tombstone, which is a producer's batch without its records. */
 export const EMPTIED = 0;
 
 /** Whether there is a schema, of any version. Writes nothing. */

@@ -1,3 +1,8 @@
+/**
+ * Converts Raft entries to rows and back. A row holds the entry's data, and repeats parts of it in columns
+ * that queries can search. Both checksums are verified before a row is returned as an entry.
+ */
+
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { encodeLogState } from "../../core/log/state-codec.ts";
 import type { LogEntry, LogState } from "../../core/log/types.ts";
@@ -31,7 +36,7 @@ export class EntryWriter {
     this.#sql = sql;
   }
 
-  /** `logged` is what `toLogEntry` gives for the entry. */
+  /** `logged` must be `toLogEntry(entry)`, which the caller has already decoded. */
   insert(entry: Entry, logged: LogEntry | null): void {
     const sql = this.#sql;
     const { index: idx, term, kind, checksum, data } = entry;
@@ -62,14 +67,14 @@ function previousBatch(sql: Sql, row: Header, recent: readonly Header[]): Index 
 }
 
 /**
- * Replaced states and metadata call for compaction once they take this many bytes. Not each of them does,
- * because a compaction costs writes, and drops the trailing entries that slow followers need.
+ * Replaced states and metadata trigger a compaction once they add up to this size. Compacting after each one
+ * would cost writes, and would drop the trailing entries that slow followers need.
  */
 const OBSOLETE_BYTES_MAX = 262_144;
 
 /**
- * Continues the running total `obsolete` in a new row. Its reads are not checked: a wrong total only moves
- * the next compaction.
+ * Continues the running total `obsolete` in a new row. This verifies no checksums, because a wrong total only
+ * makes the next compaction come earlier or later.
  */
 function countObsolete(sql: Sql, row: Columns, total: number): Columns {
   const obsolete = total + replacedBytes(sql, row);
@@ -81,11 +86,11 @@ const BYTES_OF_KEY = `
   WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`;
 
 /**
- * About how many bytes a new row replaces. A name, a key or a state is in the data, and again in a column and
- * its indexes.
+ * Estimates how many bytes a new row makes obsolete. Names, keys and states count several times, because they
+ * are stored in the data, in a column, and in any index on that column.
  */
 function replacedBytes(sql: Sql, { idx = null, kind, log = null, name, key = null, state }: Columns): number {
-  // States are small, so the size of the new one stands for that of the old one.
+  // States are small, so the size of the new one is a good enough estimate for the old one.
   if (kind === "alter") return ROW_BYTES + 4 * (name?.length ?? 0) + 2 * (state?.byteLength ?? 0);
   if (key === null) return 0;
   return firstValue<number>(sql, BYTES_OF_KEY, log, key, idx) ?? 0;
@@ -125,8 +130,8 @@ function needsSweeps({ ttlS, expiresAt, retention: { ageMs, bytes, records } }: 
 }
 
 /**
- * Whether a new row may make records obsolete. Creating a log may too, if its name was used before: that ends
- * an expired incarnation.
+ * Whether a new row may make records obsolete. That includes creating a log under a name that was used
+ * before: the previous incarnation may have expired without an entry that deleted it.
  */
 function mayFree(sql: Sql, kind: RowKind, name: string | null): boolean {
   const traits = traitsOf(kind);

@@ -1,3 +1,15 @@
+/**
+ * The SQL behind garbage collection. `garbage.ts` decides what is obsolete, and this file removes it.
+ *
+ * Invariants:
+ * - No row is changed or removed without verifying its header. Otherwise a damaged column could make a live
+ *   row look obsolete, and the evidence would vanish with the row.
+ * - When the anchor of a run is removed, the next row of the run takes its place (see `sparse-index.ts`).
+ * - A producer's last batch stays for a while as a tombstone, which is the row without its records. Suppose
+ *   that a producer misses an acknowledgement, the batch is trimmed, and the producer retries. Without the
+ *   tombstone, the log could not recognize the duplicate.
+ */
+
 import { encodeLogEntry } from "../../core/log/entry-codec.ts";
 import { producerBytes } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -32,7 +44,7 @@ import {
   updateRow,
 } from "./sqlite-header.ts";
 
-/** A row with which an incarnation begins, changes or ends. */
+/** A row that creates, changes or ends an incarnation. */
 export interface StateChange {
   readonly kind: Exclude<RowKind, typeof PLAIN | "noop" | "configuration" | "metadata">;
   readonly index: Index;
@@ -50,21 +62,18 @@ export type VisitedRow =
 /** Batches of one incarnation that can't be read any more, or are read from segments. */
 interface ObsoleteRange {
   readonly log: LogId;
-  /** The batches that end at or before this record; infinite: all. */
+  /** The range covers the batches that end at or before this position. Infinity covers all of them. */
   readonly until: number;
   /** The row of the incarnation's state. It is kept, even if it is also the row of a segment. */
   readonly stateIndex: Index;
-  /**
-   * A producer's last batch is kept without its records, unless it was appended before this time. Infinite:
-   * none is kept.
-   */
+  /** Batches that were appended before this time leave no tombstone. With Infinity, no batch leaves one. */
   readonly producersBefore: number;
 }
 
 /** Batches that end at or before the record ?3, up to the entry ?4. */
 const IS_OBSOLETE = "anchor.start < ?3 AND it.start < ?3 AND it.start + it.count <= ?3 AND +it.idx <= ?4";
 
-/** How many plain appends one search passes over. */
+/** The most plain appends that one call of `next` skips. */
 const SKIPPED_ROWS_MAX = 256;
 
 /** SQLite has no infinite integer. */
@@ -77,17 +86,15 @@ const bounded = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEG
 const DATA_PER_STATE = 16;
 
 /**
- * The compacted rows of a node, up to `upTo`, with the operations that `removeObsoleteRows` needs. A method
- * that takes `rowsMax` removes at most that many rows, and returns how many. Each row is checked before it is
- * changed or removed: otherwise a damaged column could make a live row look obsolete, and the damage would
- * vanish with it.
+ * The rows up to the snapshot index `upTo`, with the operations that `removeObsoleteRows` needs. A method
+ * with a parameter `rowsMax` removes at most that many rows, and returns how many it removed.
  */
 export class CompactedRows {
   readonly #sql: Sql;
   readonly #upTo: Index;
   /**
-   * How the current `removeBatches` has changed the `producer_bytes` of its log. It is written once, because
-   * each write is billed.
+   * How much the current call of `removeBatches` has changed its log's `producer_bytes`. The change is summed
+   * up here and written once, because each write is billed.
    */
   #producerGrowth = 0;
 
@@ -97,8 +104,9 @@ export class CompactedRows {
   }
 
   /**
-   * The next row in (after, upTo] that may make others obsolete. If millions of plain appends come first, it
-   * returns one of those, so that no single call blocks the node.
+   * The next row in (after, upTo] that may make others obsolete. Millions of plain appends could come first,
+   * and scanning them all would block the node. So after `SKIPPED_ROWS_MAX` of them, it returns a plain
+   * append.
    */
   next(after: Index, upTo: Index): VisitedRow | null {
     const first = `
@@ -153,7 +161,7 @@ export class CompactedRows {
     this.#remove([index]);
   }
 
-  /** Reduces a row with a state to its batch or its producer's tuple. Removes a row that has neither. */
+  /** Removes a replaced state. Its row stays if it also holds a batch, a producer's numbers or a segment. */
   retire(index: Index): void {
     const header = readHeader(this.#sql, "WHERE idx = ?", index);
     if (header === null) return;
@@ -168,8 +176,9 @@ export class CompactedRows {
   }
 
   /**
-   * An append with a writer's sequence, as a plain append. It carries a state of up to 4 KB, which does not
-   * count towards a tenant's limits. Null: the row is of another kind, or is not worth the work.
+   * Re-encodes an append that carries a state as a plain append. Each append with a writer's sequence carries
+   * a state of up to 4 KB, which would otherwise use space without counting towards the tenant's limits.
+   * Returns null for other rows, and if the saving is too small.
    */
   #withoutState(index: Index): Entry | null {
     const isWorthIt = `kind = 'alter' AND count > 0 AND length(data) < ${DATA_PER_STATE} * length(state)`;
@@ -181,15 +190,15 @@ export class CompactedRows {
     return createEntry(index, entry.term, "command", plain);
   }
 
-  /** Takes a fork out of the forks of its source. Its state still names the source. */
+  /** Removes a fork from the index of its source's forks. The fork's state still names the source. */
   detach(fork: LogId): void {
     const states = readHeaders(this.#sql, "WHERE log = ? AND name IS NOT NULL AND +source IS NOT NULL", fork);
     for (const header of states) updateRow(this.#sql, header, { source: null });
   }
 
   /**
-   * Removes the rows of an incarnation. The rows with its name go last, because the incarnation is found by
-   * them.
+   * Removes the rows of an incarnation. The rows with its name go last: if the budget runs out first, the
+   * next call needs them to find the incarnation again.
    */
   removeIncarnation(log: LogId, rowsMax: number): number {
     this.#sql.exec("DELETE FROM emptied WHERE log = ?", log);
@@ -222,7 +231,7 @@ export class CompactedRows {
     return this.#removeFirst(parts, rowsMax, log, key, last.idx);
   }
 
-  /** Removes batches, oldest first. A producer's last batch loses only its records. */
+  /** Removes batches, oldest first. A producer's last batch becomes a tombstone. */
   removeBatches(range: ObsoleteRange, rowsMax: number): number {
     this.#producerGrowth = 0;
     let removed = this.#deleteOld(range, rowsMax);
@@ -232,7 +241,10 @@ export class CompactedRows {
     return removed;
   }
 
-  /** The oldest batches come first, because the times of a log never go back. */
+  /**
+   * Deletes the batches that are too old to need a tombstone, and tombstones of that age. It only has to look
+   * at the first rows of the log, because timestamps never decrease.
+   */
   #deleteOld({ log, until, producersBefore }: ObsoleteRange, rowsMax: number): number {
     const obsolete = batchesFrom("?2", "0", `${IS_OBSOLETE} AND it.name IS NULL`);
     const old = `FROM (SELECT it.idx, it.timestamp ${obsolete} ${limitTo(1)}) AS it WHERE timestamp < ?5`;
@@ -240,9 +252,8 @@ export class CompactedRows {
   }
 
   /**
-   * Removes the next batches that have records. A producer's last batch stays without them, so that a retry
-   * is recognized. It continues where the last call ended, because there may be millions of earlier rows
-   * without records.
+   * Removes the next batches that still have records, or turns them into tombstones. It resumes where the
+   * last call ended, because millions of tombstones may come before that point.
    */
   #reduceNext({ log, until }: ObsoleteRange, rowsMax: number): number {
     const query = `
@@ -250,7 +261,7 @@ export class CompactedRows {
       ${batchesFrom("?2", "?5", `${IS_OBSOLETE} AND it.start >= ?5 AND it.count > 0`)} ${limitTo(1)}`;
     const from = readEmptied(this.#sql, log);
     const next = rowsOf(this.#sql, query, rowsMax, log, bounded(until), this.#upTo, from).map(toHeader);
-    // A row with a state is handled only after a newer state has replaced that state.
+    // Stop at a row that also holds a state. Its turn comes once a newer state has replaced that one.
     const state = next.findIndex(({ name }) => name !== null);
     const rows = state === -1 ? next : next.slice(0, state);
     this.#reduce(rows);
@@ -275,14 +286,14 @@ export class CompactedRows {
     this.#promote(promotions);
   }
 
-  /** Those of `rows` that no later batch of their producer replaces, each with the producer's id. */
+  /** Finds the rows that are the last batch of their producer, and maps each to the producer's id. */
   #lastOfProducers(rows: readonly Header[]): Map<Header, string> {
     const last = new Map<Header, string>();
     const highest = new Map<string, Header | null>();
     for (const row of rows) {
       const { log, producer, idx } = row;
       if (producer === null) continue;
-      // The highest batch after one row is also the highest after the next rows, until they reach it.
+      // Reuse the result of the last lookup for this producer, until the loop reaches that batch.
       if ((highest.get(producer)?.idx ?? 0) <= idx)
         highest.set(producer, readHighestBatch(this.#sql, { log, producer, after: idx, upTo: this.#upTo }));
       const later = highest.get(producer);
@@ -291,7 +302,7 @@ export class CompactedRows {
     return last;
   }
 
-  /** Only the newest of a producer's rows without records is needed. */
+  /** The tombstones that a new one replaces. A producer needs only its newest. */
   #olderTombstones({ log, producer, producer_epoch, producer_seq }: Header): Index[] {
     const isOlder = (row: string): string => `(${row}.producer_epoch, ${row}.producer_seq) < (?3, ?4)`;
     const older = (hasRun: boolean): string => `
@@ -302,7 +313,7 @@ export class CompactedRows {
     return column<Index>(this.#sql, query, log, producer, producer_epoch, producer_seq);
   }
 
-  /** Rewrites a producer's batch without its records. */
+  /** Turns a producer's batch into a tombstone. */
   #keepProducer(header: Header, id: string, promotion: Columns | undefined): void {
     const { idx, term, log, start, count, bytes, timestamp } = header;
     const producer = { id, epoch: header.producer_epoch, seq: header.producer_seq };
@@ -353,16 +364,16 @@ export class CompactedRows {
   }
 }
 
-/** Up to which record the batches of a log have lost their records, or are gone. */
+/** The position before which all batches of a log are gone or are tombstones. */
 const readEmptied = (sql: Sql, log: LogId): number =>
   firstValue<number>(sql, "SELECT until FROM emptied WHERE log = ?", log) ?? 0;
 
-/** The most logs that are counted. Counting takes time, and it is rare that more logs change at once. */
+/** The most logs that one estimate covers. Each costs queries, and more rarely change at once. */
 const LOGS_MAX = 1_000;
 
 /**
- * As `Storage.obsoleteBytes`. `view` is as of `upTo`; the rows up to `collectedIndex` have no obsolete
- * records left.
+ * Implements `Storage.obsoleteBytes`. `view` must be as of `upTo`. It skips the trims and deletions up to
+ * `collectedIndex`, whose records are already removed.
  */
 export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index, upTo: Index): number {
   const query = `SELECT DISTINCT log FROM entries WHERE ${IS_FREEING} AND idx > ? AND idx <= ? LIMIT ${LOGS_MAX}`;
@@ -373,8 +384,8 @@ export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index
 }
 
 /**
- * Counts from the first batch that still has records to the last one that is trimmed. `bytes` of a row is a
- * running total.
+ * The size of a log from its first batch that still has records to its last trimmed batch. The column `bytes`
+ * is a running total, so a subtraction is enough.
  */
 function obsoleteBytesOf(sql: Sql, view: LogView, log: LogId): number {
   const incarnation = view.incarnationOf(log);

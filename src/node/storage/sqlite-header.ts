@@ -1,3 +1,10 @@
+/**
+ * Reads and writes the headers of rows. A header is all columns of `entries` except the data. It has its own
+ * checksum, so a node can trust a term or the tail of a log without reading a large batch.
+ *
+ * A row is only updated after its old header was verified. Otherwise the new checksum would hide any damage.
+ */
+
 import table from "crc-32/crc32c.js";
 import type { LogId, Seq } from "../../core/log/types.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
@@ -6,11 +13,7 @@ import { damagedRow } from "./contract.ts";
 import { type Binding, firstValue, type Sql, type SqlValue } from "./database.ts";
 import type { RowKind } from "./row.ts";
 
-/**
- * All columns of a row of `entries` but its data; `schema.ts` explains them. A header has a checksum of its
- * own, so a node can trust a term or the end of a log without reading a large batch. In a no-op or a
- * configuration, the columns of logs are null.
- */
+/** `schema.ts` explains the columns. Those about logs are null in a no-op or a configuration. */
 export interface Header {
   readonly idx: Index;
   readonly term: Term;
@@ -50,25 +53,28 @@ export const HEADER_COLUMNS =
 /** `HEADER_COLUMNS` of one table in a join. */
 export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);
 
-/** The columns of a `Header` but `state`, which is a blob. */
+/** The columns of a `Header`, except for the blob `state`. */
 const scalars = HEADER_COLUMNS.split(", ").slice(0, -2) as readonly Exclude<keyof Header, "state">[];
 
 export const HEADER_LENGTH = scalars.length + 2;
 
-/** All checksums share this buffer: a new buffer costs more than the checksum. */
+/** All checksums share this buffer, because allocating one takes longer than computing the checksum. */
 const words = new Float64Array(32);
 const wordBytes = new Uint8Array(words.buffer);
 
 /**
- * CRC-32C over the first `length` of at most 32 values: whole numbers, texts and nulls. `before` is as for
- * `crc32c`.
+ * The CRC-32C of the first `length` values, which are at most 32 integers, strings or nulls. Pass an earlier
+ * checksum as `before` to continue it.
  */
 export function checksumOfValues(values: readonly unknown[], length = values.length, before = 0): number {
   for (let at = 0; at < length; at += 1) words[at] = wordOf(values[at]);
   return crc32c(wordBytes.subarray(0, length * words.BYTES_PER_ELEMENT), before);
 }
 
-/** Texts and null get fractions, which no column has. SQLite has no −0. */
+/**
+ * Maps a value to a number. Strings and null become fractions, so they can't collide with an integer. Adding
+ * 0 turns −0 into 0, which is how SQLite would return it.
+ */
 function wordOf(value: unknown): number {
   if (typeof value === "number") return value + 0;
   return typeof value === "string" ? table.str(value) + 0.5 : 0.25;
@@ -93,8 +99,8 @@ export function toHeader(row: readonly SqlValue[]): Header {
 }
 
 /**
- * All rows of a statement. They are read to their end before any is checked, because a half-read cursor keeps
- * its table locked.
+ * Reads all rows of a statement before the caller verifies any. If a check threw halfway through, the
+ * unfinished cursor would keep its table locked.
  */
 export const rowsOf = (sql: Sql, query: string, ...bindings: readonly Binding[]): SqlValue[][] =>
   Array.from(sql.exec(query, ...bindings).raw());
@@ -104,14 +110,14 @@ export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Bin
   return rowsOf(sql, `SELECT ${HEADER_COLUMNS} FROM entries ${clauses}`, ...bindings).map(toHeader);
 }
 
-/** As `readHeaders`, for at most one row. */
+/** Like `readHeaders`, for a query that returns at most one row. */
 export const readHeader = (sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header | null =>
   readHeaders(sql, clauses, ...bindings)[0] ?? null;
 
-/** The statements of `insertOf`, by a bit for each null. Rows have only a few dozen shapes. */
+/** Caches the statements of `insertOf` by a bit mask of the null columns. There are a few dozen shapes. */
 const inserts = new Map<number, string>();
 
-/** An INSERT with a parameter for each value but the nulls. Half of a row is null, and binding is slow. */
+/** An INSERT with literal nulls. About half of a row is null, and binding a parameter is slow. */
 function insertOf(row: readonly Binding[]): string {
   const shape = row.reduce((bits: number, value) => 2 * bits + Number(value === null), 0);
   let insert = inserts.get(shape);
@@ -133,13 +139,13 @@ export function insertRow(sql: Sql, columns: Columns, data: Uint8Array): void {
 }
 
 /**
- * A text as SQLite gives it back. A NUL or half of a surrogate pair may change on the way. Every member would
- * then take the row for damaged, so one odd name could stop a shard.
+ * A string as SQLite will return it. A NUL or a lone surrogate may change on the way. If the checksum covered
+ * the original string, every member would find the row damaged, so one odd name could stop a shard.
  */
 const asStored = (sql: Sql, text: string): SqlValue =>
   /^[ -~]*$/.test(text) ? text : firstValue(sql, "SELECT ?", text);
 
-/** Changes a row whose header was checked, so that the new checksum hides no damage. */
+/** Updates a row and its checksum. `header` must be the row's current, verified header. */
 export function updateRow(sql: Sql, header: Header, changes: Columns, data?: Uint8Array): void {
   const changed = { ...header, ...changes };
   const values = scalars.map((name) => changed[name]);

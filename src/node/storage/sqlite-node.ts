@@ -1,3 +1,9 @@
+/**
+ * The node's own row, with its identity, term, vote, snapshot index and sleep state, and the checks at
+ * startup. A node that trusted a damaged term or vote could vote twice in one term, so the row has a
+ * checksum.
+ */
+
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
 import type { HardState, Index, NodeId, SleepState, SnapshotMetadata } from "../../core/raft/types.ts";
 import { type Boot, StorageError } from "./contract.ts";
@@ -11,12 +17,9 @@ import {
   toHeader,
 } from "./sqlite-header.ts";
 
-/** How many of the last rows are checked at start. */
+/** How many of the newest rows are verified at startup. */
 const CHECKED_ROWS = 256;
-/**
- * A sleeping node checks fewer rows: it stopped cleanly, and it may restart as often as once for each
- * request.
- */
+/** A sleeping node verifies fewer rows, because it stopped cleanly and may restart for every request. */
 const CHECKED_ROWS_ASLEEP = 8;
 
 /** The columns of the table `node` that its checksum covers. */
@@ -94,7 +97,7 @@ export function updateSnapshot(sql: Sql, { index, term, readableIndex }: Snapsho
   updateNode(sql, { snapshot_index: index, snapshot_term: term, readable_index: readableIndex });
 }
 
-/** As `Storage.load`, for a node that has a schema. */
+/** Implements `Storage.load` for a node that has a schema. */
 export function readBoot(sql: Sql): Boot {
   const row = readUnchecked(sql);
   const { phase, current_term: currentTerm, voted_for: votedFor, sleep_hints: hints } = row;
@@ -116,9 +119,11 @@ function damaged(message: string, index: Index | null = null): StorageError {
 }
 
 /**
- * The sleep state, if it is still in force. Within a term, a log that has grown beyond its index is never cut
- * back to that index, because there the node held the same log as its leader. An incomplete state counts as
- * none: a node that is awake by mistake loses at most an election timeout.
+ * The stored sleep state, if it still applies. A new term or a new entry cancels it without a write to this
+ * row. A truncation can't revive it: the node's log matched the leader's up to the sleep index, so later
+ * entries of that term come from the same leader, who never takes them back.
+ *
+ * An incomplete state is ignored. A node that is awake by mistake loses at most an election timeout.
  */
 function sleepStateInForce(row: NodeRow, lastIndex: Index): SleepState | null {
   const { sleep_term: term, sleep_leader: leader, sleep_index: index, sleep_round: round } = row;
@@ -135,7 +140,7 @@ function parseIdentity(json: string): Identity {
   }
 }
 
-/** The last entry of the log. If its header is damaged, the term of the row before it counts. */
+/** The last index and term. If the last header is damaged, the term comes from the row before it. */
 function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastIndex" | "lastTerm"> {
   const query = `SELECT ${HEADER_COLUMNS} FROM entries WHERE idx > ? ORDER BY idx DESC LIMIT 2`;
   const rows = rowsOf(sql, query, index);
@@ -144,9 +149,9 @@ function readEnd(sql: Sql, { index, term }: SnapshotMetadata): Pick<Boot, "lastI
 }
 
 /**
- * Checks that the rows after the snapshot follow each other, and that their terms never decrease. An object
- * starts often and its log is long. So this checks only the newest rows, where a fault of the last writes
- * would be. Readers and the scrubber check the rest.
+ * Checks that the rows after the snapshot have consecutive indexes, and that their terms never decrease. An
+ * object starts often and its log is long, so this covers only the newest rows, where a faulty last write
+ * would show. Reads and the scrubber verify the rest.
  */
 function checkEnd(sql: Sql, { hardState, sleepState, snapshot, lastIndex, lastTerm }: Boot): void {
   if (lastTerm > hardState.currentTerm)

@@ -11,7 +11,7 @@ import { checkRunsFrom, isBatchAnchor, lastBatchOf } from "./sparse-index.ts";
 import { toEntry } from "./sqlite-entries.ts";
 import { headerColumnsOf, rowsOf } from "./sqlite-header.ts";
 
-/** As `Storage.batchEntries`. It reads the sizes first, for the reason given at `lastWithin`. */
+/** Implements `Storage.batchEntries`. It reads the sizes before the data: `lastWithin` explains why. */
 export function readPage(sql: Sql, range: BatchRange): readonly Entry[] {
   const page = takeWithin(readSizes(sql, range), range, ([, start, count, bytes]) => ({
     records: recordsFrom(range.from, { start, count }),
@@ -40,7 +40,10 @@ function* readSizes(sql: Sql, range: BatchRange): Iterable<Size> {
   }
 }
 
-/** Oldest first. A row that is left out is checked, because damage may be the reason. */
+/**
+ * The batches with records at or after `from`, oldest first. Any other row is verified before it is dropped,
+ * because a damaged `start` or `count` could be why it seems to have none.
+ */
 function withRecordsFrom(sql: Sql, sizes: readonly Size[], from: number): Size[] {
   const kept: Size[] = [];
   for (const size of sizes) {
@@ -62,12 +65,12 @@ const ANCHOR_BEYOND_BYTES = `
   SELECT idx ${LATER_ANCHORS} AND bytes > ?5 + (SELECT bytes ${LATER_ANCHORS} ORDER BY start LIMIT 1)
   ORDER BY start LIMIT 1`;
 
-/** Null if garbage collection has removed that row. The index then finds the one before it. */
+/** The previous batch. If garbage collection has removed it, this is null and the walk uses the index. */
 const LINKED_BATCH = "SELECT idx FROM entries WHERE idx = page.previous AND log = ?1";
 
 /**
- * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. One JSON
- * text leaves SQLite faster than many rows do.
+ * The batches of the log ?1 as of the entry ?2, from before the record ?4 back to the record ?3. They are
+ * returned as one JSON string, which is faster than returning many rows.
  */
 const SIZES_OF_BATCHES = `
   WITH RECURSIVE page (idx, start, count, size, previous) AS (

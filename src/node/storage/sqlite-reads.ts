@@ -1,3 +1,10 @@
+/**
+ * Queries that list logs, keys and changes. `sqlite-view.ts` has the lookups in a single log.
+ *
+ * In the SQL of this folder, a unary plus as in `+idx` keeps SQLite from choosing an index for that
+ * condition, and `CROSS JOIN` fixes the order of a join.
+ */
+
 import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -39,17 +46,17 @@ const IS_END = kindIn(({ effect }) => effect === "ends");
 const IS_TOUCH = kindIn(({ touches }) => touches);
 
 /**
- * Names with the prefix ?1, after ?2. UTF-8 has no byte FF, so they all sort before the prefix followed by
- * that byte.
+ * A condition for names that have the prefix ?1 and sort after ?2. The byte FF never occurs in UTF-8, so the
+ * prefix followed by FF is an upper bound.
  */
 const IS_IN_RANGE = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND name <> ?2";
 
-/** A condition for the row `made`: it is the newest row of its name, as of `upTo`. */
+/** A condition that the row `named` is the newest one with its name, as of `upTo`. */
 const isNewest = (upTo: string): string =>
-  `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = made.name AND idx > made.idx AND idx <= ${upTo})`;
+  `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = named.name AND idx > named.idx AND idx <= ${upTo})`;
 
-/** The headers of two rows: `made` has the state of an incarnation, and `last` its end. */
-const HEAD_COLUMNS = ["made", "last"].map(headerColumnsOf).join();
+/** The headers of two rows: `named` has the state of an incarnation, and `last` has its tail. */
+const HEAD_COLUMNS = ["named", "last"].map(headerColumnsOf).join();
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
@@ -101,8 +108,8 @@ export class SqliteReads {
   #rescan(range: ChangeRange, log: LogId | null): Header[] {
     const states = this.#next("name IS NOT NULL", range);
     if (log === null) return states;
-    // A run that began before the range has no anchor in it. It ends within the first indexes, so they are
-    // scanned.
+    // The index would miss a run whose anchor comes before the range. Such a run ends within `RUN_SPAN` rows,
+    // so scan those, and use the index for the rest.
     const scannedTo = toIndex(Math.min(range.upTo, range.after + RUN_SPAN));
     const scanned = this.#next("+log = ?4 AND key IS NOT NULL", { ...range, upTo: scannedTo }, log);
     const anchors = this.#next(isMetadataAnchor("?4"), { ...range, after: scannedTo }, log);
@@ -125,7 +132,7 @@ export class SqliteReads {
 
   names({ prefix, after, limit, upTo }: NameRange): readonly string[] {
     const living = `
-      AS made INDEXED BY entries_by_living_name
+      AS named INDEXED BY entries_by_living_name
       WHERE ${IS_IN_RANGE} AND kind <> 'delete' AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     return readHeaders(this.sql, living, prefix, after ?? "", limit, upTo).flatMap(({ name }) => name ?? []);
@@ -133,7 +140,7 @@ export class SqliteReads {
 
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[] {
     const forks = `
-      AS made
+      AS named
       WHERE log IN (SELECT DISTINCT log FROM entries WHERE source = ?1 AND idx <= ?3 ORDER BY log DESC ${limitTo(2)})
         AND name IS NOT NULL AND NOT ${IS_END} AND ${isNewest("?3")}`;
     const states = readHeaders(this.sql, forks, source, limit, upTo);
@@ -142,16 +149,16 @@ export class SqliteReads {
   }
 
   /**
-   * One statement reads all heads, because starting a statement costs more than reading a row. The names are
-   * bound as JSON, which does not limit their number.
+   * Reads all heads in one statement, because starting a statement costs more than reading a row. The names
+   * are bound as one JSON array, which avoids the limit on the number of parameters.
    */
   heads(names: readonly string[], upTo: Index): readonly LogHead[] {
     const query = `
       SELECT ${HEAD_COLUMNS}
       FROM json_each(?1) AS asked
-      CROSS JOIN entries AS made ON made.idx = (
+      CROSS JOIN entries AS named ON named.idx = (
         SELECT idx FROM entries WHERE name = asked.value AND idx <= ?2 ORDER BY idx DESC LIMIT 1)
-      CROSS JOIN entries AS last ON last.idx = ${lastRowOf("made.log", "?2")}`;
+      CROSS JOIN entries AS last ON last.idx = ${lastRowOf("named.log", "?2")}`;
     return rowsOf(this.sql, query, JSON.stringify(names), upTo).map((row) => ({
       incarnation: toIncarnation(toHeader(row)),
       tail: toTail(toHeader(row.slice(HEADER_LENGTH))),
@@ -169,10 +176,10 @@ export class SqliteReads {
            FROM keys WHERE found IS NOT NULL)
          SELECT count(found) FROM keys) AS metadataKeys,
         (SELECT length(data) FROM entries
-         WHERE idx = ${lastRowOfKey("made.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
-        (SELECT producer_bytes FROM emptied WHERE log = made.log) AS producers,
-        EXISTS (SELECT 1 FROM entries WHERE source = made.log AND idx <= ?4) AS forks
-      FROM entries AS made WHERE ${IS_IN_RANGE} AND ${isNewest("?4")}
+         WHERE idx = ${lastRowOfKey("named.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
+        (SELECT producer_bytes FROM emptied WHERE log = named.log) AS producers,
+        EXISTS (SELECT 1 FROM entries WHERE source = named.log AND idx <= ?4) AS forks
+      FROM entries AS named WHERE ${IS_IN_RANGE} AND ${isNewest("?4")}
       ORDER BY name ${limitTo(3)}`;
     const rows = this.sql
       .exec<{
@@ -209,16 +216,13 @@ export class SqliteReads {
     return this.#changed(after, upTo, IS_FREEING);
   }
 
-  /**
-   * The incarnations that have a row matching `isOfKind`. For each incarnation that began, also the previous
-   * incarnation of its name.
-   */
+  /** The incarnations that have a row matching `isOfKind`, and those that a new log has replaced. */
   #changed(after: Index, upTo: Index, isOfKind: string): readonly LogId[] {
     const query = `
       SELECT log FROM entries WHERE idx > ?1 AND idx <= ?2 AND ${isOfKind}
       UNION
-      SELECT (SELECT log FROM entries WHERE name = made.name AND idx < made.idx ORDER BY idx DESC LIMIT 1)
-      FROM entries AS made WHERE idx > ?1 AND idx <= ?2 AND ${IS_BEGINNING}`;
+      SELECT (SELECT log FROM entries WHERE name = named.name AND idx < named.idx ORDER BY idx DESC LIMIT 1)
+      FROM entries AS named WHERE idx > ?1 AND idx <= ?2 AND ${IS_BEGINNING}`;
     return column<LogId | null>(this.sql, query, after, upTo).filter((log) => log !== null);
   }
 
@@ -229,17 +233,17 @@ export class SqliteReads {
   }
 
   swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {
-    const next = `AS made WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")} ORDER BY idx ${limitTo(2)}`;
+    const next = `AS named WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")} ORDER BY idx ${limitTo(2)}`;
     return readHeaders(this.sql, next, after, limit, upTo).map(toIncarnation);
   }
 }
 
 /**
- * An expression for the first key of a log up to `?4`. Removed metadata entries count too; null if there is
- * none.
+ * An SQL expression for a log's first key that satisfies `isAfter` as of the entry ?4, or null if there is
+ * none. The keys of removed metadata entries count too.
  */
-function firstKey(isAfter: string, log = "made.log"): string {
-  // A blob sorts after all texts.
+function firstKey(isAfter: string, log = "named.log"): string {
+  // `min(a, b)` is null if either is null. So an empty blob, which sorts after all text, stands for no key.
   const first = (change: KeyChange): string => `
     coalesce((
       SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor(log, change)} AND ${isAfter} AND +idx <= ?4), x'')`;

@@ -1,3 +1,8 @@
+/**
+ * Looks up the state of a log as of one Raft index, by ignoring all later rows. That lets the same table
+ * serve the leader, which decides commands as of its last entry, and readers, who only see committed entries.
+ */
+
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { decodeLogState } from "../../core/log/state-codec.ts";
 import { type LogId, type Segment, toSeq } from "../../core/log/types.ts";
@@ -43,7 +48,6 @@ const LAST_STARTING_BY = `WHERE idx = ${lastBatchOf("?1", "?3", "start <= ?2")}`
 const OLDEST_BATCH = `
   WHERE idx = (SELECT it.idx ${batchesFrom("?1", "0", "it.count > 0 AND +it.idx <= ?2")} LIMIT 1)`;
 
-/** A view of the logs that reads only the rows up to `upTo`. */
 export class SqliteView implements LogView {
   readonly #sql: Sql;
   readonly #upTo: Index;
@@ -71,7 +75,8 @@ export class SqliteView implements LogView {
     const query = `SELECT ${HEADER_COLUMNS} FROM entries WHERE source = ? AND idx <= ?`;
     const forks = new Set<LogId>();
     let damaged: SqlValue[] | undefined;
-    // A log can have any number of forks, so their rows are checked one at a time, and not kept.
+    // A log can have any number of forks, so don't hold all their rows in memory. Throw only after the loop,
+    // because an unfinished cursor would keep the table locked.
     for (const row of this.#sql.exec(query, log, this.#upTo).raw()) {
       if (hasIntactHeader(row)) forks.add(toHeader(row).log);
       else damaged = row;
@@ -103,7 +108,7 @@ export class SqliteView implements LogView {
     return { start: from, count: until - from, timestamp, bytes };
   }
 
-  /** Each segment of a log begins where the one before ends, or later. */
+  /** The segments of a log never overlap, so ordering them by their ends also orders their starts. */
   segments(log: LogId, from: number, limit: number): readonly Segment[] {
     const next = `WHERE log = ?1 AND until > ?2 AND +idx <= ?3 ORDER BY until ${limitTo(4)}`;
     return readEntries(this.#sql, next, log, from, this.#upTo, limit).map(toSegmentOf);
@@ -158,7 +163,7 @@ export function toIncarnation({ idx: index, kind, log: id, name, state }: Header
   };
 }
 
-/** The end of the log whose last row this is. */
+/** The tail of a log, given its last row. */
 export const toTail = ({ start, count, bytes, timestamp }: Header): Tail => ({
   seq: toSeq(start + count),
   bytes,
@@ -177,7 +182,7 @@ function toMetadataEntry(row: readonly SqlValue[]): MetadataEntry | null {
   return value === null || key === null ? null : { key, value, version, timestamp };
 }
 
-/** As `Storage.listMetadata`. */
+/** Implements `Storage.listMetadata`. */
 export function readMetadata(sql: Sql, range: MetadataRange): readonly MetadataEntry[] {
   const entries: MetadataEntry[] = [];
   let after = range.after;
@@ -201,8 +206,8 @@ const firstKey = (isAfter: string): string =>
       AND key < ?2 || CAST(x'FF' AS TEXT) AND +idx <= ?5)`;
 
 /**
- * Steps from key to key, past their older versions. It meets a removed metadata entry only until compaction
- * drops its last value.
+ * Reads the newest row of each key, and skips its older versions. That row can be a removal, but only until
+ * garbage collection has dropped the key's last value.
  */
 function readNewest(sql: Sql, { log, prefix, after, limit, upTo }: MetadataRange): SqlValue[][] {
   const query = `

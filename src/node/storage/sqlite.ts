@@ -1,3 +1,13 @@
+/**
+ * A node's storage, in the SQLite database of its Durable Object. This file has the writes and the reads that
+ * Raft needs. The queries about logs are inherited from `SqliteReads`.
+ *
+ * Invariants:
+ * - Each `write` is atomic.
+ * - The entries after the snapshot index have no gaps. Up to that index, garbage collection leaves gaps.
+ * - Only the last index and the last few headers are cached, and a rollback clears both.
+ */
+
 import { SHARDS_LOG } from "../../core/log/limits.ts";
 import { STEP_PREFIX } from "../../core/log/splits.ts";
 import type { MetadataEntry } from "../../core/log/view.ts";
@@ -24,15 +34,12 @@ import {
 } from "./sqlite-node.ts";
 import { SqliteReads } from "./sqlite-reads.ts";
 
-/** A node's storage in its Durable Object. Holds nothing in memory but the end of the log. */
 export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
   readonly #writer: EntryWriter;
   /** Null before the first write, and after a failed write. */
   #lastIndex: number | null = null;
-  /**
-   * A write inside a transaction is part of that transaction. A savepoint for the write would only cost time.
-   */
+  /** Lets a write join the open transaction, where a savepoint of its own would only cost time. */
   #inTransaction = false;
 
   constructor(storage: Database) {
@@ -48,8 +55,8 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /**
-   * The runtime checks this for a read of a key, but not for a `SELECT` (workerd,
-   * `ActorSqlite::requireNotBroken`).
+   * Reads a key, because that makes the runtime check whether this instance is still current. A `SELECT` does
+   * not (see `ActorSqlite::requireNotBroken` in workerd).
    */
   assertCurrent(): void {
     this.#storage.kv.get("");
@@ -90,10 +97,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   write(persist: Write): void {
     if (isOneStatement(persist)) this.#write(persist);
-    else this.#asOne(() => this.#write(persist));
+    else this.#atomically(() => this.#write(persist));
   }
 
-  #asOne<T>(body: () => T): T {
+  #atomically<T>(body: () => T): T {
     return this.#inTransaction ? body() : this.transaction(body);
   }
 
@@ -122,7 +129,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
     if (logged?.kind !== "metadata" || !logged.key.startsWith(STEP_PREFIX))
       this.#writer.insert(entry, logged);
     else
-      this.#asOne(() => {
+      this.#atomically(() => {
         this.#writer.insert(entry, logged);
         this.#addToStepSum(sumOf([{ version: entry.index, key: logged.key }]));
       });
@@ -133,8 +140,9 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   /**
-   * A row's checksum can't show that a search has missed the row. A node that missed a step would take the
-   * logs of another shard for its own, and remove their segments. So the steps together have a checksum too.
+   * The steps have a shared checksum, because a row's own checksum is never verified if damage hides the row
+   * from a search. A node that missed a step would mistake the logs of another shard for its own, and remove
+   * their segments.
    */
   steps(): readonly MetadataEntry[] {
     const upTo = toIndex(Number.MAX_SAFE_INTEGER);
@@ -146,7 +154,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   collectGarbage(rowsMax: number): boolean {
-    return this.#asOne(() => {
+    return this.#atomically(() => {
       const {
         snapshot_index: index,
         readable_index: readableIndex,
@@ -204,7 +212,9 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 }
 
-/** The checksum of steps. It is a sum, so that a write can add a step, and a truncation can take it away. */
+/**
+ * The checksum of a set of steps. It is a sum, so a write can add a step and a truncation can subtract it.
+ */
 function sumOf(steps: readonly Pick<MetadataEntry, "version" | "key">[]): number {
   return steps.reduce(
     (sum, { version, key }) => sum + crc32c(new TextEncoder().encode(`${version} ${key}`)),
@@ -212,7 +222,7 @@ function sumOf(steps: readonly Pick<MetadataEntry, "version" | "key">[]): number
   );
 }
 
-/** The hot path, a single new entry, is atomic by itself. */
+/** Whether a write is just one new entry. This common case is atomic without a transaction. */
 function isOneStatement({ hardState, sleep, truncateFrom, snapshot, append }: Persist): boolean {
   const isOnlyAppend = hardState === null && sleep === null && truncateFrom === null && snapshot === null;
   return isOnlyAppend && append.length === 1;

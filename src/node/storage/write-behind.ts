@@ -1,11 +1,15 @@
+/**
+ * Lets a leader send new entries to its peers before it writes them (Raft dissertation §10.2.1).
+ *
+ * The platform's output gate holds back any message that is sent after a write, until the write is durable.
+ * If the leader wrote first, an append would wait for the leader's disk and then for a follower's. If it
+ * sends first, the disks work in parallel.
+ */
+
 import type { Entry } from "../../core/raft/types.ts";
 import type { Storage } from "./contract.ts";
 
-/**
- * A storage that can write entries a moment later, so that messages can leave first: the platform's output
- * gate holds only what is sent after a write. Any other use of the storage writes the waiting entries first,
- * so every read sees them.
- */
+/** Buffers new entries. Any other access writes them first, so reads see them and writes stay in order. */
 export class WriteBehind implements Storage {
   readonly #storage: Storage;
   #waiting: Entry[] = [];
@@ -14,7 +18,7 @@ export class WriteBehind implements Storage {
     this.#storage = storage;
   }
 
-  /** Adds entries to the end of the log, with the next `flush` at the latest. */
+  /** Queues entries for the end of the log. They are written by the next `flush` at the latest. */
   append(entries: readonly Entry[]): void {
     this.#waiting.push(...entries);
   }
@@ -31,7 +35,7 @@ export class WriteBehind implements Storage {
     return this.#storage;
   }
 
-  /** Reads no entry, so the waiting entries keep waiting. */
+  /** This check reads no entries, so it does not need to flush. */
   assertCurrent(): void {
     this.#storage.assertCurrent();
   }
