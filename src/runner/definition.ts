@@ -1,3 +1,8 @@
+/**
+ * The public types of a handler, and the validation of its options. Handlers are declared at the top level of
+ * a Worker, so a bad option fails at startup instead of at the first record.
+ */
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
@@ -6,49 +11,59 @@ import type { Declaration } from "../core/handlers/invocation.ts";
 import { handlerNamePattern } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
 
-/** Which records a handler gets, and what happens if it fails. */
+/** Which records a handler receives, and what happens when it fails. */
 export interface HandlerOptions<Json = unknown, Param extends string = string> {
   /**
-   * A log or a family from `defineLog`, which brings its schema. Or a log's name, or a pattern such as
-   * `orders/*`: `*` is one part between slashes, `**` any number.
+   * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
+   * whose schema then applies. In a pattern, `*` matches one part between slashes and `**` matches any number
+   * of parts.
    */
   readonly logs: string | LogDefinition<unknown, Json> | LogFamily<Param, unknown, Json>;
   /**
-   * Where a new handler begins: at the earliest records, at a time in the past, or at the `tail`. That is one
-   * minute before the cluster first runs the handler, so that no append after the deployment is skipped.
+   * Where a new handler starts: at the earliest records, at a time in the past, or at the `tail`. The tail
+   * means one minute before the cluster first runs the handler, so that it misses no append after the
+   * deployment.
    * @default "earliest"
    */
   readonly from?: "earliest" | "tail" | Date;
-  /** Checks each record's JSON. A record that does not fit is given up at once. @default no check */
+  /** Validates each record's JSON. An invalid record fails without retries. @default no check */
   readonly schema?: StandardSchemaV1<unknown, Json>;
   /**
-   * The most records whose results are committed together, up to 1,000. No batch waits for more records.
+   * The maximum number of records whose results are committed together, up to 1,000. A handler never waits
+   * for a batch to fill up.
    * @default 1000 for `handle`, 100 for `handleBatch`
    */
   readonly maxBatchSize?: number;
   /** How many logs of a shard are handled at the same time, up to 32. @default 8 */
   readonly maxConcurrency?: number;
-  /** How often a failed record is tried again. It may be `Infinity`. @default 20, about 15 minutes */
+  /** How many times a failed record is retried. `Infinity` is allowed. @default 20, about 15 minutes */
   readonly maxRetries?: number;
-  /** The delay before the first retry. It doubles, with jitter, up to about 60 times that. @default "1s" */
+  /**
+   * The delay before the first retry. It doubles with each retry, with jitter, up to about 60 times this
+   * value.
+   * @default "1s"
+   */
   readonly retryDelay?: Duration;
-  /** After this time a call counts as failed. At most ten minutes. @default "1m" */
+  /** How long one call may take before it counts as failed, up to ten minutes. @default "1m" */
   readonly timeout?: Duration;
   /**
-   * What follows the last retry. The record becomes a dead letter, or its log stops there until an operator
-   * resumes it.
+   * What happens after the last retry. Either the record becomes a dead letter, or the handler stops at that
+   * record of the log until you resume it.
    * @default "dead-letter"
    */
   readonly onFailure?: "dead-letter" | "stop";
-  /** Lets the handler emit to logs that it handles itself. It must then end the loop. @default false */
+  /**
+   * Lets the handler emit to logs that it also handles. Your code must make sure that the loop ends.
+   * @default false
+   */
   readonly allowLoops?: boolean;
 }
 
-/** A record as a handler gets it. */
+/** A record that is passed to a handler. */
 export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
   /**
-   * An idempotency key: 32 hexadecimal digits, the same each time that this handler gets this record. Nobody
-   * else can compute it.
+   * An idempotency key of 32 hexadecimal digits. It is the same each time this handler receives this record,
+   * and clients can't predict it.
    */
   readonly id: string;
 }
@@ -56,9 +71,10 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
 /** The second argument of a handler's function. */
 export interface HandlerContext<Bindings = unknown, Param extends string = string> {
   /**
-   * Appends a record to any log, exactly once and in order, if the function succeeds. It creates a log whose
-   * name is new. Throws `NonRetryableError` for a bad record, and beyond 1,000 records, 1 MiB or 100 logs in
-   * one call of the function. A log from `defineLog` takes only values that fit its schema.
+   * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
+   * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
+   * `NonRetryableError` for an invalid record, or if one call of the function exceeds 1,000 records, 1 MiB or
+   * 100 logs.
    * @example emit("invoices", { json: { total: 12 } });
    */
   readonly emit: <In = unknown>(
@@ -69,10 +85,10 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   readonly log: string;
   /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */
   readonly params: Readonly<Record<Param, string>>;
-  /** 1, and one more each time that this record has failed. */
+  /** The number of this attempt. It starts at 1, and increases each time the record fails. */
   readonly attempts: number;
   /**
-   * Aborted when the call's time is over. Pass it to `fetch`: the next attempt does not wait for this one.
+   * Aborted when the call times out. Pass it to `fetch`, or the request may overlap with the next attempt.
    */
   readonly signal: AbortSignal;
   /** The Worker's bindings. */
@@ -83,9 +99,9 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
 export interface Definition extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly allowLoops: boolean;
-  /** The parameters in the name of one of its logs. */
+  /** Extracts the parameters from the name of a log. */
   paramsOf(log: string): HandlerContext["params"];
-  /** Gets one record, or a list of them, as `form` says. */
+  /** The user's function. Depending on `form`, `input` is one record or an array of records. */
   run(input: unknown, context: HandlerContext): unknown;
 }
 
@@ -107,11 +123,11 @@ export function define(
     check(isInRange, `${option} must be a whole number from ${min} to ${max}`);
     return value;
   };
-  check(handlerNamePattern.test(name), "a name has up to 64 letters, digits and ._-");
+  check(handlerNamePattern.test(name), "the name must consist of up to 64 letters, digits and ._-");
   const isPattern = typeof logs === "string" && logs.split("/").every((part) => patternSegment.test(part));
-  check(isPattern, "logs must be a log's name, in which whole parts between slashes may be * or **");
-  check(schema === (options.schema ?? schema), "its logs have a schema already, so leave out schema");
-  // At the top level of a Worker, `new Date()` is the year 1970.
+  check(isPattern, "logs must be a log's name, or a pattern with * or ** as whole parts between slashes");
+  check(schema === (options.schema ?? schema), "its logs already have a schema, so remove the schema option");
+  // Reject `new Date()`. At the top level of a Worker the clock is 0, so it would mean 1970 instead of now.
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
@@ -137,7 +153,7 @@ export function define(
 /** The logs of a handler. */
 interface Source {
   readonly pattern: string;
-  /** Each parameter, with the number of its part in a log's name. */
+  /** The name of each parameter, and the index of its part in a log's name. */
   readonly params: readonly (readonly [string, number])[];
   readonly schema?: StandardSchemaV1 | undefined;
 }

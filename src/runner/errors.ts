@@ -1,9 +1,11 @@
+/** The errors with which a handler controls its retries, and the text that is stored about a failure. */
+
 import { type Duration, toMs } from "../client/options.ts";
 import type { RecordFailure } from "../core/handlers/invocation.ts";
 
 /**
- * Throw it in a handler if the record can never succeed. It becomes a dead letter at once. The error of the
- * same name from `cloudflare:workflows` works too.
+ * Throw this in a handler if the record can never succeed. The record becomes a dead letter without retries.
+ * The error of the same name from `cloudflare:workflows` works too.
  * @example throw new NonRetryableError("The customer does not exist.");
  */
 export class NonRetryableError extends Error {
@@ -13,16 +15,16 @@ export class NonRetryableError extends Error {
 const DELAY_MS_MAX = 86_400_000;
 
 /**
- * Throw it in a handler to choose the delay before the next attempt, as after a 429 (RFC 6585 §4). It counts
- * as an attempt, like any other error.
+ * Throw this in a handler to choose the delay before the next attempt, for example after a 429 response (RFC
+ * 6585 §4). The failed attempt counts towards `maxRetries` like any other.
  * @example throw new RetryAfterError("The API is rate limited.", "30s");
  */
 export class RetryAfterError extends Error {
   override readonly name = "RetryAfterError";
-  /** The delay in ms, at most a day. Null if it was not a number: then the usual backoff applies. */
+  /** The delay, up to one day. It is null if the delay was not a number, and the usual backoff applies. */
   readonly delayMs: number | null;
 
-  /** @param delay ms, or a text such as `"30s"`. The handler waits at least its `retryDelay` */
+  /** @param delay milliseconds, or a string such as `"30s"`. The handler waits at least its `retryDelay` */
   constructor(message: string, delay: Duration, options?: ErrorOptions) {
     super(message, options);
     const ms = toMs(delay);
@@ -30,7 +32,9 @@ export class RetryAfterError extends Error {
   }
 }
 
-/** What a thrown value means for its record. */
+/**
+ * Classifies a thrown value. `NonRetryableError` is matched by name, so that the one from Workflows counts.
+ */
 export function failureOf(thrown: unknown): RecordFailure {
   const isPermanent = thrown instanceof Error && thrown.name === "NonRetryableError";
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
@@ -41,7 +45,7 @@ const SUMMARY_LENGTH_MAX = 1_000;
 const STACK_LENGTH_MAX = 600;
 const CAUSES_MAX = 4;
 
-/** A text for whatever was thrown. The first line has the message and its causes. The stack follows. */
+/** Describes any thrown value. The first line has the message and its causes, and the stack follows. */
 export function describeThrown(thrown: unknown): string {
   try {
     const lines = thrown instanceof Error ? (thrown.stack ?? "").split("\n") : [];
@@ -49,7 +53,8 @@ export function describeThrown(thrown: unknown): string {
     const stack = frames.slice(0, 5).join("\n").slice(0, STACK_LENGTH_MAX);
     const summary = summaryOf(thrown, CAUSES_MAX).slice(0, SUMMARY_LENGTH_MAX).replace(/\s+/g, " ");
     const text = `${summary || "The handler threw an empty string."}\n${stack}`.trimEnd();
-    // A message may quote any client's record, and ends up in an operator's terminal.
+    // Replace control characters. The message may quote a client's record, and an escape sequence in that
+    // record would otherwise reach an operator's terminal.
     return text.replace(/[^\P{Cc}\n]/gu, "\uFFFD").toWellFormed();
   } catch {
     return "The handler threw a value that can't be printed.";

@@ -2,9 +2,10 @@ import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } 
 import { register } from "./registry.ts";
 
 /**
- * Calls a function with each new record of some logs, in order within each log. What it emits is stored
- * exactly once. Its other effects happen at least once. Declare it at the top level of the Worker that
- * exports Timberline's objects. Throws a `TypeError` for a bad option, or a name that is taken.
+ * Calls a function with each new record of the given logs, in order within each log. Records that the
+ * function emits are stored exactly once. Its other side effects happen at least once. Call `handle` at the
+ * top level of the Worker that exports Timberline's Durable Objects. Throws a `TypeError` for an invalid
+ * option or a duplicate name.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @example
  * handle<{ price: number }>("invoicing", { logs: "orders" }, (order, { emit }) => {
@@ -20,9 +21,9 @@ export function handle<Json = unknown, Bindings = Cloudflare.Env, Param extends 
 }
 
 /**
- * As `handle`, but the function gets the next records of one log together, for a bulk write. If it throws,
- * those records come again one at a time. A batch that comes again may be longer or shorter, so never use the
- * first record's `id` for the whole batch.
+ * Like `handle`, but the function receives several records of one log at once, for example for a bulk write.
+ * If it throws, those records are retried one at a time. A repeated batch may be longer or shorter than
+ * before, so never use the first record's `id` as the key for the whole batch.
  * @example
  * handleBatch("counting", { logs: "clicks" }, (clicks, { emit }) => {
  *   emit("click-counts", { json: clicks.length });

@@ -1,3 +1,9 @@
+/**
+ * Validates and collects the records that a handler emits. The leader commits them in one entry with the
+ * handler's new position, so the outputs of an invocation must fit into one entry. An invalid output would be
+ * just as invalid in a retry, so it throws `NonRetryableError`.
+ */
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
@@ -13,23 +19,23 @@ import { describeIssues } from "./records.ts";
 /** The most logs that one call of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
 
-/** An invocation ends once its outputs take this many bytes. With one more call's, they fit into an entry. */
+/** An invocation ends once its outputs reach this size. That leaves room in the entry for its last call. */
 const ENOUGH_BYTES = 262_144;
 
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Emitted records, by their logs. */
+/** Emitted records, grouped by log. */
 export class Outputs {
   readonly #records = new Map<string, RawRecord[]>();
   #count = 0;
   #bytes = 0;
-  /** At least the bytes that the records take beside their values when they are stored. */
+  /** An upper bound on the bytes that encoding adds to the records. */
   #framingBytes = 0;
 
-  /** Adds a copy of a record. Throws `NonRetryableError` for a bad one, and for too much output. */
+  /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
   add(log: string, input: RecordInput, schema?: StandardSchemaV1): void {
-    if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not the name of a log`);
+    if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
     const record = toRecord((input ?? {}) as Partial<ClientRecord>);
     if (schema !== undefined) assertFits(record, schema, log);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
@@ -39,7 +45,7 @@ export class Outputs {
     this.#push(log, record);
   }
 
-  /** Takes over what a successful call has emitted. */
+  /** Adds the outputs of a successful call. */
   addAll(other: Outputs): void {
     for (const [log, records] of other.#records) for (const record of records) this.#push(log, record);
   }
@@ -57,7 +63,7 @@ export class Outputs {
     return this.#bytes + this.#framingBytes >= ENOUGH_BYTES || this.#records.size >= EMIT_LOGS_MAX;
   }
 
-  /** The records as few batches, each within the limits of an append. */
+  /** Packs the records into as few batches as the limits of an append allow. */
   toBatches(): Output[] {
     return [...this.#records].flatMap(([log, records]) =>
       Array.from(batchesOf(records), (batch) => ({
@@ -77,13 +83,15 @@ export function targetOf(log: string | LogDefinition): LogDefinition {
   return log;
 }
 
-/** Checks the value as its readers will get it: a `Date`, for example, has become a string. */
+/**
+ * Validates the value as readers will see it, after serialization. A `Date`, for example, is then a string.
+ */
 function assertFits({ format, value }: RawRecord, schema: StandardSchemaV1, log: string): void {
-  if (format !== "json") throw invalid(`${log} has a schema, and takes only json`);
+  if (format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
   const result = schema["~standard"].validate(JSON.parse(decoder.decode(value)));
   if (result instanceof Promise) {
     result.catch(() => undefined);
-    throw invalid(`the schema of ${log} is asynchronous, or has thrown`);
+    throw invalid(`the schema of ${log} is asynchronous or threw an error`);
   }
   if (result.issues !== undefined)
     throw invalid(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
@@ -105,7 +113,10 @@ function* batchesOf(records: readonly RawRecord[]): Iterable<RawRecord[]> {
   yield batch;
 }
 
-/** Takes what an append over HTTP takes. Readers get the text of a JSON value unchecked. */
+/**
+ * Applies the same rules as an append over HTTP. JSON must be validated here, because its text is later
+ * copied into responses without being parsed.
+ */
 function toRecord(input: Partial<ClientRecord>): RawRecord {
   const { data, bytes, headers: named = {} } = input;
   const json = jsonOf(input);
@@ -126,7 +137,9 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
   return { format: "json", headers, value: value.subarray(start, end) };
 }
 
-/** A value with a BigInt or a cycle fails in each attempt, so it must not hold up its log for all retries. */
+/**
+ * Serializes the value. A BigInt or a cycle would fail every retry while the log waits, so it fails for good.
+ */
 function jsonOf(input: Partial<ClientRecord>): string | undefined {
   if (input.json instanceof Promise) throw invalid("json is a promise. Await it first");
   try {

@@ -1,3 +1,5 @@
+/** Turns the batches of an invocation into the records that a handler's function receives. */
+
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
@@ -11,13 +13,14 @@ import { NonRetryableError } from "./errors.ts";
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
-/** The records of an invocation, each decoded when it is asked for. */
+/** Decodes lazily, because an invocation may end before its last record. */
 export function* invocationRecords({ batches, log, secret }: Invocation): Generator<HandlerRecord> {
   for (const { start, timestamp, records } of batches)
     for (const [at, { format, headers, value }] of decodeRecords(records).entries()) {
       const seq = start + at;
       const record = {
-        // Many handlers never look at the id, which costs more than the rest of the record.
+        // This is a getter because many handlers never use the id, which costs more than the rest of the
+        // record.
         get id() {
           return idOf(secret, `${log} ${seq} ${timestamp}`);
         },
@@ -37,21 +40,22 @@ export function* invocationRecords({ batches, log, secret }: Invocation): Genera
 }
 
 /**
- * An id is keyed (RFC 2104). Otherwise a user could compute it, and append with it before the handler does.
- * The timestamp tells records apart whose position was used again, as after the restore of an older backup.
+ * A record's idempotency key. It is an HMAC (RFC 2104), because a client that could predict the key could use
+ * it first, and the handler's own request would be dropped as a duplicate. The input includes the timestamp,
+ * because a position can be used again for another record after an older backup is restored.
  */
 function idOf(secret: string, record: string): string {
   return bytesToHex(hmac(sha256, encoder.encode(secret), encoder.encode(record)).subarray(0, 16));
 }
 
-/** Replaces a record's value by the schema's output. Throws `NonRetryableError` if it does not fit. */
+/** Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. */
 export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
   const result = await schema["~standard"].validate(record.json);
   if (result.issues !== undefined) {
     const issues = describeIssues(result.issues);
     const hint = record.json === undefined ? " It was not appended as JSON." : "";
     const error = new NonRetryableError(`The record does not fit the schema: ${issues}.${hint}`);
-    // No code of the user is on this stack.
+    // Drop the stack trace, which has none of the user's code.
     error.stack = String(error);
     throw error;
   }

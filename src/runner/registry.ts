@@ -1,6 +1,7 @@
 /**
- * The handlers of this isolate. A deployed Worker declares them once. Vite runs an edited module again, but
- * not this one, and tells a package nothing about it. So the registry must notice a reload by itself.
+ * The handlers that are declared in this isolate. A deployed Worker declares each of them once. In
+ * development, Vite runs an edited module again while this one keeps its state, and it does not notify
+ * packages. So the registry has to tell a reload from a duplicate declaration by itself.
  */
 import { declarations } from "../protocol/handlers/declarations.ts";
 import type { Definition } from "./definition.ts";
@@ -9,15 +10,17 @@ import type { Definition } from "./definition.ts";
 interface CallSite {
   isAsync(): boolean;
   getScriptNameOrSourceURL(): string | null;
-  /** Not there if a tool for source maps has wrapped the frame. */
+  /** Missing if a source map tool has wrapped the frame. */
   getScriptHash?(): string;
 }
 
 interface Registration {
   readonly definition: Definition;
-  /** The code that has declared it. */
+  /** The call stack of the declaration. */
   readonly stack: readonly CallSite[];
-  /** True until that code yields. A bundle declares all its handlers in one go, and a reload comes later. */
+  /**
+   * True until the next microtask. A bundle declares its handlers synchronously, and a reload comes later.
+   */
   isNew: boolean;
 }
 
@@ -31,7 +34,8 @@ export function register(definition: Definition): void {
   const { name } = definition;
   if (registrations.get(name)?.isNew) throw new TypeError(`The handler "${name}" is declared twice.`);
   const added = { definition, stack: callSites(), isNew: true };
-  // Otherwise a renamed handler would go on under its old name too, and each output would come twice.
+  // Forget the handlers from an older version of the declaring file. If the developer has renamed a handler,
+  // it would otherwise keep running under its old name too, and each output would appear twice.
   for (const [other, { stack, isNew }] of registrations)
     if (!isNew && isEdited(stack, added.stack)) registrations.delete(other);
   registrations.set(name, added);
@@ -56,6 +60,7 @@ function callSites(): readonly CallSite[] {
   Reflect.set(Error, "prepareStackTrace", (_: Error, sites: readonly CallSite[]) => sites);
   const { stack } = new Error();
   Reflect.set(Error, "prepareStackTrace", original);
-  // The asynchronous frames are the importers. An edit of one of them does not run this module again.
+  // Leave out the asynchronous frames, which are the importers. Editing an importer does not run the
+  // declaring module again, so its handlers must stay.
   return Array.isArray(stack) ? stack.filter((site: CallSite) => !site.isAsync()) : [];
 }

@@ -1,6 +1,12 @@
 /**
- * Calls a handler's function with the records of an invocation. A runner stores nothing and decides nothing:
- * it reports how far it got, and the leader commits that or calls again.
+ * Runs a handler's function. An invocation is one request from the leader, with the next records of one log.
+ * A call is one execution of the function. The runner stores nothing: it reports how far it got, and the
+ * leader either commits that or invokes it again.
+ *
+ * Invariants:
+ * - Records are handled in order. Each record before the reported `next` has succeeded or is in `skipped`.
+ * - A call's outputs are only reported if the call succeeded in time. Otherwise its retry would duplicate
+ *   them.
  */
 import { isProblem } from "../client/errors.ts";
 import {
@@ -16,20 +22,20 @@ import { failureOf } from "./errors.ts";
 import { invalid, Outputs, targetOf } from "./outputs.ts";
 import { invocationRecords, validate } from "./records.ts";
 
-/** What a runner needs from the world. A Durable Object provides it, and so does the simulator. */
+/** The runner's environment, which is either a Durable Object or the simulator. */
 export interface RunnerHost {
   readonly env: unknown;
-  /** How many calls that wait for I/O fit into the subrequests of one invocation. */
+  /** How many calls with I/O an invocation may make, to stay within the platform's limit on subrequests. */
   readonly waitsMax: number;
   readonly after: After;
-  /** Ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   now(): number;
-  /** Grows whenever the cluster can't serve the Worker's own client. */
+  /** A counter that increases whenever the cluster can't serve the Worker's own client. */
   outages(): number;
   logError(line: string, thrown: unknown): void;
 }
 
-/** A function that is not done after this many microtasks is taken to wait for I/O. */
+/** A call that is still running after this many microtasks is assumed to be waiting for I/O. */
 const MICROTASKS_MAX = 64;
 
 /** How many connections an object may have open. */
@@ -47,17 +53,18 @@ interface Run {
   next: number;
 }
 
-/** `anything` may be thrown, `undefined` too. */
+/** What a call threw, or null if it succeeded. The value is wrapped because a handler can throw null too. */
 type Thrown = { readonly anything: unknown; readonly wasOutage: boolean } | null;
 
 export class Runner {
   readonly #host: RunnerHost;
   /**
-   * The calls that have waited for I/O since the newest invocation came. Its subrequests pay for them all.
+   * How many calls have waited for I/O since the newest invocation arrived. Concurrent invocations share this
+   * count, because the platform charges all of the object's subrequests to its newest request.
    */
   #waits = 0;
   #running = 0;
-  /** The calls whose time is over, and that still have not returned. */
+  /** How many calls have timed out and still not returned. */
   #abandoned = 0;
 
   constructor(host: RunnerHost) {
@@ -65,8 +72,11 @@ export class Runner {
   }
 
   /**
-   * Abandoned calls may hold all connections, and only a reset ends them. It waits for the other calls, but
-   * not for ever: if many logs fail, their retries overlap, and each one hangs for lack of a connection.
+   * Whether the object should be reset, which is the only way to free the connections of abandoned calls.
+   *
+   * A reset also ends healthy calls, so it normally waits until none is running. But suppose that abandoned
+   * calls hold all connections. Every retry then hangs too, and with many logs the retries overlap, so the
+   * runner is never idle. In that case it is reset anyway.
    */
   get needsReset(): boolean {
     return this.#abandoned >= (this.#running === 0 ? 1 : CONNECTIONS_MAX);
@@ -88,7 +98,7 @@ export class Runner {
     this.#waits = 0;
     this.#running += 1;
     try {
-      const failure = await (handler.form === "batch" ? this.#together(run) : this.#oneByOne(run));
+      const failure = await (handler.form === "batch" ? this.#runBatch(run) : this.#runEach(run));
       return {
         kind: "handled",
         next: run.next,
@@ -101,7 +111,7 @@ export class Runner {
     }
   }
 
-  async #oneByOne(run: Run): Promise<RecordFailure | null> {
+  async #runEach(run: Run): Promise<RecordFailure | null> {
     const { schema } = run.handler;
     const endsAt = this.#host.now() + TIME_SLICE_MS;
     for (const record of invocationRecords(run.invocation)) {
@@ -111,17 +121,22 @@ export class Runner {
       });
       if (thrown !== null) {
         const failure = this.#failureOf(run, thrown, 1);
-        // Earlier records have used up the subrequests. This one gets a new invocation, and no blame.
+        // Earlier records have used up the subrequests. Leave this one to the next invocation, without
+        // counting a failed attempt.
         if (run.next > run.first && /Too many (subrequests|API requests)/.test(failure.error)) return null;
         if (!skip(run, failure)) return failure;
       } else run.next += 1;
-      if (this.#host.now() >= endsAt || this.#waits >= this.#host.waitsMax || run.outputs.isEnough) break;
+      const isOverBudget = this.#host.now() >= endsAt || this.#waits >= this.#host.waitsMax;
+      if (isOverBudget || run.outputs.isEnough) break;
     }
     return null;
   }
 
-  /** A batch has no gaps: it begins after the records that fail the schema, and ends before the next one. */
-  async #together(run: Run): Promise<RecordFailure | null> {
+  /**
+   * Calls the function once, with consecutive records. Invalid records at the start are skipped, and an
+   * invalid record after that ends the batch.
+   */
+  async #runBatch(run: Run): Promise<RecordFailure | null> {
     const { schema } = run.handler;
     const endsAt = this.#host.now() + TIME_SLICE_MS;
     const batch: HandlerRecord[] = [];
@@ -152,8 +167,8 @@ export class Runner {
     const context: HandlerContext = {
       emit: (target, record) => {
         if (isOver) {
-          const error = invalid("the handler has returned already. Await the work that emits");
-          // Nobody awaits that work, so nobody would see the error.
+          const error = invalid("the handler has already returned. Await the work that emits");
+          // Log the error as well. Nothing awaits the code that emitted, so nobody would see it otherwise.
           this.#host.logError(
             `The handler ${handler.name} lost an output at ${seq} of ${invocation.log}:`,
             error,
@@ -172,20 +187,22 @@ export class Runner {
       env: this.#host.env,
     };
     try {
-      await this.#inTime(run, body(context));
+      await this.#withTimeout(run, body(context));
       if (invocation.emits) run.outputs.addAll(emitted);
       return null;
     } catch (anything) {
-      // The error alone can't tell: the handler may wrap it, or its time may end while the client still
-      // tries.
+      // An outage of the cluster is not the record's fault. The error alone does not reveal one, because the
+      // handler may wrap it, or may time out while the client is still retrying.
       return { anything, wasOutage: this.#host.outages() > outages || isProblem(anything, "log-incomplete") };
     } finally {
       isOver = true;
     }
   }
 
-  /** Nothing can end a call that hangs, so it gets a signal and is left behind. */
-  async #inTime({ handler, controller }: Run, call: Promise<unknown>): Promise<unknown> {
+  /**
+   * Awaits a call until its timeout. A promise can't be cancelled, so a late call is signalled and abandoned.
+   */
+  async #withTimeout({ handler, controller }: Run, call: Promise<unknown>): Promise<unknown> {
     let state: "running" | "abandoned" | "settled" = "running";
     const settle = (): void => {
       if (state === "abandoned") this.#abandoned -= 1;
@@ -219,7 +236,7 @@ export class Runner {
   }
 }
 
-/** Goes past a record that can never succeed, if the leader has room for its dead letter. */
+/** Skips a record that can never succeed, if the leader has room for its dead letter. */
 function skip(run: Run, { cause, error }: RecordFailure): boolean {
   if (cause !== "permanent" || run.skipped.length >= run.invocation.skipsMax) return false;
   run.skipped.push({ seq: run.next, error });

@@ -10,13 +10,15 @@ import { registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 
 /**
- * The Durable Object in which one handler runs for one node. It has no storage and no alarm. It exists so
- * that the handler has connections and subrequests of its own, and never runs inside a node.
+ * The Durable Object that runs one handler for one node. It has no storage and no alarm. As a separate
+ * object, it gives the handler its own connections and subrequests, so the handler can't use up those of a
+ * Raft node.
  */
 export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
   readonly #runner = new Runner({
     env: this.env,
-    // An invocation may fetch 50 times on the free plan, and 10,000 times on the paid one.
+    // A request may make 50 subrequests on the free plan and 10,000 on the paid plan. Allow several for each
+    // call.
     waitsMax: this.env.TIMBERLINE_PLAN === "paid" ? 1_000 : 12,
     after: byTimer,
     now: () => Date.now(),
@@ -25,13 +27,14 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
   });
 
   /**
-   * The headers leave before the handler begins. So a slow handler holds none of the leader's connections,
-   * and the leader can tell a crash from a call that never arrived.
+   * Sends the response headers before the handler starts, and the result later in the body. This way a slow
+   * handler holds none of the leader's connections, and the leader can tell a crash from a request that never
+   * arrived.
    */
   override async fetch(request: Request): Promise<Response> {
     if (request.url === CLASS_URL) return new Response(RUNNER_CLASS);
     if (this.#runner.needsReset)
-      this.ctx.abort("a handler has ignored its signal, so its runner starts anew");
+      this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));
     const { readable, writable } = new IdentityTransformStream();
     const writer = writable.getWriter();
@@ -49,7 +52,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     if (handler !== undefined) return this.#runner.run(handler, invocation);
     return {
       kind: "unavailable",
-      error: "The runner has another version of the code, without this handler.",
+      error: "The runner is on a different version of the code, which does not have this handler.",
     };
   }
 }

@@ -54,7 +54,7 @@ describe("emit", () => {
 
   it.each<[string, (emit: Emit) => unknown, string]>([
     ["a log of the handler's own pattern", (emit) => emit("in/b", { json: 1 }), "allowLoops"],
-    ["a system log", (emit) => emit(HANDLERS_LOG, { json: 1 }), "not the name of a log"],
+    ["a system log", (emit) => emit(HANDLERS_LOG, { json: 1 }), "not a valid log name"],
     ["a record without a value", (emit) => emit("out", { json: undefined }), "exactly one of"],
     ["no record", (emit) => emit("out", undefined as never), "exactly one of"],
     ["a value that JSON does not have", (emit) => emit("out", { json: 1n }), "BigInt"],
@@ -82,7 +82,7 @@ describe("emit", () => {
   it("throws after the handler has returned", async () => {
     const kept: Emit[] = [];
     await emitting((emit) => kept.push(emit));
-    expect(() => kept[0]?.("out", { json: 1 })).toThrow("has returned already");
+    expect(() => kept[0]?.("out", { json: 1 })).toThrow("has already returned");
   });
 
   it("copies its bytes", async () => {

@@ -43,7 +43,7 @@ it("a client's typed log is a source too", () => {
 });
 
 it("a handler can't have two schemas", () => {
-  expect(() => eachRecord(() => {}, { logs: orders, schema: z.int() })).toThrow("have a schema already");
+  expect(() => eachRecord(() => {}, { logs: orders, schema: z.int() })).toThrow("already have a schema");
 });
 
 const mine = invoices.of({ user: "ada" });
@@ -53,7 +53,7 @@ it.each<[string, (emit: HandlerContext["emit"]) => void]>([
   // @ts-expect-error The field is misspelled.
   ["does not fit the schema of invoices/ada: total", (emit) => emit(mine, { json: { totl: 1 } })],
   // @ts-expect-error It takes only JSON.
-  ["takes only json", (emit) => emit(mine, { data: "1" })],
+  ["only accepts json", (emit) => emit(mine, { data: "1" })],
   // @ts-expect-error It needs `of`.
   ["is a family", (emit) => emit(invoices, { json: { total: 1 } })],
   ["expected date", (emit) => emit(defineLog("days", z.date()), { json: new Date() })],

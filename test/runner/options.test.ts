@@ -44,5 +44,5 @@ it.each<[keyof HandlerOptions, unknown]>([
 });
 
 it.each(["", "a b", "a/b", "x".repeat(65)])("a handler can't be called %j", (name) => {
-  expect(() => handle(name, { logs: "a" }, run)).toThrow("a name has up to 64");
+  expect(() => handle(name, { logs: "a" }, run)).toThrow("the name must consist of up to 64");
 });

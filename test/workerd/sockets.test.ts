@@ -208,7 +208,7 @@ describe("a node", () => {
     const change = { add: [], remove: [follower], expectedIndex: null };
     expect(await cluster.ask(leader, { kind: "members", change })).toMatchObject({ kind: "members" });
     for (const client of clients)
-      expect(await client.untilClosed()).toEqual({ code: 1012, reason: "the node is no member any more" });
+      expect(await client.untilClosed()).toEqual({ code: 1012, reason: "the node is no longer a member" });
     await expect(Client.open(cluster, follower)).rejects.toThrow("404");
   });
 

@@ -1,3 +1,5 @@
+/** Finds the logs that new entries have changed, so that a commit wakes only their readers. */
+
 import type { LogId } from "../../core/log/types.ts";
 import type { Index } from "../../core/raft/types.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
@@ -10,8 +12,9 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
   log === MISSING_LOG ? name : log;
 
 /**
- * What the entries in (after, upTo] have changed. Null: anything, because a snapshot or a split came in.
- * @param withNames whether any reader waits on a name. Otherwise that query is saved
+ * The logs that the entries in (after, upTo] have changed. Returns null if any log may have changed: either
+ * the range is partly compacted, so rows may be missing, or a split may have moved logs away.
+ * @param withNames whether to include newly used names, which costs a second query
  */
 export function changedIn(
   { raft, splits, storage }: Pick<NodeDeps, "raft" | "splits" | "storage">,

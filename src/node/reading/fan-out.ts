@@ -1,3 +1,19 @@
+/**
+ * Sends new records to all live readers at one node. A reader is "due" when there may be something to send to
+ * it. Each due reader gets a page, which is read only once for all readers at the same position.
+ *
+ * Serving thousands of readers at once would hold up appends, so the work is done in small rounds. A timer
+ * starts the next round, and it only fires after the runtime has sent the last pages and handled other
+ * events. Readers get the time that is left. On a busy node they get fewer, larger pages.
+ *
+ * Invariants:
+ * - A reader gets committed records in order, without gaps or duplicates. If that becomes impossible, for
+ *   example after a trim, the reader is ended with the reason.
+ * - A page is only sent to a reader that has credit, although the page may overdraw it.
+ * - No timer runs while there is nothing to send, so the object can hibernate. Readers store their own
+ *   positions, and join again when it wakes.
+ */
+
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
@@ -10,39 +26,26 @@ import type { Host } from "../host.ts";
 import { type WatchKey, watchKeyOf } from "./changes.ts";
 import type { LogSubscriber, Replica } from "./replica.ts";
 
-/** How readers are served. */
 export interface FanOutOptions {
-  /**
-   * The limits of one page, in records and bytes. A page holds at least one batch, even if that batch exceeds
-   * them.
-   */
+  /** The limits of one page. A page always has at least one batch, even if that exceeds `pageBytes`. */
   readonly pageRecords: number;
   readonly pageBytes: number;
-  /**
-   * A round ends once it has sent this many bytes, or up to a page more. These bytes stay in memory until the
-   * round ends.
-   */
+  /** A round ends once it has sent this many bytes, because they stay in memory until it ends. */
   readonly roundBytes: number;
-  /** How long a reader may give no credit while records wait, ms. Then it is dropped. */
+  /** A reader is dropped if it has had no credit for this long while records were waiting. */
   readonly stallMs: number;
 }
 
-/** The most pages of one round. */
+/** The most pages that one round sends. */
 const ROUND_PAGES = 64;
-/**
- * The pause between two rounds, ms. It begins once the runtime has sent the pages, and leaves time for other
- * events.
- */
+/** The pause between two rounds, which leaves time for other events. */
 const PAUSE_MS = 2;
-/** In a tenant's turn, a round ends once it has cost this much, ms. */
+/** The most that a throttled tenant's round may cost. */
 const TURN_MS = 2;
 
-/** The most pages that are kept from one round to the next. */
+/** The most pages that stay cached from one round to the next. */
 const PAGES_MAX = 16;
-/**
- * No pages are kept after a round that sent more bytes than this, because each page also holds its formatted
- * text.
- */
+/** The cache is cleared after a round that sent more than this. Each page also holds its formatted text. */
 const KEPT_BYTES_MAX = 4_194_304;
 
 /** The pages and bytes that a round has sent so far, and what that has cost. */
@@ -52,36 +55,24 @@ interface Sent {
   costMs: number;
 }
 
-/**
- * Serves all live readers of logs at one node. Each due reader gets a page, which is read only once for all
- * readers at the same position.
- *
- * The work is done in small rounds. A timer starts the next round. It fires only after the runtime has sent
- * the last pages and served other events, so appends go before readers. Readers get the time that is left. If
- * little time is left, their pages get larger.
- *
- * Nothing is pending without new records, so the object may lose its memory. Its readers then join again.
- */
 export class FanOut {
   readonly #replica: () => Replica | null;
   readonly #host: Pick<Host, "now" | "after">;
   readonly #options: FanOutOptions;
   readonly #byLog = new Map<WatchKey, Set<LogSubscriber>>();
   /** Readers whose log does not exist yet. */
-  readonly #early = new Set<LogSubscriber>();
-  /** Readers that may have something to get, in the order in which they are served. */
+  readonly #awaitingLog = new Set<LogSubscriber>();
+  /** The due readers, in the order in which they are served. */
   readonly #due = new Set<LogSubscriber>();
-  /**
-   * Due readers of the tenants that have used their quota of the node's time. Each set waits for one turn.
-   */
+  /** Due readers whose tenant has used up its quota. They wait for its next turn in the rate limiter. */
   readonly #throttled = new Map<string, Set<LogSubscriber>>();
-  /** Readers that wait for a later index than this node has. */
+  /** Readers that started at a later index than this node has reached. */
   readonly #ahead = new Set<LogSubscriber>();
   /** Readers that wait for the archive. */
   readonly #fetching = new Set<LogSubscriber>();
   /** The readable index up to which readers were notified. */
   #notifiedIndex: Index = toIndex(0);
-  /** The pages that were read as of `#pagesIndex`, by log and position. */
+  /** Caches the pages that were read as of `#pagesIndex`, by log and position. */
   readonly #pages = new Map<string, QueryResult | null>();
   #pagesIndex: Index = toIndex(0);
   #roundAt = 0;
@@ -99,10 +90,10 @@ export class FanOut {
 
   readonly #readersOf = (log: LogId): number => this.#byLog.get(log)?.size ?? 0;
 
-  /** Adds a reader, or moves it to the end of the queue. It is served from the next `settled` on. */
+  /** Adds a reader, or moves it to the end of the queue. The next call of `settled` starts serving it. */
   join(reader: LogSubscriber): void {
     const log = watchKeyOf(reader.position);
-    if (reader.position.log === MISSING_LOG) this.#early.add(reader);
+    if (reader.position.log === MISSING_LOG) this.#awaitingLog.add(reader);
     const others = this.#byLog.get(log) ?? new Set();
     this.#byLog.set(log, others.add(reader));
     this.#throttled.get(reader.tenant)?.delete(reader);
@@ -117,38 +108,35 @@ export class FanOut {
     if (others?.size === 0) this.#byLog.delete(log);
     this.#due.delete(reader);
     this.#throttled.get(reader.tenant)?.delete(reader);
-    this.#early.delete(reader);
+    this.#awaitingLog.delete(reader);
     this.#ahead.delete(reader);
     this.#fetching.delete(reader);
   }
 
-  /** Gives `bytes` of credit, used from the next `settled` on. */
+  /** Adds to a reader's credit. The next call of `settled` makes use of it. */
   grant(reader: LogSubscriber, bytes: number): void {
     const { position } = reader;
     reader.move({ ...position, credit: position.credit + bytes, stalledAt: null });
     this.#due.add(reader);
   }
 
-  /** Call this after every event at the node: more may be committed. */
+  /** Call this after every event at the node, because any event may advance the commit index. */
   settled(): void {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
     if (this.#byLog.size > 0 && index !== this.#notifiedIndex)
-      this.#wake(replica.changed(this.#notifiedIndex, index, this.#early.size > 0));
+      this.#wake(replica.changed(this.#notifiedIndex, index, this.#awaitingLog.size > 0));
     this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
-    this.#goOn();
+    this.#runNextRound();
   }
 
-  /**
-   * Makes readers due if their log changed, or if they waited for a later index. `changed`: null means all
-   * logs.
-   */
+  /** Marks readers as due if their log changed or they were ahead. Null means that all logs changed. */
   #wake(changed: readonly WatchKey[] | null): void {
     for (const log of changed ?? this.#byLog.keys()) {
-      // A reader that waits for its tenant's turn gets the new records in that turn. Moving it again would be
-      // work that no tenant pays for.
+      // A throttled reader will get the new records in its tenant's turn anyway. Moving it between the queues
+      // at each commit would be work that no tenant is charged for.
       for (const reader of this.#byLog.get(log) ?? [])
         if (this.#throttled.get(reader.tenant)?.has(reader) !== true) this.#due.add(reader);
     }
@@ -157,18 +145,18 @@ export class FanOut {
   }
 
   /** Runs the next round, now or when the pause after the last one is over. */
-  #goOn(): void {
+  #runNextRound(): void {
     const replica = this.#replica();
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null || this.#due.size === 0 || this.#isWaiting) return;
-    // Never longer than the pause, even if the clock was set back.
+    // Never wait longer than one pause, even if the clock was set back.
     const waitMs = PAUSE_MS - Math.max(0, this.#host.now() - this.#roundAt);
     if (waitMs > 0) {
       this.#wait(waitMs);
       return;
     }
     if (this.#round(this.#due, replica, index) > 0) this.#roundAt = this.#host.now();
-    this.#goOn();
+    this.#runNextRound();
   }
 
   /**
@@ -198,19 +186,20 @@ export class FanOut {
     if (this.#mayRead(reader, replica, index)) {
       const page = this.#page(reader, replica, index);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
-      else if (!this.#early.has(reader) || page?.kind !== "page") this.#give(reader, page, sent);
+      else if (!this.#awaitingLog.has(reader) || page?.kind !== "page") this.#deliver(reader, page, sent);
       else if (!isMissing(page)) this.#attach(reader, page, index);
       else if (replica.hasLostName(reader.position, index)) this.#end(reader, { kind: "moved" });
-      else this.#give(reader, page, sent);
+      else this.#deliver(reader, page, sent);
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
     sent.costMs += ms;
     replica.limiter.charge(reader.tenant, ms);
   }
 
-  /** Lets a reader follow the log that it has waited for. */
+  /** Attaches a reader to the log that it was waiting for, now that the log exists. */
   #attach(reader: LogSubscriber, { log, state }: PageResult, index: Index): void {
-    // Readers renew a time to live, and learn of it when they begin. So this one must begin again.
+    // Live readers keep a log with a time to live from expiring, but they only learn about it when they
+    // start. This one started before the log existed, so drop it and let its client start again.
     if (state.ttlS !== null) {
       this.#end(reader, { kind: "dropped" });
       return;
@@ -221,8 +210,8 @@ export class FanOut {
   }
 
   /**
-   * The readers that wait for their tenant's turn. They get one round in each turn, so the tenant's requests
-   * come in between.
+   * The queue of a tenant's throttled readers, which is created on first use. It gets only one round in each
+   * turn, so the tenant's other requests are served in between.
    */
   #throttledOf(tenant: string, limiter: RateLimiter): Set<LogSubscriber> {
     const known = this.#throttled.get(tenant);
@@ -235,7 +224,7 @@ export class FanOut {
       else for (const reader of throttled) this.join(reader);
       if (throttled.size > 0) limiter.wait(tenant, turn);
       else this.#throttled.delete(tenant);
-      this.#goOn();
+      this.#runNextRound();
     };
     limiter.wait(tenant, turn);
     this.#throttled.set(tenant, throttled);
@@ -248,7 +237,7 @@ export class FanOut {
     this.#host.after(ms, () => {
       this.#isWaiting = false;
       this.#roundAt = 0;
-      this.#goOn();
+      this.#runNextRound();
     });
   }
 
@@ -264,8 +253,8 @@ export class FanOut {
   }
 
   /**
-   * Notes that a reader lacks credit, or drops it. This runs only when it has an update, so no timer keeps
-   * the object awake.
+   * Records when a reader first lacked credit, and drops it after `stallMs`. The deadline is only checked
+   * when the reader is due again, because a timer would keep the object from hibernating.
    */
   #stall(reader: LogSubscriber): void {
     const { position } = reader;
@@ -294,7 +283,10 @@ export class FanOut {
     return page;
   }
 
-  /** Fetches the archived records that a reader needs next. It is due again once they are cached. */
+  /**
+   * Fetches the archived records that a reader needs next. A throttled reader that has paid for the fetch is
+   * served at once. If it waited for its turn, the blocks could be evicted, and it would have to fetch again.
+   */
   #fetch(reader: LogSubscriber, replica: Replica, missing: BlocksMissing): void {
     if (this.#fetching.has(reader)) return;
     this.#fetching.add(reader);
@@ -313,9 +305,9 @@ export class FanOut {
     });
   }
 
-  #give(reader: LogSubscriber, result: QueryResult | null, sent: Sent): void {
+  #deliver(reader: LogSubscriber, result: QueryResult | null, sent: Sent): void {
     const { position } = reader;
-    const why = endBefore(reader, result);
+    const why = reasonToEnd(reader, result);
     if (why !== null || result?.kind !== "page") {
       this.#end(reader, why ?? { kind: "deleted" });
       return;
@@ -327,13 +319,13 @@ export class FanOut {
       sent.bytes += bytes;
       reader.move(positionAfter(position, result, bytes));
     }
-    // If its connection was lost or closed just now, the reader has left, like all others on that connection.
-    if (!this.#isHere(reader)) return;
+    // Sending may have closed the connection, which removes all of its readers.
+    if (!this.#hasJoined(reader)) return;
     if (isEnd(result)) this.#end(reader, { kind: "closed" });
     else if (hasRecords && !result.complete) this.#due.add(reader);
   }
 
-  #isHere(reader: LogSubscriber): boolean {
+  #hasJoined(reader: LogSubscriber): boolean {
     return this.#byLog.get(watchKeyOf(reader.position))?.has(reader) === true;
   }
 
@@ -343,7 +335,7 @@ export class FanOut {
   }
 }
 
-/** The position after a page that took `bytes` of credit. */
+/** The position after a page that used `bytes` of credit. */
 function positionAfter(
   { awaitsSnapshot: _, catchUpTo = toSeq(0), ...position }: ReaderPosition,
   { next }: PageResult,
@@ -358,8 +350,8 @@ function positionAfter(
   };
 }
 
-/** Why the reader can't get more records; null: it can. */
-function endBefore({ position }: LogSubscriber, result: QueryResult | null): ReaderEnd | null {
+/** The reason to end a reader instead of sending it this result, or null if it can continue. */
+function reasonToEnd({ position }: LogSubscriber, result: QueryResult | null): ReaderEnd | null {
   if (result === null) return { kind: "unreadable" };
   if (result.kind === "moved") return { kind: "moved" };
   if (result.kind !== "page" || result.log !== position.log) return { kind: "deleted" };

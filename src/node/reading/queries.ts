@@ -1,3 +1,14 @@
+/**
+ * Evaluates queries against a node's own rows, as of one Raft index. The caller chooses the index, and so
+ * decides how fresh the result is (see `node/requests/serve-query.ts`).
+ *
+ * Invariants:
+ * - Evaluation is synchronous and writes nothing. If it needs archived records that are not cached, it stops
+ *   with `BlocksMissing`. The caller fetches them and evaluates the query again.
+ * - A page has no gaps. If a record can't be found, the query fails.
+ * - A log that a split has moved away is neither listed nor read by name, even if its rows are still here.
+ */
+
 import { decodeLogEntry } from "../../core/log/entry-codec.ts";
 import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
@@ -33,7 +44,7 @@ import { usageOf } from "../requests/quotas.ts";
 import type { LogHead, MetadataRange, NameRange, PageLimits, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
 
-/** The most names that one answer scans. Meanwhile the node does nothing else. */
+/** The most names that one query scans. The node can do nothing else during a scan. */
 const SCANNED_MAX = 2_000;
 
 /** The most logs in one answer, for the same reason. */
@@ -46,9 +57,9 @@ const FORKS_MAX = 1_000;
 const emptyCache = new BlockCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and cached blocks of segments. Returns `BlocksMissing`
- * if more blocks must be fetched first. `slots` and `reading` are those of the shard as of `upTo`. Throws
- * `StorageError`.
+ * Answers a query as of `upTo`, from the node's rows and the cached blocks of segments. Returns
+ * `BlocksMissing` if more blocks must be fetched first. `slots` and `reading` must be as of `upTo` too.
+ * Throws `StorageError`.
  */
 export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | BlocksMissing {
   try {
@@ -59,7 +70,7 @@ export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | Bl
   }
 }
 
-/** As `resultOf`, but throws `BlocksMissing`. */
+/** Like `resultOf`, but throws `BlocksMissing` instead of returning it. */
 export function evaluate(
   query: Exclude<Query, PullQuery>,
   storage: Storage,
@@ -100,13 +111,13 @@ export function evaluate(
 }
 
 /**
- * The heads of those logs that belong to the shard. Until a split is cleared, the shard also has rows of the
- * other half's logs.
+ * The heads of the named logs that belong to this shard. After a split, the shard still has the rows of the
+ * other half's logs until they are cleared.
  */
 const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
   storage.heads(names, upTo).filter(({ incarnation }) => holds(slots, incarnation));
 
-/** As `Storage.names`, for the logs that belong to the shard. */
+/** Like `Storage.names`, but only for the logs that belong to this shard. */
 function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly string[] {
   if (isWhole(slots)) return storage.names(range);
   const own: string[] = [];
@@ -142,7 +153,7 @@ function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: 
   };
 }
 
-/** A log that a split has moved for good has no batches here. Its new shard may have removed the segments. */
+/** Reads archived batches. A log that has moved has none: its new shard may have removed the segments. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
   const isMoved = incarnation !== null && !holds(slots, incarnation);
@@ -153,7 +164,7 @@ function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Readin
   return { kind: "archived", entries, next: toSeq(endOf(entries.map(toStoredBatch)) ?? until) };
 }
 
-/** The ends of a log. Empty if the log is deleted, or is still being restored. */
+/** The first and last positions of a log. Empty if the log is deleted or is still being restored. */
 function endsOf({ incarnation, tail }: LogHead): readonly LogEnds[] {
   if (incarnation.deleted || isIncomplete(incarnation)) return [];
   const { id: log, name, state } = incarnation;
@@ -177,15 +188,15 @@ function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, sl
       : forkNames(forksOf, view, storage, upTo).filter(
           (name) => name.startsWith(prefix) && name > (after ?? ""),
         );
-  const isAsked = (name: string): boolean => name.toLowerCase().includes(contains);
-  const names = scanned.filter(isAsked).slice(0, limit);
-  const isCut = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
+  const matches = (name: string): boolean => name.toLowerCase().includes(contains);
+  const names = scanned.filter(matches).slice(0, limit);
+  const hasMore = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;
   const heads = headsIn(slots, names, storage, upTo).map((it) => ({
     ...it,
     incarnation: asSeen(it.incarnation),
   }));
-  return { kind: "logs", logs: heads.map(describe), next: isCut ? next : null };
+  return { kind: "logs", logs: heads.map(describe), next: hasMore ? next : null };
 }
 
 /** The names of the newest forks of a log, in order. */
@@ -194,7 +205,10 @@ function forkNames(source: string, view: LogView, storage: Storage, upTo: Index)
   return incarnation === null ? [] : storage.forkNames(incarnation.id, FORKS_MAX, upTo);
 }
 
-/** The first log of a name begins at 0. So every position is 0 until then, and no reader skips a record. */
+/**
+ * The empty page of a log that does not exist yet. The first log with a name starts at 0, so all positions
+ * are 0. A reader that continues from this page therefore misses no record.
+ */
 function missingPage({ from }: PageQuery): PageResult {
   const start = toSeq(0);
   return {
@@ -237,12 +251,12 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
 }
 
 /**
- * The most records of an exported page. Each line repeats its producer, so a line can be hundreds of times as
- * large as its record.
+ * The most records in an exported page. A limit in bytes is not enough: each line of an export repeats its
+ * producer, so it can be hundreds of times as large as its record.
  */
 const EXPORTED_RECORDS_MAX = 5_000;
 
-/** A page of an export. It reads one incarnation at a time: for a fork, its source first. */
+/** A page of an export. It has records of only one incarnation, so a fork's first pages are its source's. */
 function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading): Exported {
   const { view } = reading;
   const { id: log, state } = incarnation;
@@ -284,9 +298,11 @@ function firstSeq(from: PageStart, incarnation: Incarnation, tail: number, readi
 }
 
 /**
- * The first record that a log ever had. Without a snapshot, a state needs all records from there on. An
- * incarnation begins where the earlier incarnations of its name ended. A restored log that begins elsewhere
- * may be the copy of a part, so it needs all records from 0 on.
+ * Where a reader starts if it asks for the application's snapshot and there is none. To rebuild its state, it
+ * needs every record that the log ever had, and it must get an error if some are gone.
+ *
+ * That is normally the start of the incarnation, where the previous log with its name ended. But a restored
+ * log that starts anywhere else may be a partial copy, so the reader needs the records from 0 on.
  */
 function firstEver(incarnation: Incarnation, view: LogView): Seq {
   const [root] = incarnation.state.fork?.lineage ?? [];
@@ -300,8 +316,8 @@ interface HeldSpan extends Span {
 }
 
 /**
- * The spans that hold the records [from, until) of a log, in order, and none empty. A fork has spans in its
- * sources too.
+ * Splits the records [from, until) of a log into non-empty spans, by the incarnation that stores them. A fork
+ * copies no records, so its first spans are in its sources.
  */
 function spansOf({ id, state }: Incarnation, view: LogView, from: number, until: number): HeldSpan[] {
   const parts = [...(state.fork?.lineage ?? []), { log: id, until }];
@@ -327,10 +343,7 @@ function seekTime(spans: readonly HeldSpan[], reading: Reading, timestamp: numbe
   return null;
 }
 
-/**
- * Batches from several consecutive spans, cut at the end of each span. Returns at least one batch, if any
- * exists.
- */
+/** Reads batches from consecutive spans. Returns at least one batch, unless there are no spans. */
 function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLimits): readonly StoredBatch[] {
   const batches: StoredBatch[] = [];
   let { recordsMax, bytesMax } = limits;
@@ -349,8 +362,8 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLim
 }
 
 /**
- * Throws `StorageError` at a gap. A row with damaged columns is not found, and a reader must not skip its
- * records.
+ * Throws `StorageError` if the batches have a gap. A search can miss a row whose columns are damaged, and
+ * then no checksum fails. Without this check, the reader would silently skip that row's records.
  */
 function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
   let next = from;
@@ -361,7 +374,7 @@ function requireDense(log: LogId, from: number, batches: readonly StoredBatch[])
   if (batches.length === 0) throw missingRecordError(log, from);
 }
 
-/** Records that a source appended after the fork do not belong to the fork. */
+/** Cuts a batch off at `until`. A fork can branch off in the middle of a batch, and must not see the rest. */
 function cutAt(until: number, batch: StoredBatch): StoredBatch {
   const count = Math.min(batch.count, until - batch.start);
   return count === batch.count ? batch : { ...batch, count };

@@ -1,3 +1,9 @@
+/**
+ * Two caches that save most appends from reading storage. `RecentEntries` holds the end of the Raft log for
+ * replication, and `RecentLogs` holds the state that the leader needs to decide a command. Both are bounded,
+ * and both must be notified of each change so that they agree with the rows.
+ */
+
 import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
 import type { Persist } from "../../core/raft/ready.ts";
@@ -8,13 +14,10 @@ import { type Storage, takeWithin } from "../storage/contract.ts";
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const BYTES_MAX = 1_048_576;
 
-/** The same bound while a leader may still have to send the entries. It has room for two of the largest. */
+/** The higher limit for entries that a leader still has to send. Two of the largest entries fit. */
 const UNSENT_BYTES_MAX = 4_194_304;
 
-/**
- * The end of the log in memory, because the entries that were just written are sent to each peer next.
- * Bounded in bytes, however long the log is. Older entries are read from storage.
- */
+/** The newest entries, which a leader is about to send to each peer. Older ones are read from storage. */
 export class RecentEntries implements LogReader {
   readonly #storage: LogReader & Pick<Storage, "steps">;
   #entries: Entry[] = [];
@@ -27,7 +30,7 @@ export class RecentEntries implements LogReader {
   /** Called with each write to storage. */
   written({ truncateFrom, snapshot, append }: Persist): void {
     if (truncateFrom !== null) this.#keep(this.#entries.filter(({ index }) => index < truncateFrom));
-    // The kept entries have no gaps.
+    // A snapshot can move the end of the log forward, and the cached entries must stay consecutive.
     if (snapshot !== null) this.#keep(this.#entries.filter(({ index }) => index > snapshot.metadata.index));
     for (const entry of append) {
       this.#entries.push(entry);
@@ -36,8 +39,8 @@ export class RecentEntries implements LogReader {
   }
 
   /**
-   * Forgets old entries, at the end of each cycle. Entries after `sent` stay longer. Otherwise the leader
-   * would read each large entry back for each peer, and check it again.
+   * Evicts old entries at the end of each cycle. Entries after the index `sent` stay longer. Otherwise the
+   * leader would read each large entry back for each peer, and verify its checksum again.
    */
   shrink(sent: Index): void {
     if (this.#bytes <= BYTES_MAX) return;
@@ -64,7 +67,8 @@ export class RecentEntries implements LogReader {
   }
 
   rows(from: Index, to: Index, limit: number, countMax: number): readonly Entry[] {
-    // The receiver of a snapshot can't tell that a step is missing.
+    // This throws if a step of a split is missing. Only the sender of a snapshot can check that, because the
+    // receiver expects gaps between the rows.
     this.#storage.steps();
     return this.#storage.rows(from, to, limit, countMax);
   }
@@ -79,21 +83,26 @@ export class RecentEntries implements LogReader {
   }
 }
 
-/** The entry as of which a view shows the logs. The leader gives the state of consensus, which moves on. */
+/**
+ * The entry as of which a view shows the logs. The leader passes its live Raft state, so its view advances.
+ */
 type LogEnd = Pick<State, "currentTerm" | "lastIndex">;
 
 /**
- * The view on which the leader decides: the logs as of its last entry, committed or not. It remembers what
- * the last decisions needed, so most appends read no rows. The remembered data stays correct while this node
- * leads, because only the leader's own decisions change a log. Everything else is read from the rows. Readers
- * have such a view too, as of one committed entry.
+ * A `LogView` that caches incarnations, tails and producers.
+ *
+ * The leader uses one to decide commands as of its last entry, committed or not. Within its term, only its
+ * own proposals change a log, and `proposed` keeps the cache up to date. But if the node is deposed and
+ * elected again, another leader may have changed any log in between. So a new term clears the cache.
+ *
+ * Readers use one that is fixed at a committed entry.
  */
 export class RecentLogs implements LogView {
   readonly #at: LogEnd;
   readonly #storage: Storage;
-  /** The most logs, or producers, that are remembered. If there are more, all are forgotten. */
+  /** The most logs or producers to cache. At this limit, the whole cache is cleared. */
   readonly #rememberedMax: number;
-  /** The term in which the remembered data was read. A node leads a term only once. */
+  /** The term in which the cache was filled. */
   #term: Term = 0;
   readonly #incarnations = new Map<string, Incarnation>();
   readonly #tails = new Map<LogId, Tail>();
@@ -124,7 +133,8 @@ export class RecentLogs implements LogView {
   batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null {
     const key = keyOf(log, producer);
     const known = this.#earlierBatches.get(key);
-    if (known && (known.timestamp > time || known.index <= (after ?? 0))) this.#earlierBatches.delete(key);
+    const isOutOfRange = known !== undefined && (known.timestamp > time || known.index <= (after ?? 0));
+    if (isOutOfRange) this.#earlierBatches.delete(key);
     return this.#recall(this.#earlierBatches, key, () =>
       this.#rows.batchStoredBy(log, producer, time, after),
     );
@@ -141,8 +151,7 @@ export class RecentLogs implements LogView {
     this.#rows.metadataChangedAt(...args);
 
   /**
-   * Notes an entry that the leader has proposed. An append updates the remembered data. Any other change is
-   * read from its row.
+   * Call this for each proposed entry. An append updates the cache, and other entries evict what they change.
    */
   proposed(entry: LogEntry, index: Index, term: Term): void {
     if (entry.kind === "append") this.#appended(entry, index, term);
@@ -168,7 +177,7 @@ export class RecentLogs implements LogView {
       this.#batches.delete(keyOf(entry.log, entry.producer.id));
   }
 
-  /** Call this when rows were removed, or changed by other means. */
+  /** Call this when rows were removed, or changed without a call of `proposed`. */
   forget(): void {
     this.#incarnations.clear();
     this.#tails.clear();

@@ -1,3 +1,9 @@
+/**
+ * A node's own copy of the logs, as readers see it. It shows only committed entries and never asks another
+ * node, so it may lag behind the leader. A caller that needs a fresh result first waits for `readableIndex`
+ * to reach the index that it needs.
+ */
+
 import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
@@ -16,10 +22,9 @@ import { RecentLogs } from "./recent.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
 
-/** The most logs whose incarnation and tail are remembered for readers. */
+/** The most logs whose incarnation and tail are cached for readers. */
 const REMEMBERED_MAX = 100;
 
-/** Serves reads at once, from the node's own rows. */
 export class Replica {
   /** Shares the node's time between its readers. */
   readonly limiter: RateLimiter;
@@ -42,9 +47,11 @@ export class Replica {
   }
 
   /**
-   * The last committed index that can be read. Null: the node has an incomplete snapshot, or has just started
-   * and knows no commit yet. A known commit always lies after the snapshot, because compaction leaves the
-   * last entries.
+   * The index as of which reads are served, or null if the node can't serve any yet:
+   * - It has received only part of a snapshot, so its rows are not a consistent state.
+   * - It has just started. The commit index is not stored, so it restarts at the snapshot index, which may be
+   *   far behind. A commit index that the node has learned is always higher, because compaction leaves the
+   *   last entries alone.
    */
   get readableIndex(): Index | null {
     const { commitIndex, snapshot } = this.#deps.raft.state;
@@ -57,14 +64,15 @@ export class Replica {
     return this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
   }
 
-  /** As `changedIn`. */
+  /** See `changedIn`. */
   changed(after: Index, upTo: Index, withNames: boolean): readonly WatchKey[] | null {
     return changedIn(this.#deps, after, upTo, withNames);
   }
 
   /**
-   * Whether a split may have taken the name for whose log a reader waits. No row tells that. A reader that an
-   * alias has led here never had its name's slot here, so any split since its start counts.
+   * For a reader whose log does not exist yet: whether a split may have moved the name to another shard. The
+   * log would then be created there, and the reader would wait here forever. If an alias led the reader here,
+   * the name's slot was never in this shard, so any split since the reader started counts.
    */
   hasLostName({ name, minIndex }: ReaderPosition, upTo: Index): boolean {
     const { splits } = this.#deps;
@@ -72,8 +80,7 @@ export class Replica {
   }
 
   /**
-   * Whether there is an update for a live reader at record `next` of an incarnation, as of `upTo`: records,
-   * or the end of the log here.
+   * Whether a live reader has anything to receive: new records, or the news that its log has ended or moved.
    */
   hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
@@ -89,8 +96,8 @@ export class Replica {
   }
 
   /**
-   * Answers a query as of the readable index `upTo`, from rows and cached blocks of segments. Null: this node
-   * can't find the records, and another node may. If blocks are missing, `fetch` them first.
+   * Answers a query as of the readable index `upTo`. If this returns `BlocksMissing`, `fetch` the blocks and
+   * try again. It returns null if this node can't find the records, although another node might.
    */
   result(query: Query, upTo: Index): QueryResult | BlocksMissing | null {
     if (query.kind === "pull") return this.#deps.splits.pulled(query, upTo);
@@ -116,7 +123,7 @@ export class Replica {
     return this.#last.reading;
   }
 
-  /** As `BlockCache.fetch`. */
+  /** See `BlockCache.fetch`. */
   fetch({ locations }: BlocksMissing, reader: BlocksReader): void {
     this.#cache.fetch(locations, reader);
   }
@@ -124,22 +131,16 @@ export class Replica {
 
 /** A reader that follows a log. */
 export interface LogSubscriber {
-  /** The tenant whose quota of the node's time the live reader uses. */
+  /** The tenant that is charged for the time spent on this reader. */
   readonly tenant: string;
   readonly position: ReaderPosition;
-  /** Bytes that may be sent now: the credit of its position, or less if it shares a connection. */
+  /** How many bytes may be sent now. This can be less than `position.credit` on a shared connection. */
   readonly credit: number;
-  /**
-   * If nothing may be sent to this live reader: who lacks credit. That is the live reader itself, or others
-   * on its connection.
-   */
+  /** The readers to blame when `credit` is used up: either this one, or others on its connection. */
   readonly heldUpBy: readonly LogSubscriber[];
-  /** Stores its new position. */
+  /** Stores the reader's new position. */
   move(position: ReaderPosition): void;
-  /**
-   * Sends the records of a page, starting at the live reader's position. Returns the credit that this takes,
-   * bytes.
-   */
+  /** Sends a page that starts at the reader's position. Returns how many bytes of credit it used. */
   send(page: PageResult): number;
   end(why: ReaderEnd): void;
 }

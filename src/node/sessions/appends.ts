@@ -1,3 +1,15 @@
+/**
+ * Pipelines a session's appends, and keeps their order within each log. Waiting appends go to the leader
+ * together in one request, which this file calls a "call".
+ *
+ * Invariants:
+ * - Several calls may be in flight, and one can overtake another. So each call names the one before it, and
+ *   the leader refuses a call that arrives too early.
+ * - Once a failure is seen, no new call starts until all earlier appends have their final answer.
+ * - An append is only sent again if neither it nor a later append may have been stored. Anything else could
+ *   duplicate or reorder records.
+ */
+
 import crc32c from "crc-32/crc32c.js";
 import type { AppendOutcome } from "../../core/log/outcome.ts";
 import { appendCommand } from "../../core/log/state.ts";
@@ -12,8 +24,8 @@ import { type AskableNode, answered, isUndone, mayHaveHappened, PATIENCE_MS, RET
 import { FirstBatches } from "./first-batches.ts";
 
 /**
- * Appends after all earlier appends of the session to the same log. Throws the problems of the batch,
- * refusals and failures.
+ * Appends a batch after the session's earlier appends to the same log. Throws `ProblemError` if the batch is
+ * invalid, the log refuses it, or the request fails.
  */
 export async function appendInOrder(
   queue: AppendQueue,
@@ -38,15 +50,15 @@ type AppendAnswer = AnswerOf<CommandRequest<AppendCommand>>;
 
 interface Waiting {
   readonly command: AppendCommand;
-  /** When the append arrived, ms since the epoch. */
+  /** When the append arrived, in ms since the epoch. */
   readonly at: number;
   readonly resolve: (answer: AppendAnswer) => void;
   readonly reject: (error: unknown) => void;
 }
 
 /**
- * How long the next call waits for more appends, ms. A client that gets many answers at once then sends as
- * many new appends. Without the wait, the first of them would go alone, and a call costs more than the
+ * How long the next call waits for more appends. A client that gets many answers at once responds with as
+ * many new appends. Without this wait, the first of them would go alone, and a call costs more than the
  * appends in it.
  */
 const GATHER_MS = 1;
@@ -57,19 +69,16 @@ const GATHER_MS = 1;
  */
 const CALL_BYTES_MAX = 2_097_152;
 
-/**
- * The most calls for one log that are in flight. A leader sends no more messages than that to a peer without
- * an answer.
- */
+/** The most calls in flight for one log. A leader has no more messages than this in flight to a peer. */
 const CALLS_MAX = 8;
 
 /**
- * How long appends wait for the answers to earlier calls at least, ms. Without the wait, a burst would use up
- * all calls with one append each.
+ * The minimum time that appends wait while earlier calls are in flight. Without it, a burst would use up all
+ * calls with one append each.
  */
 const PIPELINE_MS = 8;
 
-/** A call that takes longer has waited for something else than the distance, ms. */
+/** Caps the measured duration of a call. A slower call was delayed by something other than distance. */
 const CALL_MS_MAX = 400;
 
 type Answered = Waiting & { readonly answer: AppendAnswer };
@@ -77,9 +86,9 @@ type Answered = Waiting & { readonly answer: AppendAnswer };
 /** The appends of a session to one log that have no answer yet. */
 interface Pipeline {
   readonly log: string;
-  /** The appends that are not sent. */
+  /** The appends that have not been sent yet. */
   readonly waiting: Waiting[];
-  /** The calls in flight, the oldest first. */
+  /** The calls in flight, oldest first. */
   readonly calls: {
     readonly id: string;
     readonly appends: readonly Waiting[];
@@ -90,26 +99,26 @@ interface Pipeline {
   onAdded: () => void;
 }
 
-/**
- * Keeps the order of a session's appends to each log. Several calls may be in flight, and may overtake each
- * other. So each names the one before it, and the leader refuses a call that comes too early. After any
- * failure no new call begins until all are settled.
- */
+/** The unanswered appends of one session, with a pipeline for each log. */
 export class AppendQueue {
   readonly #node: AskableNode;
   readonly #logs = new Map<string, Pipeline>();
   /**
-   * The logs whose appends got `moved`, the oldest first. A fork can bring such a name to this shard. Its
-   * later appends must not be stored then, because the client still has to send the refused one again.
-   * Checksums stand for the names, which may be long: a wrong `moved` only costs a new session.
+   * The logs for which an append was refused with `moved`, oldest first. Their later appends are refused too.
+   * Suppose that append A is refused, a fork then brings that name to this shard, and append B arrives. If B
+   * were stored, it would come before A, which the client still has to send again.
+   *
+   * Names can be long, so this holds their checksums. A collision only costs the client a new session.
    */
   readonly #moved = new Set<number>();
-  /** How many appends went together in the last call. */
-  #together = 1;
+  /** How many appends the last call had. */
+  #lastCallSize = 1;
   readonly #lastCall: { ms: number };
   #isOver = false;
 
-  /** The calls in flight are spread over the time that the `lastCall` of any session took. */
+  /**
+   * `lastCall` is the latest round trip of any session at this node. Calls are spaced evenly over that time.
+   */
   constructor(node: AskableNode, lastCall = { ms: 0 }) {
     this.#lastCall = lastCall;
     this.#node = node;
@@ -132,26 +141,24 @@ export class AppendQueue {
     });
   }
 
-  /** The client is gone. It may have sent its appends again elsewhere, so unsent appends are dropped. */
+  /** Drops the unsent appends when the client is gone, because it may have sent them again elsewhere. */
   end(): void {
     this.#isOver = true;
   }
 
-  /** Sends the waiting appends, until none is left. */
+  /** Sends the waiting appends until all of them are answered. */
   async #work(pipeline: Pipeline): Promise<void> {
     const { log, waiting, calls } = pipeline;
     this.#logs.set(log, pipeline);
     while (waiting.length + calls.length > 0) {
       const [oldest] = calls;
-      if (oldest === undefined && this.#together > 1) await this.#node.pause(GATHER_MS);
+      if (oldest === undefined && this.#lastCallSize > 1) await this.#node.pause(GATHER_MS);
       const results =
         oldest === undefined ? null : await Promise.race([oldest.results, this.#nextCallDue(pipeline)]);
-      if (results === null)
-        this.#send(
-          pipeline,
-          pipeline.firstBatches.flag(waiting.splice(0, fitting(waiting)), oldest?.appends[0]),
-        );
-      else if (results.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
+      if (results === null) {
+        const next = waiting.splice(0, countFitting(waiting));
+        this.#send(pipeline, pipeline.firstBatches.flag(next, oldest?.appends[0]));
+      } else if (results.some(({ answer }) => answer.kind === "failure")) await this.#settle(pipeline);
       else {
         calls.shift();
         for (const { resolve, answer } of results) resolve(answer);
@@ -161,14 +168,14 @@ export class AppendQueue {
   }
 
   /**
-   * Resolves when one more call should begin although others are in flight. All calls together are no larger
-   * than one may be.
+   * Resolves when another call should start while others are in flight. It does not resolve if there are
+   * `CALLS_MAX` calls already, or if all appends together would exceed `CALL_BYTES_MAX`.
    */
   #nextCallDue(pipeline: Pipeline): Promise<null> {
     const { waiting, calls } = pipeline;
     const hasRoom = (): boolean => {
       const all = [...calls.flatMap(({ appends }) => appends), ...waiting];
-      return calls.length < CALLS_MAX && fitting(all) === all.length;
+      return calls.length < CALLS_MAX && countFitting(all) === all.length;
     };
     return new Promise((resolve) => {
       pipeline.onAdded = () => {
@@ -181,9 +188,10 @@ export class AppendQueue {
     });
   }
 
-  /** Sends appends in one call. They happen in their order or not at all. */
+  /** Sends appends in one call. The leader decides them in order. */
   #send({ log, calls, firstBatches }: Pipeline, appends: readonly Waiting[]): void {
-    const [id, after] = [crypto.randomUUID(), calls.at(-1)?.id];
+    const id = crypto.randomUUID();
+    const after = calls.at(-1)?.id;
     const commands = appends.map(({ command }) => command);
     const beganAt = appends[0]?.at ?? this.#node.now();
     const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
@@ -202,15 +210,13 @@ export class AppendQueue {
         firstBatches.answered(commands, this.#node.now());
       }
     };
-    this.#together = appends.length;
+    this.#lastCallSize = appends.length;
     calls.push({ id, appends, results: ask() });
   }
 
   /**
-   * Waits for all calls, and answers each append once. An append that found no leader or came too early is
-   * sent again, unless a later append may have happened. Later appends that the log refused are sent again
-   * too, because the missing earlier append may have caused the refusal. An append that failed for another
-   * reason, like `busy`, has not happened, and does not hold up the others.
+   * Recovers from a failure: waits for all calls in flight, and retries what `toSendAgain` selects until each
+   * append has its final answer.
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
@@ -222,21 +228,21 @@ export class AppendQueue {
       for (const one of results) if (!open.has(one)) one.resolve(one.answer);
       const [first] = again;
       if (first === undefined) return;
-      if (first.answer.kind !== "failure" || first.answer.reason !== "out-of-order")
-        await node.pause(RETRY_MS);
+      const cameTooEarly = first.answer.kind === "failure" && first.answer.reason === "out-of-order";
+      if (!cameTooEarly) await node.pause(RETRY_MS);
       this.#send(pipeline, again);
     }
   }
 
-  /** Why no more appends to a log are sent. Null: they are. */
+  /** The failure with which to answer appends to this log without sending them, if any. */
   #refusal(log: string): Failure | null {
     if (this.#isOver) return unsent;
     return this.#moved.size > 0 && this.#moved.has(crc32c.str(log)) ? moved : null;
   }
 
   /**
-   * Notes a log that has moved. The oldest can go: a client that keeps to its limit of requests has read that
-   * refusal.
+   * Remembers that a log has moved. It is safe to forget the oldest one: a client can only have
+   * `sessionLimits.requests` requests in flight, so it has received that refusal by now.
    */
   #noteMoved(log: string): void {
     const [oldest = 0] = this.#moved.add(crc32c.str(log));
@@ -253,8 +259,12 @@ function saysMoved(answer: AppendAnswer): boolean {
 }
 
 /**
- * The appends to send again. They all come after the last append that may have happened, and the first of
- * them found no leader.
+ * Selects the appends to retry. An append that found no leader or arrived too early is retried, unless a
+ * later append may have been stored.
+ *
+ * Later appends that the log refused are retried with it. Suppose that a producer's batch 5 finds no leader,
+ * and batch 6 is then refused because of the gap. Batch 6 will succeed once batch 5 is stored. An append that
+ * failed for another reason, such as `busy`, keeps its failure and does not hold up the others.
  */
 function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: readonly T[]): readonly T[] {
   const open = results.slice(results.findLastIndex(({ answer }) => mayHaveHappened(answer)) + 1);
@@ -263,9 +273,7 @@ function toSendAgain<T extends { readonly answer: AppendAnswer }>(results: reado
   return open.slice(first).filter(({ answer }) => isUndone(answer) || answer.kind === "outcome");
 }
 
-/**
- * The answer to the append at this position. If the request failed as a whole, each append gets that failure.
- */
+/** The answer to the nth append of a call. If the whole call failed, each append gets that failure. */
 function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
   const answer = asked.kind === "outcomes" ? asked.answers[nth] : asked;
   if (answer === undefined) throw new Error("a command has no answer");
@@ -273,7 +281,7 @@ function answerIn(asked: AnswerOf<AppendsRequest>, nth: number): AppendAnswer {
 }
 
 /** How many of the waiting appends go into the next call. */
-function fitting(waiting: readonly Waiting[]): number {
+function countFitting(waiting: readonly Waiting[]): number {
   let bytes = 0;
   const beyond = waiting.findIndex(({ command }) => {
     bytes += queuedBytesOf(command);

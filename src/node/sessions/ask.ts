@@ -1,3 +1,9 @@
+/**
+ * How a session sends requests to its own node. A socket's messages don't pass through the Worker's routing,
+ * so the session itself has to wait for a leader and cope with splits. It only repeats a request that is
+ * known to have had no effect.
+ */
+
 import type { Outcome } from "../../core/log/outcome.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
@@ -11,23 +17,23 @@ import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
   readonly ask: <R extends Request>(request: R) => Promise<AnswerOf<R>>;
-  /** The time, ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   now(): number;
   pause(ms: number): Promise<void>;
 }
 
-/** A node, with the slot that its shard never gives away. */
+/** `firstSlot` is a slot that stays with the node's shard through every split. */
 export interface ShardNode extends AskableNode {
   readonly firstSlot: number;
 }
 
 /**
- * The node, as one session asks it. Each request carries the session's tenant and limits, and is about one
- * log.
+ * Wraps a node so that each request carries the session's tenant and limits. A request must be about one log.
  *
- * A session remembers no range of slots, because a split can come at any time, and the leader knows of it
- * first. If the shard refuses a name, a fork may still live here under that name. So the session asks again,
- * with a slot of this shard. That is safe only because a session never creates a log.
+ * The session does not check which slots its shard has, because a split can happen at any time and the leader
+ * knows first. If the shard answers `moved`, the log may still be here: a fork lives with its source,
+ * wherever its name belongs. So the session asks again with a slot of this shard. This is only safe because a
+ * session never creates a log, which could otherwise end up in the wrong shard.
  */
 export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketContext): AskableNode {
   const header = { ...(tenant && { tenant }), ...(limits && { limits }) };
@@ -36,7 +42,7 @@ export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketConte
     const byName = await node.ask<R>({ ...request, ...header, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
     const byLog = await node.ask<R>({ ...request, ...header, slot: node.firstSlot });
-    // Only the shard of a name can say that it has no log.
+    // If no fork is here, keep the answer `moved`. Only the name's own shard can say that there is no log.
     return findsNoIncarnation(byLog) ? byName : byLog;
   };
   return { now: node.now, pause: node.pause, ask };
@@ -49,8 +55,8 @@ function isAbout(request: Request, log: string): boolean {
 }
 
 /**
- * Whether the shard has no log of the name, and has stored nothing. A log can expire between two commands of
- * a request.
+ * Whether a request found no log and stored nothing. Both must be checked, because a log can expire after one
+ * command of the request has succeeded.
  */
 function findsNoIncarnation(answer: Answer): boolean {
   const answers = answer.kind === "outcomes" ? answer.answers : [answer];
@@ -74,13 +80,13 @@ export function mayHaveHappened(answer: Answer): boolean {
   return answer.kind === "outcome" && answer.outcome.kind !== "refused";
 }
 
-/** How long to look for a leader, ms: an election may be in progress. */
+/** How long to keep looking for a leader, since an election may be in progress. */
 export const PATIENCE_MS = 10_000;
 export const RETRY_MS = 50;
 
 /**
- * Asks until the node knows a leader that serves: a node that has just woken learns of the leader with the
- * next heartbeat. Asks again only if the request had no effect.
+ * Repeats a request until a leader accepts it, or `PATIENCE_MS` has passed. A node that has just woken up may
+ * not know the leader before the next heartbeat.
  */
 async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
   const deadline = node.now() + PATIENCE_MS;
@@ -91,14 +97,16 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
   }
 }
 
-/** Whether no leader has taken the command, and it should be sent again. */
+/**
+ * Whether the request had no effect for lack of a leader or because it came too early, and can be retried.
+ */
 export function isUndone(answer: Answer): boolean {
   return answer.kind === "failure" && ["not-leader", "superseded", "out-of-order"].includes(answer.reason);
 }
 
 /**
- * Finds where a live reader begins, with a read that sees all acknowledged writes. Throws the problems
- * `log-not-found`, `log-gone`, `moved`, `trimmed` and `beyond-tail`, and those of failures.
+ * Finds where a live reader starts, with a linearizable read. Throws `ProblemError` if the read fails, and
+ * for `log-not-found`, `log-gone`, `moved`, `trimmed` and `beyond-tail`.
  */
 export async function openReader(
   node: AskableNode,
@@ -117,17 +125,14 @@ export async function openReader(
   return positionAt(name, { page, index: answer.index }, credit);
 }
 
-/**
- * Renews a log at the leader, which also tells whether it has expired. Replicas do not know the leader's
- * time.
- */
+/** Renews a log, and throws if it has expired. Only the leader can tell, because its clock decides. */
 async function renewAt(node: AskableNode, name: string, cluster: string): Promise<void> {
   const command = { kind: "renew", name, touch: true } as const;
   const { outcome } = answered(await askWithRetries(node, { kind: "command", command }), cluster);
   if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, name);
 }
 
-/** Throws the problem of a failure. */
+/** Returns a successful answer, and throws a failure as a `ProblemError`. */
 export function answered<A extends Answer>(answer: A | Failure, cluster: string): A {
   if (isFailure(answer)) throw failureProblem(answer.reason, cluster, answer.limit);
   return answer;

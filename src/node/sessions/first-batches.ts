@@ -1,17 +1,21 @@
 import type { AppendCommand, ProducerTuple } from "../../core/log/types.ts";
 
 /**
- * Sets `followsFirstBatch` in a session's appends to one log. A leader may refuse a batch whose request began
- * before its producer's batch 0 was stored (`predatesProducer`). A session knows the order of its batches, so
- * its client need not wait for that answer.
+ * Sets `followsFirstBatch` in a session's appends to one log.
+ *
+ * Suppose that a new producer sends batches 0 and 1 without waiting in between. The request for batch 1 then
+ * began before the log knew the producer, so the leader may take it for a stale attempt and refuse it (see
+ * `predatesProducer`). The session saw both batches arrive in order, so it vouches for batch 1 with this
+ * flag.
  */
 export class FirstBatches {
-  /** When each batch 0 was answered, by epoch and producer, ms. Infinity: it is in flight. */
+  /** When each batch 0 was answered, by epoch and producer. The time is Infinity while it is in flight. */
   readonly #answeredAt = new Map<string, number>();
 
   /**
-   * The appends of the next call. If it is sent again, its request may begin with the `oldest` append that
-   * has no answer.
+   * Flags the appends of the next call. A retry can put them into one request with the `oldest` unanswered
+   * append, whose arrival then counts as the start of the request. So a batch 0 is only forgotten if it was
+   * answered before that append arrived.
    */
   flag<T extends { readonly command: AppendCommand; readonly at: number }>(
     appends: readonly T[],
@@ -28,7 +32,7 @@ export class FirstBatches {
     });
   }
 
-  /** The call with these commands is over. */
+  /** Call this when the call with these commands has ended, whether or not it succeeded. */
   answered(commands: readonly AppendCommand[], now: number): void {
     for (const { producer } of commands) if (producer?.seq === 0) this.#answeredAt.set(keyOf(producer), now);
   }

@@ -1,3 +1,12 @@
+/**
+ * The live readers of one session, and their flow control. The client gives each reader credit in bytes, and
+ * each page uses some of it.
+ *
+ * A page may overdraw a reader's credit. If all readers could do that at once, a client could give each of
+ * them one byte and make the node buffer a full page for each. So a reader is only served while the session's
+ * total credit is positive too. This means that one overdrawn reader can hold up the others.
+ */
+
 import { softInvariant } from "../../core/soft-invariant.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
@@ -8,20 +17,17 @@ import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import type { LogSubscriber } from "../reading/replica.ts";
 
-/**
- * The live readers of one session, by their client's numbers. They share a connection, so a reader beyond its
- * credit can block them all.
- */
+/** The live readers of one session, by the ids that the client chose. */
 export class SessionReaders {
   readonly #fanOut: FanOut;
   readonly #permits: PermitPool;
   readonly #session: ReaderSession;
   /** The running readers. The one that has waited longest comes first. */
   readonly #readers = new Map<number, SessionReader>();
-  /** The readers that have not begun yet, and the credit that each has by now, bytes. */
+  /** The readers that have not started yet, with the credit that each has received so far. */
   readonly #reserved = new Map<number, number>();
 
-  /** `permits` bounds all readers at the node. */
+  /** `permits` limits the number of readers across all sessions of the node. */
   constructor(fanOut: FanOut, permits: PermitPool, session: ReaderSession) {
     this.#permits = permits;
     this.#fanOut = fanOut;
@@ -32,19 +38,19 @@ export class SessionReaders {
     return Array.from(this.#readers.values(), ({ id, position }) => ({ id, ...position }));
   }
 
-  /** What may be sent for all readers together, bytes. */
+  /** The total credit of the running readers, in bytes. */
   get credit(): number {
     let sum = 0;
     for (const { position } of this.#readers.values()) sum += position.credit;
     return sum;
   }
 
-  /** The readers that sent more than their credit. */
+  /** The readers that have received more than their credit. */
   get overdrawn(): readonly SessionReader[] {
     return [...this.#readers.values()].filter(({ position }) => position.credit < 0);
   }
 
-  /** Puts a reader that was served behind the others. */
+  /** Moves a reader to the end of the queue. */
   served(reader: SessionReader): void {
     this.#readers.delete(reader.id);
     this.#readers.set(reader.id, reader);
@@ -57,21 +63,20 @@ export class SessionReaders {
   }
 
   /**
-   * Until a reader begins, reserves its number and counts it towards the node's limit of readers. Runs
-   * `open`. Throws the problems `follow-refused` and `too-many-requests`.
+   * Reserves a reader's id, credit and permit, and then runs `open`. Opening takes time, so without a
+   * reservation many concurrent requests could all pass the limits. Throws the problems `follow-refused` and
+   * `too-many-requests`.
    */
   async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
     const refused = (detail: string) => new ProblemError("follow-refused", detail);
-    if (this.#readers.has(id) || this.#reserved.has(id)) throw refused(`The session has a reader ${id}.`);
+    if (this.#readers.has(id) || this.#reserved.has(id))
+      throw refused(`The session already has a reader with the id ${id}.`);
     if (this.#readers.size + this.#reserved.size >= sessionLimits.readers)
-      throw refused(`A session has at most ${sessionLimits.readers} live readers.`);
+      throw refused(`A session can have at most ${sessionLimits.readers} live readers.`);
     if (!this.#mayHave(credit))
-      throw refused(`The live readers of a session have at most ${sessionLimits.credit} bytes of credit.`);
+      throw refused(`A session can have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#permits.hasRoom(this.#session.tenant, 1))
-      throw new ProblemError(
-        "too-many-requests",
-        "The node accepts no more live readers of this tenant now.",
-      );
+      throw new ProblemError("too-many-requests", "This tenant has too many live readers on this node.");
     this.#reserved.set(id, credit);
     this.#permits.take(this.#session.tenant, 1);
     try {
@@ -87,7 +92,7 @@ export class SessionReaders {
     if (this.#reserved.delete(id)) this.#permits.giveBack(this.#session.tenant, 1);
   }
 
-  /** Begins a reader, and returns its position. A reserved reader also has the credit that came meanwhile. */
+  /** Starts a reader and returns its position, including any credit that arrived since its reservation. */
   begin(id: number, found: ReaderPosition): ReaderPosition {
     const position = { ...found, credit: this.#reserved.get(id) ?? found.credit };
     this.#release(id);
@@ -100,7 +105,7 @@ export class SessionReaders {
     return position;
   }
 
-  /** Ends a reader. Does nothing if it has ended. */
+  /** Ends a reader, unless it has already ended. */
   end(id: number): void {
     const reader = this.#readers.get(id);
     if (reader === undefined) return;
@@ -117,8 +122,8 @@ export class SessionReaders {
   }
 
   /**
-   * Gives credit to a reader. Does nothing if it has just ended. False: the session would have too much
-   * credit.
+   * Gives credit to a reader. Returns false if the session would exceed its limit. An unknown id is no error,
+   * because the reader may have ended while the client's message was on its way.
    */
   grant(id: number, bytes: number): boolean {
     const reader = this.#readers.get(id);
@@ -130,15 +135,12 @@ export class SessionReaders {
     return true;
   }
 
-  /** Makes all readers due. The reader that has waited longest is served first. */
+  /** Queues all readers at the fan-out, starting with the one that has waited longest. */
   resume(): void {
     for (const reader of this.#readers.values()) this.#fanOut.join(reader);
   }
 
-  /**
-   * Runs a change to the total credit of the readers. If the total was used up and is now positive, all
-   * readers become due.
-   */
+  /** Runs a change that affects the total credit, and resumes all readers if the total becomes positive. */
   #change(run: () => void): void {
     const wereHeldUp = this.credit <= 0;
     run();
@@ -152,8 +154,8 @@ export interface ReaderSession {
   readonly format: ReaderFormat;
   deliver(message: string | Uint8Array): void;
   /**
-   * Whether the tenant has room for more records. If not, the readers of the session become due again when
-   * there is room.
+   * Whether the tenant is below its limit of unread bytes (see `unread.ts`). If not, the session's readers
+   * are resumed once it is.
    */
   askForRoom(): boolean;
   save(): void;
@@ -162,7 +164,7 @@ export interface ReaderSession {
 
 /** One live reader of a session. */
 export class SessionReader implements LogSubscriber {
-  /** The client's number for the reader. */
+  /** The id that the client chose. */
   readonly id: number;
   position: ReaderPosition;
   readonly #session: ReaderSession;
@@ -185,15 +187,15 @@ export class SessionReader implements LogSubscriber {
   }
 
   /**
-   * A reader that waits for room is dropped like a reader without credit, so its client can continue at
-   * another node.
+   * A reader whose tenant has too many unread bytes blames itself. It is eventually dropped like a reader
+   * without credit, so its client can continue at another node.
    */
   get heldUpBy(): readonly SessionReader[] {
     return this.position.credit > 0 && this.#siblings.credit <= 0 ? this.#siblings.overdrawn : [this];
   }
 
   move(position: ReaderPosition): void {
-    // The snapshot that the reader found at first may have been deleted since.
+    // If the snapshot that the reader found at first was deleted since, it has to start further back.
     const mayGoBack = this.position.awaitsSnapshot === true;
     softInvariant(position.next >= this.position.next || mayGoBack, "a reader went back");
     this.position = position;

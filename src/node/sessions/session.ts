@@ -1,3 +1,14 @@
+/**
+ * A session is one WebSocket connection, over which a client can append to many logs and follow many logs.
+ *
+ * Invariants:
+ * - Requests run concurrently, but are answered in the order in which they arrived. Records for live readers
+ *   can come between the answers.
+ * - Every change to a live reader is saved with the socket, so readers survive hibernation. Requests need no
+ *   saving, because an object with work in progress does not hibernate.
+ * - Once the token has expired, no message is accepted and no record or answer is delivered.
+ */
+
 import { lowered } from "../../core/soft-invariant.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";
@@ -34,81 +45,76 @@ import { type AskableNode, askedFor, openReader, type ShardNode } from "./ask.ts
 import { type ReaderSession, type SessionReader, SessionReaders } from "./live-readers.ts";
 import type { UnreadLimit } from "./unread.ts";
 
-/** A socket, as a session uses it. What is sent to a lost socket is lost. */
+/** The part of a socket that a session uses. Messages to a closed socket are silently dropped. */
 export interface Wire {
   send(message: string | Uint8Array): void;
   close(code: number, reason: string): void;
-  /** Stores what the session needs after the object has lost its memory. */
+  /** Stores what the session needs to resume after hibernation. */
   save(state: SessionState): void;
 }
 
-/** The node of a session. */
+/** What a session needs from its node. */
 export interface SessionNode extends ShardNode {
   readonly fanOut: FanOut;
   /** How long the last call with appends took. */
   readonly lastCall: { ms: number };
-  /** Bounds the live readers of all of the node's sessions. */
+  /** Limits the number of live readers across all sessions. */
   readonly readerPermits: PermitPool;
-  /** Bounds the characters of the appends that all of its sessions have in flight. */
+  /** Limits the size of the appends in flight across all sessions, in characters. */
   readonly appendPermits: PermitPool;
   readonly unread: UnreadLimit;
-  /** As `RateLimiter.charge`. */
+  /** See `RateLimiter.charge`. */
   charge(tenant: string, ms: number): void;
   /** Writes a line to the Worker's log. */
   log(line: object): void;
-  /** Runs work that is not part of an event of the node. */
+  /** Runs code as an event of the node. Code that resumes after an `await` must enter the node this way. */
   guard(run: () => void): void;
 }
 
-/** The result of a request, and the function that tells its client. */
+/** The result of a request, and the function that sends it to the client. */
 interface PendingReply {
   /** The kind of the answer, or the name of the problem. */
   readonly outcome: string;
-  /** The first record that was appended, or is sent. */
+  /** The first record that was appended, or that the new reader will get. */
   readonly seq?: number;
-  readonly give: () => void;
+  readonly send: () => void;
 }
 
-/**
- * One connection: it appends to many logs and follows many. Requests are answered in their order, and records
- * of live readers come between the answers. Only its live readers outlive the memory of the object. Nothing
- * else needs to, because an object with work in progress keeps its memory.
- */
 export class Session implements ReaderSession {
-  /** The tenant towards whose limits the session counts. */
+  /** The tenant whose limits apply to this session. */
   readonly tenant: string;
-  /** When the session's token expires, ms since the epoch. */
+  /** When the session's token expires, in ms since the epoch. */
   readonly expiresAt: number;
   readonly isWatch: boolean;
   readonly format: ReaderFormat;
   readonly #wire: Wire;
   readonly #node: SessionNode;
   readonly #asked: AskableNode;
-  readonly #fixed: SocketContext;
+  readonly #context: SocketContext;
   readonly #readers: SessionReaders;
   readonly #appends: AppendQueue;
-  /** The most characters of a message. Only appends are long. */
-  readonly #longest: number;
+  /** The longest message that is accepted. Only a session that may append needs long ones. */
+  readonly #messageLengthMax: number;
   readonly #resume = (): void => this.#readers.resume();
   /** Resolves when all requests so far are answered. */
   #answered = Promise.resolve();
-  /** The requests without an answer yet, and the characters of their messages. */
+  /** The number of unanswered requests, and the total length of their messages. */
   #requests = 0;
   #characters = 0;
   #isOver = false;
 
-  /** Resumes from a saved state. */
-  constructor(wire: Wire, node: SessionNode, { readers, ...fixed }: SessionState) {
+  /** Creates a session from its initial state, or from the state that was saved before hibernation. */
+  constructor(wire: Wire, node: SessionNode, { readers, ...context }: SessionState) {
     this.#wire = wire;
     this.#node = node;
-    this.#fixed = fixed;
-    const { grant, kind, tenant = "" } = fixed;
+    this.#context = context;
+    const { grant, kind, tenant = "" } = context;
     this.tenant = tenant;
     this.expiresAt = grant.expiresAt ?? Number.POSITIVE_INFINITY;
     this.isWatch = kind === "watch";
     const mayAppend = allows(grant, "append", grant.prefix);
-    this.#longest = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
-    this.#asked = askedFor(node, fixed);
+    this.#messageLengthMax = mayAppend ? sessionLimits.messageCharacters : sessionLimits.shortCharacters;
+    this.#asked = askedFor(node, context);
     this.#appends = new AppendQueue(this.#asked, node.lastCall);
     this.format = formats[kind];
     this.#readers = new SessionReaders(node.fanOut, node.readerPermits, this);
@@ -118,22 +124,22 @@ export class Session implements ReaderSession {
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
-    if (this.#fixed.kind === "session") this.#wire.send(WELCOME_TEXT);
+    if (this.#context.kind === "session") this.#wire.send(WELCOME_TEXT);
     const [only] = this.#readers.saved();
     if (only === undefined) return;
-    if (this.#fixed.kind === "follow") this.#wire.send(followingText(only.id, only));
+    if (this.#context.kind === "follow") this.#wire.send(followingText(only.id, only));
     const { caughtUp } = this.format;
     if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
   }
 
   message(data: string | ArrayBuffer): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (typeof data !== "string") this.close(closeCodes.unsupported, "messages are text");
-    else if (data.length > this.#longest) this.close(closeCodes.tooBig, "the message is too long");
+    if (typeof data !== "string") this.close(closeCodes.unsupported, "messages must be text");
+    else if (data.length > this.#messageLengthMax) this.close(closeCodes.tooBig, "the message is too long");
     else this.#read(data);
   }
 
-  /** The connection is lost, or was closed. */
+  /** Releases everything that the session holds, once its connection is closed or lost. */
   gone(): void {
     this.#isOver = true;
     this.#appends.end();
@@ -149,36 +155,36 @@ export class Session implements ReaderSession {
 
   deliver(message: string | Uint8Array): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (this.#node.unread.hasRoomForAnswers(readerOf(this.#fixed))) this.#wire.send(message);
-    else this.close(closeCodes.overloaded, "the tenant does not read what it is sent");
+    if (this.#node.unread.hasRoomForAnswers(readerOf(this.#context))) this.#wire.send(message);
+    else this.close(closeCodes.overloaded, "the tenant has too many unread messages");
   }
 
   askForRoom(): boolean {
     const { unread } = this.#node;
-    if (unread.hasRoomForRecords(readerOf(this.#fixed))) return true;
+    if (unread.hasRoomForRecords(readerOf(this.#context))) return true;
     unread.wait(this.tenant, this.#resume);
     return false;
   }
 
   save(): void {
     if (this.#isOver) return;
-    this.#wire.save({ ...this.#fixed, readers: this.#readers.saved() });
+    this.#wire.save({ ...this.#context, readers: this.#readers.saved() });
   }
 
-  /** If the only live reader of a socket ends, the socket is closed. */
+  /** Removes a reader that has ended. A socket that was opened for just this reader is closed with it. */
   ended(reader: SessionReader, why: ReaderEnd): void {
     this.#readers.end(reader.id);
     this.save();
-    if (this.#fixed.kind !== "session") this.close(closeCodes[why.kind], why.kind);
+    if (this.#context.kind !== "session") this.close(closeCodes[why.kind], why.kind);
   }
 
   #read(text: string): void {
     const message = parseMessage(text, (values) => this.#node.charge(this.tenant, values * costMs.value));
-    if (message === null) this.close(closeCodes.malformed, "the message does not belong to the protocol");
+    if (message === null) this.close(closeCodes.malformed, "the message is malformed");
     else if (message.kind === "ping") this.deliver(PONG_TEXT);
     else if (message.kind !== "credit") this.#request(message, text.length);
     else if (!this.#readers.grant(message.reader, message.bytes))
-      this.close(closeCodes.policy, "more credit than a session may have");
+      this.close(closeCodes.policy, "the session has too much credit");
   }
 
   #request(message: RequestMessage, characters: number): void {
@@ -189,41 +195,43 @@ export class Session implements ReaderSession {
     }
     this.#requests += 1;
     this.#characters += characters;
-    this.#answered = this.#giveAfter(this.#answered, this.#answerTo(message, characters), characters);
+    this.#answered = this.#sendAfter(this.#answered, this.#answerTo(message, characters), characters);
   }
 
-  /**
-   * Sends an answer when its turn comes. That is outside of the event that caused it, so it needs a guard.
-   */
-  async #giveAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
-    const give = await answer;
+  /** Sends an answer after all earlier ones. The event that caused it is over by then, hence the guard. */
+  async #sendAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
+    const send = await answer;
     await earlier;
     this.#requests = lowered(this.#requests, 1, "the requests of a session");
     this.#characters = lowered(this.#characters, characters, "the queued characters of a session");
-    this.#node.guard(() => this.#isOver || give());
+    this.#node.guard(() => this.#isOver || send());
   }
 
   /** Serves a request, and returns the function that sends its result or its problem. Never rejects. */
   async #answerTo(message: RequestMessage, characters: number): Promise<() => void> {
-    const { prefix, traceparent } = this.#fixed;
+    const { prefix, traceparent } = this.#context;
     const beganAt = this.#node.now();
-    const { give, ...result } = await this.#serve(message, characters).catch(
+    const { send, ...result } = await this.#serve(message, characters).catch(
       (error: unknown): PendingReply => {
         const problem = error instanceof ProblemError ? error : internalProblem(error);
-        const said = { kind: "error", ...subjectOf(message), problem: problemBody(problem, prefix) } as const;
-        return { outcome: problem.kind, give: this.#saying(said) };
+        const reply = {
+          kind: "error",
+          ...subjectOf(message),
+          problem: problemBody(problem, prefix),
+        } as const;
+        return { outcome: problem.kind, send: this.#senderOf(reply) };
       },
     );
     const line = traceparent && requestLine(traceparent, message);
     if (line) this.#node.log({ ...line, ...result, duration_ms: this.#node.now() - beganAt });
-    return give;
+    return send;
   }
 
   /**
-   * Makes the function that sends an answer. The answer may wait long, and a closure in the scope of its
-   * request would keep the request's records in memory.
+   * Creates the function that sends an answer. This is a separate method because the answer may wait a long
+   * time, and a closure in the scope of the request would keep the request's records in memory.
    */
-  #saying(message: ServerMessage): () => void {
+  #senderOf(message: ServerMessage): () => void {
     const text = encodeServerMessage(message);
     return () => this.deliver(text);
   }
@@ -235,37 +243,37 @@ export class Session implements ReaderSession {
       case "follow":
         return this.#follow(message);
       case "unfollow":
-        return { outcome: "unfollowed", give: () => this.#unfollow(message.reader) };
+        return { outcome: "unfollowed", send: () => this.#unfollow(message.reader) };
       case "invalid":
         throw message.problem;
     }
   }
 
   async #append(message: AppendMessage, characters: number): Promise<PendingReply> {
-    const { grant, cluster } = this.#fixed;
+    const { grant, cluster } = this.#context;
     assertAllowed(grant, "append", message.log);
     const { appendPermits } = this.#node;
     if (!appendPermits.hasRoom(this.tenant, characters)) throw failureProblem("too-many-requests", cluster);
     appendPermits.take(this.tenant, characters);
     try {
       const appended = await appendInOrder(this.#appends, message, cluster);
-      const give = this.#saying({ kind: "appended", id: message.id, ...appendedJson(appended) });
-      return { outcome: "appended", seq: appended.start, give };
+      const send = this.#senderOf({ kind: "appended", id: message.id, ...appendedJson(appended) });
+      return { outcome: "appended", seq: appended.start, send };
     } finally {
       appendPermits.giveBack(this.tenant, characters);
     }
   }
 
   async #follow(message: FollowMessage): Promise<PendingReply> {
-    const { grant, cluster } = this.#fixed;
+    const { grant, cluster } = this.#context;
     const { reader: id, log, credit } = message;
     assertAllowed(grant, "read", log);
     const found = await this.#readers.reserve(id, credit, () => openReader(this.#asked, message, cluster));
-    const give = (): void => {
+    const send = (): void => {
       this.deliver(followingText(id, this.#readers.begin(id, found)));
       this.save();
     };
-    return { outcome: "following", seq: found.next, give };
+    return { outcome: "following", seq: found.next, send };
   }
 
   #unfollow(id: number): void {
@@ -282,7 +290,7 @@ export class Session implements ReaderSession {
   }
 }
 
-/** The start of the log line for a request of a session, in the form of `servedLine`. */
+/** The first fields of a request's log line, in the same format as `servedLine`. */
 function requestLine(traceparent: string, message: RequestMessage): object {
   const [, trace_id, request_id] = traceparent.split("-");
   const log = "log" in message ? message.log : undefined;

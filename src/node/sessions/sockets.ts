@@ -1,3 +1,12 @@
+/**
+ * Connects sessions to the WebSocket Hibernation API. Sockets stay open while the object is evicted from
+ * memory. So each session saves its state in its socket's attachment, and the constructor rebuilds the
+ * sessions from there.
+ *
+ * This file also sets the limits that keep one tenant's sockets from crowding out the others. Each limit is
+ * for a tenant that has the node to itself. All tenants together stay below twice that (see `PermitPool`).
+ */
+
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
@@ -18,32 +27,27 @@ import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
 
-/**
- * The most sockets of a tenant that is alone at a node. All tenants together have less than twice as many;
- * the platform's limit is 32,768.
- */
+/** The most sockets of one tenant. The platform allows 32,768 for the whole object. */
 export const SOCKETS_MAX = 10_000;
 
-/** The most live readers of a tenant that is alone at a node. Each takes about 600 bytes of memory. */
+/** The most live readers of one tenant. Each uses about 600 bytes of memory. */
 export const LIVE_READERS_MAX = 20_000;
 
-/**
- * The most characters of appends that a tenant has in flight, if it is alone. Each character takes several
- * bytes of memory.
- */
+/** The total length of the appends that one tenant may have in flight. A character uses several bytes. */
 const CHARACTERS_MAX = 8_388_608;
 
 /**
- * How much work a tenant may have had beyond its quota, ms. Beyond `socket`, its new sockets are refused.
- * Beyond `message`, a message closes its session. `socket` is much lower, so a wave of new connections closes
- * no open session. All the appends that a tenant may have in flight cost less than `message`.
+ * How far a tenant may exceed its quota of the node's time. Beyond `socket`, its new sockets are refused.
+ * Beyond `message`, any message closes the session that sent it. The first limit is much lower, so that a
+ * wave of new connections can't close open sessions. The second is higher than the cost of all the appends
+ * that a tenant may have in flight.
  */
 const debtMsMax = { socket: 100, message: 500 };
 
-/** How late the alarm for expired tokens may be, ms: each alarm costs a write. */
+/** The alarm for expired tokens is rounded up to a multiple of this, because each alarm costs a write. */
 const EXPIRY_STEP_MS = 10_000;
 
-/** How long a request of a session to its node may take, ms. */
+/** How long a session waits for its node to answer a request. */
 const ASK_TIMEOUT_MS = 10_000;
 
 /** What the sockets need from their object. */
@@ -52,12 +56,12 @@ interface SocketDeps {
   readonly env: Pick<Env, "TIMBERLINE_CLUSTER">;
   readonly node: Node;
   readonly host: Host;
-  /** Runs an input to the node. If it throws, the object is dropped. */
+  /** Runs code as an event of the node. If the code throws, the object is reset. */
   guard(run: () => void): void;
   readonly fanOutOptions: FanOutOptions;
 }
 
-/** The sessions at one node, each with a socket that outlives the memory of the object (hibernation). */
+/** All sessions at one node. */
 export class Sockets implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
@@ -72,7 +76,7 @@ export class Sockets implements SessionNode {
    */
   readonly #holders = new Map<WebSocket, string>();
   readonly #permits = new PermitPool(SOCKETS_MAX);
-  /** When the first token expires, ms since the epoch. */
+  /** When the next token expires, in ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
 
   constructor(deps: SocketDeps) {
@@ -83,10 +87,10 @@ export class Sockets implements SessionNode {
     for (const socket of state.getWebSockets()) {
       const saved = socket.deserializeAttachment() as SessionState | null;
       if (saved === null) continue;
-      // A socket can outlive a deployment. Its client must not go on writing to a cluster that nobody else
-      // sees any more.
+      // A socket can outlive a deployment that changes `TIMBERLINE_CLUSTER`. Its client must not keep writing
+      // to the old cluster, which nobody else sees any more.
       if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
-        socket.close(closeCodes.moved, "the Worker has another cluster now");
+        socket.close(closeCodes.moved, "the Worker now uses a different cluster");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
       else this.#add(socket, saved);
     }
@@ -94,8 +98,8 @@ export class Sockets implements SessionNode {
   }
 
   /**
-   * Asks the node. The answer resumes the caller outside of the event, so the caller must enter the node
-   * through `guard`.
+   * Sends a request to the node. The caller resumes after the event that answered it has ended, so it must
+   * use `guard` to enter the node again.
    */
   readonly ask = <R extends NodeRequest>(request: R): Promise<AnswerOf<R>> =>
     new Promise((resolve) => {
@@ -122,7 +126,7 @@ export class Sockets implements SessionNode {
     this.#deps.guard(run);
   }
 
-  /** Accepts a WebSocket (101), or answers why not. */
+  /** Accepts a WebSocket, or responds with the reason for refusing it. */
   open(request: Request): Response {
     const opening = decodeOpening(new URL(request.url).searchParams.get("opening") ?? "");
     const { replica } = this.#deps.node;
@@ -140,12 +144,12 @@ export class Sockets implements SessionNode {
     const length = typeof message === "string" ? message.length : message.byteLength;
     if (this.#spend(session.tenant, costMs.item + length * costMs.byteSent, debtMsMax.message))
       session.message(message);
-    else session.close(closeCodes.overloaded, "the tenant sends more than its quota");
+    else session.close(closeCodes.overloaded, "the tenant has exceeded its quota");
   }
 
   /**
-   * Charges work that can't wait for its turn. False: the tenant is too far beyond its quota, and the work
-   * must not be done.
+   * Charges a tenant for work that can't be queued. Returns false if the tenant's debt already exceeds
+   * `debtMs`, in which case the caller must refuse the work.
    */
   #spend(tenant: string, ms: number, debtMs: number): boolean {
     const limiter = this.#deps.node.replica?.limiter;
@@ -166,13 +170,13 @@ export class Sockets implements SessionNode {
     return this.#permits.heldBy(tenant);
   }
 
-  /** The socket was closed, or is lost. */
+  /** Call this when a socket was closed or lost. */
   gone(socket: WebSocket): void {
     this.#remove(socket);
     const tenant = this.#holders.get(socket);
     this.#holders.delete(socket);
     if (tenant !== undefined) this.#permits.giveBack(tenant, 1);
-    // The runtime may delay its own answer to a close until the object has no work.
+    // Complete the closing handshake now. The runtime might not do so until the object is idle.
     if (socket.readyState === WebSocket.CLOSING) socket.close(1000);
   }
 
@@ -184,13 +188,13 @@ export class Sockets implements SessionNode {
     this.#deps.node.followed(this.fanOut.hasReaders);
   }
 
-  #accept({ protocol, position, ...fixed }: SocketOpening): Response {
+  #accept({ protocol, position, ...context }: SocketOpening): Response {
     const { 0: client, 1: socket } = new WebSocketPair();
     const { state } = this.#deps;
     state.acceptWebSocket(socket);
     state.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING_TEXT, PONG_TEXT));
     const readers = position === null ? [] : [{ id: ONLY_READER, ...position }];
-    this.#add(socket, { ...fixed, readers }).begin();
+    this.#add(socket, { ...context, readers }).begin();
     const headers = protocol === null ? {} : { "Sec-WebSocket-Protocol": protocol };
     return new Response(null, { status: 101, webSocket: client, headers });
   }
@@ -231,15 +235,15 @@ export class Sockets implements SessionNode {
   /** A removed node learns of no more commits, so its clients must continue at another node. */
   #closeAll(): void {
     for (const [socket, session] of [...this.#sessions]) {
-      session.close(closeCodes.moved, "the node is no member any more");
+      session.close(closeCodes.moved, "the node is no longer a member");
       this.#remove(socket);
     }
   }
 }
 
 /**
- * Whether the runtime has dropped a socket. A dropped socket has no tags. `readyState` can't tell: it says
- * closed much earlier.
+ * Whether the runtime has released a socket and its buffer, after which `getTags` throws. `readyState` does
+ * not show this, because it reports a socket as closed much earlier.
  */
 function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
   if (socket.readyState === WebSocket.OPEN) return false;
@@ -252,8 +256,8 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
 }
 
 /**
- * The wire of a WebSocket. It skips a lost socket, which would throw at every use. The object learns of the
- * loss separately.
+ * Wraps a WebSocket so that using it after it was lost does nothing, instead of throwing. The object learns
+ * about the loss through a separate event.
  */
 function wireOf(socket: WebSocket, unread: Unread<WebSocket>, reader: string): Wire {
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;

@@ -1,30 +1,40 @@
+/**
+ * Limits the memory that a tenant's unread messages use at a node. Credit is not enough for that: a client
+ * could keep granting credit without ever reading its socket, until the send buffer had filled the object's
+ * memory. So this file tracks the `bufferedAmount` of each socket.
+ *
+ * A closed socket still counts until its buffer is drained or released. Tokens for all logs have the empty
+ * string as their tenant, and are not limited. Nothing here needs to be stored, because an object does not
+ * hibernate while a socket has something to send.
+ */
+
 import { lowered } from "../../core/soft-invariant.ts";
 import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**
- * The unread bytes that a tenant may have at one node, if it is alone. Beyond `records` its live readers
- * wait. Answers can't wait, so beyond `all` its sessions are closed. The difference is more than the largest
- * page.
+ * The unread bytes that a tenant may have if it has the node to itself. Beyond `records`, its live readers
+ * are paused. Answers can't be paused, so beyond `all` its sessions are closed. The limits are more than the
+ * largest page apart, so that records alone don't close a session.
  */
 export const unreadBytesMax = { records: 16_777_216, all: 25_165_824 } as const;
 
-/** The memory that a waiting message takes in addition to its own bytes. */
+/** The memory overhead of one buffered message. */
 const MESSAGE_BYTES = 256;
 
-/** The pause between two polls of the sockets, ms. The runtime has no event for a buffer that drains. */
+/** How often the buffers are polled. The runtime has no event for a buffer that drains. */
 const POLL_MS = 50;
 
 /**
- * The most sockets of a tenant that resume after one poll. Each costs the tenant time, even if no room is
- * left for it.
+ * The most sessions of a tenant that resume after one poll. Each one costs the tenant time, even if those
+ * before it have already used up the room.
  */
 const RESUMED_MAX = 256;
 
-/** A socket, as far as it is counted. */
+/** The part of a WebSocket that this file uses. */
 type CountedSocket = Pick<WebSocket, "send"> &
   Pick<EventTarget, "addEventListener"> & {
-    /** An older workerd, which a project may run locally, lacks this field. Then nothing is bounded. */
+    /** Missing in older versions of workerd, which a project may run locally. No limit applies there. */
     readonly bufferedAmount?: number;
   };
 
@@ -33,7 +43,7 @@ const bufferedIn = ({ bufferedAmount = 0 }: CountedSocket): number => bufferedAm
 /** What a session asks about the unread bytes of its tenant. */
 export type UnreadLimit = Omit<Unread<never>, "send">;
 
-/** The messages that waited in the buffer of a socket at the last poll, and all that were sent since. */
+/** The messages that were in a socket's buffer at the last poll, and all that were sent since. */
 interface Backlog {
   readonly tenant: string;
   /** The bytes of each message, oldest first. */
@@ -41,24 +51,17 @@ interface Backlog {
   bytes: number;
 }
 
-/**
- * Bounds what waits in a node's memory because the clients of a tenant don't read it. Credit can't do that: a
- * client may give credit without reading. A closed socket counts until its buffer is empty or dropped. Tokens
- * for all logs are not counted.
- *
- * Nothing here is stored, because an object keeps its memory while a socket has something to send.
- */
 export class Unread<Socket extends CountedSocket> {
   readonly #host: Pick<Host, "now" | "after">;
   readonly #isReleased: (socket: Socket) => boolean;
   readonly #pool = new PermitPool(unreadBytesMax.all);
   readonly #backlogs = new Map<Socket, Backlog>();
   readonly #watched = new WeakSet<Socket>();
-  /** What waits for room, by tenant, oldest first. A timer runs while a tenant is here. */
+  /** The callbacks that wait for room, by tenant and oldest first. A timer runs for each of these tenants. */
   readonly #waiting = new Map<string, Set<() => void>>();
   #polledAt = 0;
 
-  /** `isReleased`: whether the runtime has dropped a closed socket, and its buffer with it. */
+  /** `isReleased` says whether the runtime has released a closed socket, and with it its buffer. */
   constructor(host: Pick<Host, "now" | "after">, isReleased: (socket: Socket) => boolean) {
     this.#host = host;
     this.#isReleased = isReleased;
@@ -98,8 +101,8 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * Whether a tenant has room for more than `spare` bytes. It always has if it has no unread bytes, whatever
-   * others hold.
+   * Whether a tenant has room for more than `spare` bytes. A tenant with no unread bytes always has room, so
+   * other tenants can't lock it out.
    */
   #hasRoom(tenant: string, spare: number): boolean {
     if (tenant === "") return true;
@@ -116,9 +119,9 @@ export class Unread<Socket extends CountedSocket> {
   }
 
   /**
-   * Gives back the permits of the messages that have left the buffers. The `bufferedAmount` of a lost socket
-   * keeps its last value. If the socket was lost before its client closed it, it gets an `error` event.
-   * Otherwise it gets no event, and only `isReleased` shows the loss.
+   * Releases the permits of the messages that have left the buffers. A lost socket needs care, because its
+   * `bufferedAmount` never drops. If it was lost before its client closed it, it gets an `error` event.
+   * Otherwise there is no event, and only `isReleased` shows the loss.
    */
   #poll(): void {
     this.#polledAt = this.#host.now();
@@ -126,7 +129,7 @@ export class Unread<Socket extends CountedSocket> {
       this.#shrink(socket, this.#isReleased(socket) ? 0 : bufferedIn(socket));
   }
 
-  /** Gives back the permits of a socket's oldest messages. `left`: the bytes that remain in its buffer. */
+  /** Releases the permits of a socket's oldest messages, given that `left` bytes remain in its buffer. */
   #shrink(socket: Socket, left: number): void {
     const backlog = this.#backlogs.get(socket);
     if (backlog === undefined) return;

@@ -32,7 +32,7 @@ export function lastIndexAfter({ truncateFrom, snapshot, append }: Persist, last
   for (const entry of append) {
     last += 1;
     if (entry.index !== last)
-      throw new StorageError("misuse", `entry ${entry.index} where ${last} was due`, entry.index);
+      throw new StorageError("misuse", `entry ${entry.index} where ${last} was expected`, entry.index);
     assertFits(entry);
   }
   return last;

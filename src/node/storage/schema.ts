@@ -121,7 +121,8 @@ const ENTRIES_TABLE = `
  * `producer_bytes` is how much the tombstones count towards a tenant's quota.
  */
 const EMPTIED_TABLE =
-  "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
+  "CREATE TABLE emptied (log INTEGER PRIMARY KEY, until INTEGER NOT NULL, " +
+  "producer_bytes INTEGER NOT NULL DEFAULT 0) STRICT;";
 
 const VERSION_TABLE = `
   CREATE TABLE schema_version (version INTEGER NOT NULL) STRICT;

@@ -143,7 +143,8 @@ export const isProducerAnchor = (log: string, producer: string, hasRun: boolean)
 /** A table that pairs each `anchor` with every row `it` of its run, itself included. */
 export const runRows = (column: RunColumn): string => `
   entries AS anchor CROSS JOIN entries AS it NOT INDEXED
-    ON it.idx BETWEEN anchor.idx AND max(anchor.idx, anchor.${column}) AND abs(it.${column}) = +anchor.${column}`;
+    ON it.idx BETWEEN anchor.idx AND max(anchor.idx, anchor.${column})
+      AND abs(it.${column}) = +anchor.${column}`;
 
 /**
  * The clauses from `FROM` to `ORDER BY` for the batches `it` of a log that meet `condition`, oldest first.
@@ -181,7 +182,8 @@ const lastInRun = (column: RunColumn, upTo: string, condition: string): string =
 export const lastBatchOf = (log: string, upTo: string, condition = ANY_ROW): string => `
   coalesce((
     SELECT coalesce(${lastInRun("run", upTo, condition)}, idx) FROM entries AS anchor
-    WHERE ${isBatchAnchor(log)} AND +idx <= ${upTo} AND ${condition} ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
+    WHERE ${isBatchAnchor(log)} AND +idx <= ${upTo} AND ${condition}
+    ORDER BY start DESC, idx DESC LIMIT 1), 0)`;
 
 /** The index of the last row up to `upTo` that sets a metadata key, or of the last that removes it; or 0. */
 export const lastChangeOfKey = (log: string, key: string, upTo: string, change: KeyChange): string => `
@@ -210,7 +212,8 @@ export function lastRowOf(log: string, upTo: string): string {
 /** The index of the highest batch of the producer ?2 in the log ?1, in (?3, ?4]. */
 const highestOfProducer = (hasRun: boolean, condition: string): string => `(
   SELECT ${lastInRun("producer_run", "?4", `+idx > ?3 AND ${condition}`)} FROM entries AS anchor
-  WHERE ${isProducerAnchor("?1", "?2", hasRun)} AND max(idx, producer_run) > ?3 AND +idx <= ?4 AND ${condition}
+  WHERE ${isProducerAnchor("?1", "?2", hasRun)}
+    AND max(idx, producer_run) > ?3 AND +idx <= ?4 AND ${condition}
   ORDER BY producer_epoch DESC, producer_seq DESC, idx DESC LIMIT 1)`;
 
 /** The rows of one producer in (after, upTo]. */

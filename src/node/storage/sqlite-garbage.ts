@@ -376,7 +376,8 @@ const LOGS_MAX = 1_000;
  * `collectedIndex`, whose records are already removed.
  */
 export function readObsoleteBytes(sql: Sql, view: LogView, collectedIndex: Index, upTo: Index): number {
-  const query = `SELECT DISTINCT log FROM entries WHERE ${IS_FREEING} AND idx > ? AND idx <= ? LIMIT ${LOGS_MAX}`;
+  const query = `
+    SELECT DISTINCT log FROM entries WHERE ${IS_FREEING} AND idx > ? AND idx <= ? LIMIT ${LOGS_MAX}`;
   return column<LogId>(sql, query, collectedIndex, upTo).reduce(
     (sum, log) => sum + obsoleteBytesOf(sql, view, log),
     0,

@@ -48,7 +48,8 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 /** The columns that `toHeader` needs, in its order. */
 export const HEADER_COLUMNS =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
-  "producer_seq, source, until, swept, frees, obsolete, removes, previous, run, producer_run, state, header_checksum";
+  "producer_seq, source, until, swept, frees, obsolete, removes, previous, run, producer_run, state, " +
+  "header_checksum";
 
 /** `HEADER_COLUMNS` of one table in a join. */
 export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);

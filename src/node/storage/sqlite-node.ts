@@ -161,9 +161,10 @@ function checkEnd(sql: Sql, { hardState, sleepState, snapshot, lastIndex, lastTe
     lastIndex - (sleepState === null ? CHECKED_ROWS : CHECKED_ROWS_ASLEEP),
   );
   const rows = readHeaders(sql, "WHERE idx > ? ORDER BY idx", after);
-  const odd = rows.find(({ idx, term }, at) => {
+  const misplaced = rows.find(({ idx, term }, at) => {
     const before = rows[at - 1] ?? { idx: after, term: snapshot.term };
     return idx !== before.idx + 1 || term < before.term;
   });
-  if (odd !== undefined) throw damaged(`entry ${odd.idx} does not follow the one before`, odd.idx);
+  if (misplaced !== undefined)
+    throw damaged(`entry ${misplaced.idx} does not follow the one before`, misplaced.idx);
 }

@@ -53,7 +53,8 @@ const IS_IN_RANGE = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AN
 
 /** A condition that the row `named` is the newest one with its name, as of `upTo`. */
 const isNewest = (upTo: string): string =>
-  `idx <= ${upTo} AND NOT EXISTS (SELECT 1 FROM entries WHERE name = named.name AND idx > named.idx AND idx <= ${upTo})`;
+  `idx <= ${upTo} AND NOT EXISTS (
+    SELECT 1 FROM entries WHERE name = named.name AND idx > named.idx AND idx <= ${upTo})`;
 
 /** The headers of two rows: `named` has the state of an incarnation, and `last` has its tail. */
 const HEAD_COLUMNS = ["named", "last"].map(headerColumnsOf).join();
@@ -91,7 +92,8 @@ export class SqliteReads {
     const query = `
       SELECT key FROM (
         SELECT DISTINCT key FROM entries AS anchor
-        WHERE ${isKeyAnchor("?5", "sets")} AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
+        WHERE ${isKeyAnchor("?5", "sets")}
+          AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
         ORDER BY key) AS asked
       WHERE ${last("sets")} > ${last("removes")}
       ${limitTo(3)}`;
@@ -141,7 +143,8 @@ export class SqliteReads {
   forkNames(source: LogId, limit: number, upTo: Index): readonly string[] {
     const forks = `
       AS named
-      WHERE log IN (SELECT DISTINCT log FROM entries WHERE source = ?1 AND idx <= ?3 ORDER BY log DESC ${limitTo(2)})
+      WHERE log IN (
+          SELECT DISTINCT log FROM entries WHERE source = ?1 AND idx <= ?3 ORDER BY log DESC ${limitTo(2)})
         AND name IS NOT NULL AND NOT ${IS_END} AND ${isNewest("?3")}`;
     const states = readHeaders(this.sql, forks, source, limit, upTo);
     // There are at most `limit` names, so they are sorted here.
@@ -176,7 +179,8 @@ export class SqliteReads {
            FROM keys WHERE found IS NOT NULL)
          SELECT count(found) FROM keys) AS metadataKeys,
         (SELECT length(data) FROM entries
-         WHERE idx = ${lastRowOfKey("named.log", `'${APP_SNAPSHOT_KEY}'`, "?4")} AND removes IS NULL) AS snapshot,
+         WHERE idx = ${lastRowOfKey("named.log", `'${APP_SNAPSHOT_KEY}'`, "?4")}
+           AND removes IS NULL) AS snapshot,
         (SELECT producer_bytes FROM emptied WHERE log = named.log) AS producers,
         EXISTS (SELECT 1 FROM entries WHERE source = named.log AND idx <= ?4) AS forks
       FROM entries AS named WHERE ${IS_IN_RANGE} AND ${isNewest("?4")}
@@ -246,6 +250,7 @@ function firstKey(isAfter: string, log = "named.log"): string {
   // `min(a, b)` is null if either is null. So an empty blob, which sorts after all text, stands for no key.
   const first = (change: KeyChange): string => `
     coalesce((
-      SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor(log, change)} AND ${isAfter} AND +idx <= ?4), x'')`;
+      SELECT min(key) FROM entries AS anchor
+      WHERE ${isKeyAnchor(log, change)} AND ${isAfter} AND +idx <= ?4), x'')`;
   return `nullif(min(${first("sets")}, ${first("removes")}), x'')`;
 }
