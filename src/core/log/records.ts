@@ -1,7 +1,7 @@
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { ByteWriter, concat, keepShape, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
-import type { Batch } from "./types.ts";
+import { type Batch, type StoredBatch, toSeq } from "./types.ts";
 
 export interface RawRecord {
   readonly format: RecordFormat;
@@ -62,6 +62,19 @@ export function sliceBatch(batch: Uint8Array, from: number, until: number): Batc
   const [first, rest] = [after(from), after(until - from)];
   const count = until - from;
   return { count, records: concat([headOf(count), first.subarray(0, first.length - rest.length)]) };
+}
+
+/** How many records of a batch have a sequence number in [from, until). */
+export function countInRange({ start, count }: StoredBatch, from: number, until: number): number {
+  return Math.max(0, Math.min(start + count, until) - Math.max(start, from));
+}
+
+/** The part of a batch with sequence numbers in [from, until). The range must overlap the batch. */
+export function clipBatch(batch: StoredBatch, from: number, until: number): StoredBatch {
+  const count = countInRange(batch, from, until);
+  if (count === batch.count) return batch;
+  const first = Math.max(0, from - batch.start);
+  return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, first + count) };
 }
 
 /** The size that `RECORD_BYTES_MAX` bounds: the value, and the names and values of headers in UTF-8. */

@@ -1,4 +1,10 @@
-/** Delivers the outbox of a cursor. Any leader may do that again, at any point, with the same result. */
+/**
+ * Delivers a cursor's outbox: it stores the dead letters, and appends the outputs to their target logs.
+ *
+ * A leader can fail at any point, and the next one then delivers the whole outbox again. That is safe because
+ * outputs are appended with a producer's numbers, so a target recognizes those that it already has. If an
+ * output fails, the later ones for the same target wait, which keeps them in order.
+ */
 import { type HandlerSource, mustWait, unlessResumed } from "../../core/handlers/plan.ts";
 import { appendOf, failedAgain, mayBeForgotten, whyUndelivered } from "../../core/handlers/results.ts";
 import type { Outbox } from "../../core/handlers/state.ts";
@@ -17,7 +23,7 @@ const PARALLEL_MAX = 16;
 const TOO_OLD =
   "Outputs have waited for six days, so their log may no longer recognize a repeat. Resume to send them.";
 
-/** Returns what the log needs next, unless the whole outbox is delivered. */
+/** Returns null once the whole outbox is delivered, and otherwise how the turn should end. */
 export function* deliver(
   turn: TurnContext,
   source: HandlerSource,
@@ -34,7 +40,8 @@ export function* deliver(
 
   const isResumed = outbox.retry?.error === TOO_OLD && retry === null;
   const decidedAt = isResumed ? now : outbox.decidedAt;
-  // Each retry checks the age again, because this leader's clock may be wrong.
+  // An old outbox is retried instead of stopped for good, because it may only look old on this leader's
+  // clock.
   const isTooOld = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
   const { outputs, error } = isTooOld ? { ...outbox, error: TOO_OLD } : yield* send(turn, outbox);
   if (error === null) {
@@ -47,14 +54,14 @@ export function* deliver(
   return "again";
 }
 
-/** Appends outputs, one at a time to each target. Returns those that are left, and why. */
+/** Appends the outputs, one at a time for each target. Returns the undelivered ones and the first error. */
 function* send(turn: TurnContext, outbox: Outbox) {
   const { host } = turn.deps;
   const left = new Set(outbox.outputs);
   const errors = new Map<string, string>();
   const note = (output: Outbox["outputs"][number], error: string | null): void => {
     if (error === null) left.delete(output);
-    else errors.set(output.log, `Outputs of earlier records wait until ${output.log} takes them: ${error}`);
+    else errors.set(output.log, `Earlier outputs are waiting for ${output.log} to accept them: ${error}`);
   };
   const remote: Outbox["outputs"][number][] = [];
   for (const output of outbox.outputs) {
@@ -64,7 +71,8 @@ function* send(turn: TurnContext, outbox: Outbox) {
     if (error === "moved") remote.push(output);
     else note(output, error);
   }
-  // Another shard must not get outputs that an election could still undo.
+  // Wait for the cursor to commit. If an election undid it, the handler would run again and might emit
+  // something else, but the other shard would keep the outputs of the first run.
   if (remote.length > 0) yield* turn.committed(turn.cursor.version);
   for (;;) {
     const open = remote.filter((output) => left.has(output) && !errors.has(output.log));
@@ -84,8 +92,9 @@ function* send(turn: TurnContext, outbox: Outbox) {
 }
 
 /**
- * Appends to a log of this shard, right behind the cursor. Raft commits prefixes, so the output can't exist
- * without its cursor. Returns why it was refused, or `moved` if another shard has the log.
+ * Appends an output to a log of this shard. This need not wait for the cursor's commit: the output comes
+ * later in the same Raft log, so it can't commit without the cursor. Returns null on success, `moved` if the
+ * log belongs to another shard, and otherwise the reason for the refusal.
  */
 function* appendHere({ deps, store }: TurnContext, command: AppendCommand): Coroutine<string | null> {
   const { logs, host, storageLimit, propose } = deps;

@@ -1,3 +1,14 @@
+/**
+ * Finds the logs that may have work for a handler, by reading the headers of committed rows. A shard can have
+ * far too many logs to check each one, so a new leader starts from a stored checkpoint.
+ *
+ * It reads in two places at once: the "older" rows between the checkpoint and its own start, and the "newer"
+ * rows that are committed after that. So a new record does not wait for a long scan.
+ *
+ * Invariant: each log with work is in the queue, or has a row that this search or the next one will read.
+ * Garbage collection preserves this, because it only removes a row when a later row of the same name exists.
+ */
+
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { handles } from "../../core/handlers/plan.ts";
 import { type Checkpoint, keys } from "../../core/handlers/state.ts";
@@ -9,19 +20,12 @@ import type { WorkQueue } from "./work-queue.ts";
 /** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
 const REPLAYED_ROWS_MAX = 200_000;
 
-/** Evicted logs are searched for again at most once in this many election timeouts. */
+/** The minimum time before a search for evicted logs, in election timeouts. */
 const REVISIT_TIMEOUTS = 10;
 
-/** The most names of logs that are remembered. If there are more, all are forgotten. */
+/** The most log names to cache. At this limit, the whole cache is cleared. */
 const NAMES_MAX = 2_000;
 
-/**
- * Finds the logs that may have work for a handler, by reading the headers of committed rows. It reads at two
- * places: new commits, and the older rows since the last checkpoint. So a new record never waits for those.
- *
- * Invariant: each log with work is in the queue, or has a row that is still to be read, or read again.
- * Garbage collection keeps that true, because it removes a row only for a later row of the same name.
- */
 export class Discovery {
   readonly scope: string;
   readonly #deps: HandlerDeps;
@@ -29,14 +33,14 @@ export class Discovery {
   readonly #handler: Declaration;
   readonly #queue: WorkQueue;
   readonly #isInDoubt: boolean;
-  /** The commit index at the start. The rows up to here are the older ones. */
+  /** The commit index when this search started, which separates the older rows from the newer ones. */
   readonly #start: number;
   readonly #rescanUntil: number;
-  /** The last older row and the last new row that were read. */
+  /** The indexes up to which the older and the newer rows have been read. */
   #older: number;
   #newer: number;
   #hasReadOlder = false;
-  /** The first row of the logs that were evicted from the queue, and when the first of them is due. */
+  /** The lowest row index of the logs that were evicted from the queue, and when to look for them again. */
   #evicted = { index: Infinity, dueAt: Infinity };
   readonly #names = new Map<LogId, string | null>();
 
@@ -71,14 +75,16 @@ export class Discovery {
     return this.#evicted.index !== Infinity;
   }
 
-  /** When a new search should find the evicted logs again, ms since the epoch. This one must end first. */
+  /**
+   * When to start a new search for the evicted logs. It is Infinity until this one has read its older rows.
+   */
   get revisitAt(): number {
     return this.#older < this.#start ? Infinity : this.#evicted.dueAt;
   }
 
   /**
-   * Suppose that one tenant has a bad record in each of 20,000 logs. They would fill the queue, and no other
-   * log would be found. So logs that only wait make room.
+   * Evicts logs that are only waiting for a retry or an operator. Suppose that one tenant has a bad record in
+   * each of 20,000 logs. They would otherwise fill the queue, and no other log would be found.
    */
   makeRoom(): void {
     const { host, options } = this.#deps;
@@ -100,7 +106,8 @@ export class Discovery {
   get #hasOlder(): boolean {
     const { queuedMax } = this.#deps.options.discovery;
     if (this.#older >= this.#start || this.#queue.size >= queuedMax / 2) return false;
-    // The checkpoint of a paused handler falls behind, and each wake would read all rows since the pause.
+    // Stop after one step for a paused handler. Its checkpoint falls behind, so otherwise the node would read
+    // all rows since the pause each time it wakes up.
     return !this.#hasReadOlder || !this.#store.control(this.#handler.name)?.value.isPaused;
   }
 
@@ -118,12 +125,13 @@ export class Discovery {
     if (this.#hasNewer) this.#newer = this.#read(this.#newer, this.#deps.raft.state.commitIndex, "fresh");
   }
 
-  /** Returns the index up to which the rows are read. */
+  /** Queues the logs of the next rows, and returns the index that it reached. */
   #read(after: number, upTo: number, lane: "fresh" | "backlog"): number {
     const { rowsMax } = this.#deps.options.discovery;
     const rescan = upTo <= this.#rescanUntil ? { metadataOf: this.#store.log } : null;
     const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax, rescan };
-    // The host's storage has all committed rows, and reading it does not make new entries wait for the disk.
+    // Bypass `WriteBehind`. Reading through it would write the leader's new entries before they are sent, and
+    // they would have to wait for the disk. The committed rows are all in the host's storage already.
     const rows = this.#deps.host.storage.changes(range);
     for (const { index, log, key } of rows) {
       const name = key === null ? this.#sourceOf(log) : this.#cursorOf(log, key);
@@ -132,7 +140,7 @@ export class Discovery {
     return rows[rowsMax - 1]?.index ?? upTo;
   }
 
-  /** The name of a log, if the handler gets its records. */
+  /** The name of a log, or null if it does not match the handler's pattern. */
   #sourceOf(log: LogId): string | null {
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
     if (!this.#names.has(log)) {
@@ -142,13 +150,19 @@ export class Discovery {
     return this.#names.get(log) ?? null;
   }
 
-  /** The log that a cursor is for. Its outbox must be delivered even if the pattern has changed since. */
+  /**
+   * The name of the log whose cursor has this key, if it is a cursor of this handler. The pattern is not
+   * checked, because an outbox must be delivered even if the pattern has changed since.
+   */
   #cursorOf(log: LogId, key: string): string | null {
     const prefix = keys.cursor(this.#handler.name, "");
     return key.startsWith(prefix) && log === this.#store.log ? key.slice(prefix.length) : null;
   }
 
-  /** It names the logs that have waited longest, so that one stopped log does not hold it back for ever. */
+  /**
+   * Where the next search must start. The oldest logs in the queue are listed by name, so that the index can
+   * move past their rows. Otherwise a single stopped log would hold the checkpoint back forever.
+   */
   checkpoint(): Checkpoint {
     const { pendingMax } = this.#deps.options.discovery;
     const items = this.#queue.oldestFirst();

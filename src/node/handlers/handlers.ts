@@ -1,9 +1,10 @@
 /**
- * The background task that runs a shard's handlers (decision 36). The leader has a `Scheduler` for each of
- * them. This file ties those to terms and to the shard's sleep.
+ * The background task that runs a shard's handlers (decision 36). The leader has one `Scheduler` for each
+ * handler. This file creates them for each term, and decides when the shard may sleep and when it must wake.
  *
- * Invariant: while work is left, each node has an alarm for it. So the work goes on without any request,
- * whichever minority is lost.
+ * Invariant: while work is left, every node has an alarm for it. Suppose that a retry is due in an hour, the
+ * shard falls asleep, and its leader is lost. No client may ever send another request. So the leader
+ * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
@@ -19,11 +20,12 @@ import { type HandlerDeps, HandlerStore } from "./store.ts";
 import type { TermContext } from "./turn-context.ts";
 
 /**
- * The most calls for handlers in one invocation of the node. The free plan allows 1,000, and Raft needs some.
+ * The most subrequests that handlers may use for each request or alarm of the node. The free plan allows
+ * 1,000, and Raft needs some of them.
  */
 const CALLS_MAX = 200;
 
-/** Work that is due sooner than this keeps the shard awake, ms. */
+/** Work that is due within this time keeps the shard awake. */
 const SOON_MS = 1_000;
 
 interface Hints {
@@ -37,11 +39,11 @@ interface Term extends TermContext {
   readonly hints: ReadonlyMap<string, SchedulerHints>;
   readonly schedulers: Map<string, Scheduler>;
   readonly reporter: Reporter;
-  /** The declarations that the schedulers follow. */
+  /** The declarations that the schedulers are using. */
   declared: readonly Declaration[];
-  /** Whether there is work that no alarm stands for. */
+  /** Whether there is work that the stored due time does not cover, so a sleeping shard must wake now. */
   mustWake: boolean;
-  /** When the last request came, on the clock of consensus. */
+  /** When the last request arrived, on Raft's clock. */
   workedAt: number;
 }
 
@@ -49,7 +51,7 @@ export class Handlers implements BackgroundTask {
   readonly #deps: HandlerDeps;
   readonly #detector: FailureDetector;
   #term: Term | null = null;
-  /** The stored time at which work is due, read once in each sleep. */
+  /** Caches the stored due time for the current sleep. */
   #due: { readonly sleep: SleepState; readonly delay: Delay | null } | null = null;
   #isContinuing = false;
   readonly #idleWaits = new Set<(answer: IdleAnswer | null) => void>();
@@ -64,7 +66,7 @@ export class Handlers implements BackgroundTask {
     return this.#deps.host.handlers.declarations;
   }
 
-  /** Null: this node does not lead. */
+  /** The state of the current term, created on first use. Null unless this node is the leader. */
   get #current(): Term | null {
     const { role, currentTerm } = this.#deps.raft.state;
     if (role.name !== "leader") this.#term = null;
@@ -73,11 +75,12 @@ export class Handlers implements BackgroundTask {
     return this.#term;
   }
 
-  /** A deployment restarts the node, but a development server reloads modules while the node runs. */
+  /** Picks up changed declarations. A development server reloads modules without restarting the node. */
   #followReload(term: Term): void {
     const declared = this.#declared;
-    if (declared.length === term.declared.length && declared.every((one, at) => one === term.declared[at]))
-      return;
+    const isUnchanged =
+      declared.length === term.declared.length && declared.every((one, at) => one === term.declared[at]);
+    if (isUnchanged) return;
     term.declared = [...declared];
     term.mustWake = true;
     for (const [name, scheduler] of term.schedulers) {
@@ -104,7 +107,7 @@ export class Handlers implements BackgroundTask {
       callsLeft: CALLS_MAX,
       sleptAt: sleepState?.index ?? 0,
       workedAt: 0,
-      // A deployment during the sleep may have brought a new handler, or ended a long call.
+      // A deployment during the sleep may have added a handler, changed a pattern or interrupted a call.
       mustWake: this.#declared.some(({ name, pattern }) => {
         const known = hints.get(name);
         return known?.pattern !== pattern || known.wasCalling;
@@ -117,12 +120,12 @@ export class Handlers implements BackgroundTask {
     return term;
   }
 
-  /** For the requests of operators. Null: this node does not lead. */
+  /** The store for operators' requests. Null unless this node is the leader. */
   get store(): HandlerStore | null {
     return this.#current?.store ?? null;
   }
 
-  /** A new leader knows what is committed only once an entry of its own term is. */
+  /** A new leader only knows the commit index once it has committed an entry of its own term. */
   get #knowsCommits(): boolean {
     const { role, commitIndex } = this.#deps.raft.state;
     return role.name === "leader" && commitIndex >= role.termStart;
@@ -137,13 +140,16 @@ export class Handlers implements BackgroundTask {
     return [...term.schedulers.values()];
   }
 
-  /** Retries begin here, because an alarm starts a new chain of calls. */
+  /**
+   * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
+   * don't run into the platform's limit on its depth (see `object-calls.ts`).
+   */
   tick(isLast: boolean): void {
     const { raft, host } = this.#deps;
     const { role, sleepState } = raft.state;
     const term = this.#current;
     if (term === null) {
-      // The leader should have woken the shard by now. If it fails the ping, this node campaigns.
+      // The leader should have woken the shard by now. If it does not answer the ping, this node campaigns.
       if (this.#isOverdue) this.#detector.ping();
       return;
     }
@@ -166,7 +172,10 @@ export class Handlers implements BackgroundTask {
     if (raft.maySleep(now()) && !this.isBusy) this.#storeDue(term);
   }
 
-  /** Returns whether the shard is awake. Handlers alone don't make a leader busy, so it can sleep at once. */
+  /**
+   * Wakes the shard if handlers have work, and returns whether it is awake. Unlike a client's request, this
+   * does not mark the leader as busy, so it can go back to sleep as soon as the work is done.
+   */
   #wakeIfNeeded(term: Term): boolean {
     const { raft, now, write } = this.#deps;
     const { role, sleepState } = raft.state;
@@ -176,7 +185,7 @@ export class Handlers implements BackgroundTask {
       raft.wake(now());
       write();
     }
-    // Each request is a new invocation, with subrequests of its own.
+    // Each request to the node comes with a new allowance of subrequests.
     if (term.workedAt !== role.workedAt) term.callsLeft = CALLS_MAX;
     term.workedAt = role.workedAt;
     term.mustWake = false;
@@ -184,8 +193,8 @@ export class Handlers implements BackgroundTask {
   }
 
   /**
-   * Calls `done` after the first cycle that leaves the handlers idle or failed, or with null if this node
-   * stops leading. Returns a function that ends the wait, which the caller must call.
+   * Calls `done` after each cycle that leaves the handlers idle or failed, or with null if this node is no
+   * longer the leader. The caller must unsubscribe with the returned function.
    */
   whenIdle(done: (answer: IdleAnswer | null) => void): () => void {
     this.#idleWaits.add(done);
@@ -200,7 +209,7 @@ export class Handlers implements BackgroundTask {
     if (answer?.state !== "busy") for (const done of this.#idleWaits) done(answer);
   }
 
-  /** An output that is not committed yet may become the work of another handler. */
+  /** Uncommitted outputs count as work, because another handler may receive them once they commit. */
   #isWorking({ progressIndex, declared, schedulers }: Term): boolean {
     if (progressIndex > this.#deps.raft.state.commitIndex) return true;
     return declared.some(({ name }) => schedulers.get(name)?.isWorking ?? true);
@@ -223,16 +232,19 @@ export class Handlers implements BackgroundTask {
     return this.#dueAt < this.#deps.host.now() + SOON_MS;
   }
 
-  /** Tells the followers when work is due, by the last entry before the sleep. */
+  /** Replicates the due time just before the shard sleeps, so that the followers can set their alarms. */
   #storeDue({ store }: Term): void {
     const now = this.#deps.host.now();
     const until = this.#dueAt;
     const stored = store.read<Delay>(keys.due)?.value;
-    const isRight = stored ? stored.until === until && isInForce(stored, now) : until === Infinity;
-    if (!isRight) store.write(keys.due, until === Infinity ? null : { until, ms: until - now });
+    const isUpToDate = stored ? stored.until === until && isInForce(stored, now) : until === Infinity;
+    if (!isUpToDate) store.write(keys.due, until === Infinity ? null : { until, ms: until - now });
   }
 
-  /** How long this node may go on sleeping. Null: it is awake, or there is no work. */
+  /**
+   * How long this node may keep sleeping, or null if it is awake or there is no work. A follower waits one
+   * election timeout longer, which gives the leader time to wake the shard first.
+   */
   get #sleepDelay(): Delay | null {
     const { raft, storage, splits, options } = this.#deps;
     const { sleepState: sleep, role } = raft.state;
@@ -243,7 +255,7 @@ export class Handlers implements BackgroundTask {
       const entry = log && view.metadata(log.id, keys.due);
       this.#due = { sleep, delay: entry && decodeValue<Delay>(entry.value) };
     }
-    // A shard that was split off begins asleep, with whatever work its logs had.
+    // A shard that was just split off starts asleep, but its logs may have work. So it is due at once.
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;
     return delay && { until: delay.until + graceMs, ms: delay.ms + 2 * graceMs };
@@ -258,12 +270,12 @@ export class Handlers implements BackgroundTask {
     const { host, raft, options } = this.#deps;
     if (raft.state.sleepState === null || this.#declared.length === 0) return null;
     if (this.#current?.mustWake) return host.now();
-    // A follower with a wrong clock finds the work overdue each time that it falls asleep.
+    // Don't fire at once. A follower with a wrong clock finds the work overdue every time it falls asleep.
     if (this.#isOverdue) return host.now() + 5 * options.electionTimeoutMs;
     return this.#sleepDelay?.until ?? null;
   }
 
-  /** A leader with peers already has an alarm for its heartbeats. */
+  /** Only a leader without peers needs extra ticks. Any other already has them for its heartbeats. */
   get tickAt(): number | null {
     const { raft, now, options } = this.#deps;
     const { role, sleepState } = raft.state;
@@ -282,7 +294,10 @@ export class Handlers implements BackgroundTask {
     };
   }
 
-  /** Writes nothing, and wakes no other node. Null: this node does not lead, or is too new to know. */
+  /**
+   * Reports on the handlers without writing or waking another node. Returns null unless this node is the
+   * leader and knows the commit index.
+   */
   status(): readonly HandlerStatus[] | null {
     const term = this.#current;
     return term !== null && this.#knowsCommits ? term.reporter.report(this.#schedulers(term)) : null;

@@ -1,3 +1,13 @@
+/**
+ * The calls to other Durable Objects that a node makes for its handlers: invocations of runners, and appends
+ * to other shards.
+ *
+ * Stubs are cached to avoid Cloudflare's limit on the depth of a chain of calls. A handler may append a
+ * record, which causes the next invocation, and so on without end. A new stub is one level deeper than the
+ * object's latest event, so the chain would grow until its 16th call was refused. A cached stub keeps its
+ * depth.
+ */
+
 import type { Declaration, Invocation, InvocationResult } from "../../core/handlers/invocation.ts";
 import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
@@ -13,27 +23,20 @@ import { byTimer } from "../../protocol/transport/time.ts";
 import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 
-/** A runner sends its headers at once. If they take longer than this, it counts as out of reach, ms. */
+/** A runner sends its response headers at once. If they take longer than this, it counts as unreachable. */
 const HEADERS_MS = 10_000;
 
 interface Deps {
   readonly id: DurableObjectId;
   readonly env: Env;
-  /** Null: the node is still starting, or belongs to no shard. */
+  /** Returns null while the node is starting, or if it belongs to no shard. */
   readonly address: () => NodeAddress | null;
-  /** Counts the time that the object is billed for. */
+  /** Awaits the work, and counts that time as billed duration. */
   readonly until: <T>(work: Promise<T>) => Promise<T>;
-  /** Runs an input from outside. If it throws, the object is dropped. */
+  /** Runs code as an event of the node. If the code throws, the object is reset. */
   readonly guard: (run: () => void) => void;
 }
 
-/**
- * The calls that a node in a Durable Object makes for its handlers.
- *
- * They use kept stubs. A handler may append, which causes the next invocation, and so on without end. A new
- * stub is one call deeper than the object's latest event, and Cloudflare refuses the 16th call in a chain.
- * A kept stub keeps its depth.
- */
 export class ObjectCalls implements HandlerHost {
   readonly #deps: Deps;
   readonly #runners = new Map<string, DurableObjectStub>();
@@ -56,7 +59,7 @@ export class ObjectCalls implements HandlerHost {
   invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void {
     const { until, guard } = this.#deps;
     void until(this.#invoke(invocation, timeoutMs, true)).then((result) => {
-      // The stub may be broken, or so deep that the handler's own calls fail.
+      // Drop the stub after a failure. It may be broken, or so deep that the handler's own calls fail.
       if (result.kind !== "handled" || result.failure !== null) this.#runners.delete(invocation.handler);
       guard(() => done(result));
     });
@@ -80,7 +83,7 @@ export class ObjectCalls implements HandlerHost {
     } catch (error) {
       if (hasBegun) return { kind: "lost" };
       this.#runners.delete(handler);
-      // A kept stub fails if its runner was reset at any time since the last call.
+      // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;
       if (wasReset && mayRepeat) return this.#invoke(invocation, timeoutMs, false);
       return { kind: "unavailable", error: messageOf(error) };
@@ -88,8 +91,8 @@ export class ObjectCalls implements HandlerHost {
   }
 
   #runner(handler: string): DurableObjectStub {
-    const kept = this.#runners.get(handler);
-    if (kept !== undefined) return kept;
+    const cached = this.#runners.get(handler);
+    if (cached !== undefined) return cached;
     const { env, id, address } = this.#deps;
     if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
     const node = address();
@@ -106,7 +109,7 @@ export class ObjectCalls implements HandlerHost {
   }
 
   async #append(command: AppendCommand): Promise<Outcome> {
-    // A node of a cluster with one shard never needs the routing, and starts faster without it.
+    // Imported lazily. In a cluster with one shard a node never needs it, and starts faster without it.
     const { appendsOfObject } = await import("../../routing/isolate.ts");
     this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
     return this.#send(command);

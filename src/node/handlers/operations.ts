@@ -1,6 +1,9 @@
 /**
- * What operators ask of a handler. An operation only notes a replay or a redrive in the state. The log's next
- * turn carries it out, so it never spoils the result of a call in flight.
+ * Serves an operator's requests about a handler, such as a pause, a replay or a redrive (a retry of dead
+ * letters).
+ *
+ * A replay or a redrive is only recorded here, and the log's next turn carries it out. If a replay moved the
+ * position directly, a call that was in flight would overwrite it with its own result.
  */
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
@@ -16,15 +19,15 @@ import type {
 } from "../../protocol/transport/handlers.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 
-/** The most logs or keys that one operation looks at. Meanwhile the node does nothing else. */
+/** The most logs or keys that one operation covers. The node can do nothing else in the meantime. */
 const PAGE_MAX = 500;
 
-/** The most ranges of letters that wait in one cursor. They must fit into its entry, beside an outbox. */
+/** The most pending redrives in one cursor. They must fit into its entry together with an outbox. */
 const REDRIVES_MAX = 256;
 
 type Operation<Kind> = HandlerOperation & { readonly kind: Kind };
 
-/** Null: the leader did not accept all entries. The request can be sent again. */
+/** An answer, or null if the leader did not accept all entries. The request can then be sent again. */
 type Served = HandlerAnswer | null;
 
 interface Target {
@@ -37,7 +40,7 @@ const result = (given: HandlerResults[keyof HandlerResults]): Served => ({ kind:
 const refused = (reason: HandlerRefusal): Served => ({ kind: "handler-refused", reason });
 const written = (isWritten: boolean): Served => (isWritten ? result(null) : null);
 
-/** Decides a request on all entries so far. The caller holds the answer back until they are committed. */
+/** Decides a request as of the leader's last entry. The caller must not answer before that is committed. */
 export function operate(deps: Target["deps"], store: HandlerStore, request: HandlerRequest): Served {
   const { handler: name, operation } = request;
   const handler = deps.host.handlers.declarations.find((declared) => declared.name === name);
@@ -68,7 +71,7 @@ export function operate(deps: Target["deps"], store: HandlerStore, request: Hand
   }
 }
 
-/** The operations that need the handler's code. */
+/** Serves the operations that need the handler to be declared in the deployed code. */
 function rerun(
   target: Target,
   operation: Operation<"count" | "replay" | "redrive">,
@@ -87,7 +90,7 @@ function rerun(
   return written(change({ changedAt: at }) && store.write(keys.cursor(handler.name, log), next));
 }
 
-/** Null unless this shard has the log, and the handler gets its records. */
+/** Returns null unless the log exists in this shard and matches the handler's pattern. */
 function sourceOf({ deps, store, handler }: Target, log: string): HandlerSource | null {
   const source = handles(handler, log) && store.owns(log) ? store.source(handler, log, deps.logs) : null;
   return source?.incarnation.deleted ? null : source;
@@ -117,19 +120,20 @@ function redrive({ store, handler }: Target, ids: readonly string[]): Served {
   if (byLog.some(([log]) => store.cursor(handler.name, log).value.redrives.length >= REDRIVES_MAX))
     return refused("too-many-redrives");
   const isWritten = byLog.every(([log, [first = "", ...rest]]) => {
-    // A prefix of an id sorts just before it.
+    // `after` is exclusive. The first id without its last character sorts just before that id.
     const range = { after: first.slice(0, -1), last: rest.at(-1) ?? first };
     const cursor = store.cursor(handler.name, log).value;
-    const isAsked = cursor.redrives.some(({ after, last }) => after <= range.after && range.last <= last);
-    if (isAsked || !store.owns(log)) return true;
+    const isRequested = cursor.redrives.some(({ after, last }) => after <= range.after && range.last <= last);
+    if (isRequested || !store.owns(log)) return true;
     return store.write(keys.cursor(handler.name, log), { ...cursor, redrives: [...cursor.redrives, range] });
   });
   return written(isWritten);
 }
 
 /**
- * Suppose that the outbox that has opened a letter still waits for another shard, and the leader changes. The
- * next leader delivers all of that outbox, and would open the letter again. So the letter leaves it first.
+ * Closes a dead letter, after removing it from the outbox that opened it. Suppose that this outbox is still
+ * waiting for another shard, and the leader changes. The next leader delivers the whole outbox again, which
+ * would reopen the letter.
  */
 function dismiss(store: HandlerStore, handler: string, id: string): boolean {
   const log = logOfLetter(id);
@@ -142,14 +146,14 @@ function dismiss(store: HandlerStore, handler: string, id: string): boolean {
   return store.writeLetter(handler, id, null);
 }
 
-/** The control goes last, so that the handler is listed until nothing else is left of it. */
+/** Deletes a page of a handler's state. The control goes last, so a half-deleted handler is still listed. */
 function deleteSome(store: HandlerStore, name: string): Served {
-  const isThere = (key: string): boolean => store.read(key) !== null;
+  const exists = (key: string): boolean => store.read(key) !== null;
   const left = [
-    ...[keys.checkpoint(name)].filter(isThere),
+    ...[keys.checkpoint(name)].filter(exists),
     ...store.keys(keys.letter(name, ""), PAGE_MAX),
     ...store.keys(keys.cursor(name, ""), PAGE_MAX),
-    ...[keys.control(name)].filter(isThere),
+    ...[keys.control(name)].filter(exists),
   ];
   store.forgetLetterCounts();
   const isWritten = left.slice(0, PAGE_MAX).every((key) => store.write(key, null));

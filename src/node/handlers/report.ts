@@ -1,3 +1,8 @@
+/**
+ * Reports the lag and the failures of handlers. It only looks at the logs in their work queues, so idle logs
+ * cost nothing. The work for one report is bounded, and `isComplete` is false if the numbers may be too low.
+ */
+
 import { type HandlerSource, nextStep, unlessResumed } from "../../core/handlers/plan.ts";
 import { type Cursor, keys } from "../../core/handlers/state.ts";
 import type { LogView } from "../../core/log/view.ts";
@@ -6,22 +11,23 @@ import type { Scheduler } from "./scheduler.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkItem } from "./work-queue.ts";
 
-/** The most logs of a handler that a report looks at, and that it lists. */
+/** The most logs that a report counts for each handler, and the most that it lists by name. */
 const COUNTED_MAX = 500;
 const LISTED_MAX = 20;
 
-/** The most bytes of outboxes that it reads for a handler. One closed target can hold up many large ones. */
+/** The most bytes of outboxes to read for each handler. One closed target can hold up many large outboxes. */
 const BYTES_MAX = 8_388_608;
 
 /** The most handlers that are reported although they are no longer in the code. */
 const REMOVED_MAX = 100;
 
-/** A report of more logs than it lists is kept this long, ms. Each new isolate asks for the status. */
-const KEPT_MS = 1_000;
+/**
+ * How long an expensive report is cached. It can be needed often, as each new isolate asks for the status.
+ */
+const CACHE_MS = 1_000;
 
 const severity = { stopped: 0, failing: 1, active: 2 } as const;
 
-/** Says how far the handlers are. It looks only at logs with work, so idle logs cost nothing. */
 export class Reporter {
   readonly #deps: HandlerDeps;
   readonly #store: HandlerStore;
@@ -37,8 +43,10 @@ export class Reporter {
     const { commitIndex: index, sleepState } = raft.state;
     const last = this.#last;
     const isCostly = schedulers.some(({ queue }) => queue.size > LISTED_MAX);
-    if (isCostly && last && (now() - last.at < KEPT_MS || last.index === sleepState?.index))
-      return last.report;
+    if (isCostly && last !== null) {
+      const isFresh = now() - last.at < CACHE_MS || last.index === sleepState?.index;
+      if (isFresh) return last.report;
+    }
 
     const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
     const prefix = keys.control("");
@@ -53,7 +61,7 @@ export class Reporter {
     return report;
   }
 
-  /** What is left when no scheduler is working. The backlog of a paused handler does not count. */
+  /** Whether the handlers are idle, failed or busy, once no scheduler is working. Paused ones don't count. */
   idleness(schedulers: readonly Scheduler[], progressIndex: number): IdleAnswer {
     let isIdle = true;
     for (const scheduler of schedulers) {
@@ -104,7 +112,7 @@ export class Reporter {
   }
 }
 
-/** Null: the log has no work. */
+/** Returns null if the log has no work. */
 function statusOfLog(
   item: WorkItem,
   stored: Cursor,
@@ -119,7 +127,7 @@ function statusOfLog(
   const { position } = cursor;
   const retry = unlessResumed(outbox?.retry ?? null, control) ?? (isIdle ? null : cursor.retry);
   const oldest = isIdle ? null : view.batchAt(incarnation.id, Math.max(position, incarnation.state.earliest));
-  // An old record has waited only since the replay, or since the handler was deployed.
+  // An old record only counts as waiting since the replay, or since the handler was first deployed.
   const recordSince = Math.max(oldest?.timestamp ?? now, cursor.replayedAt, control.createdAt);
   const failingStatus = retry?.backoff === null ? "stopped" : "failing";
   return {

@@ -1,3 +1,11 @@
+/**
+ * Runs one handler over the logs of a shard, for one term. `Discovery` finds the logs with work, `WorkQueue`
+ * picks the next one, and a turn (`turn.ts`) handles its next records.
+ *
+ * All of this is in memory, and the next leader rebuilds it from the cursors and the checkpoint. Each cycle
+ * does a bounded amount of work, so a backlog does not hold up Raft.
+ */
+
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { type Checkpoint, type Control, keys, scopeOf } from "../../core/handlers/state.ts";
 import { Discovery, type DiscoveryDeps } from "./discovery.ts";
@@ -9,24 +17,25 @@ import { type TurnEnd, WorkQueue } from "./work-queue.ts";
 /** The most turns that begin in one cycle. Most turns only find that a log has no work. */
 const TURNS_MAX = 64;
 
-/** What a sleeping leader keeps for its next instance. */
+/** What a leader stores with its sleep state, so that it can resume after the object is evicted. */
 export interface SchedulerHints {
   readonly pattern: string;
   readonly checkpoint: Checkpoint;
-  /** The `index` of the checkpoint in the log. */
+  /** The `index` of the last checkpoint that was replicated. */
   readonly storedIndex: number;
-  /** Whether a long call was in flight. It is lost if there is a next instance. */
+  /** Whether a long call was in flight. If the object has restarted since, that call's result is lost. */
   readonly wasCalling: boolean;
 }
 
-/** Runs one handler in the logs of a shard, for one term. */
 export class Scheduler {
   readonly queue: WorkQueue;
   readonly #leadership: TermContext;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
   #handler: Declaration;
   #discovery: Discovery;
-  /** Null: the declaration has changed, so the control must be applied again. */
+  /**
+   * The version of the control that was last applied. A new declaration sets it to null, to apply it again.
+   */
   #controlVersion: number | null;
   #storedIndex: number;
 
@@ -53,7 +62,7 @@ export class Scheduler {
     return this.#handler;
   }
 
-  /** Takes the options of a reloaded module. Turns in flight end with the old ones. */
+  /** Switches to the declaration from a reloaded module. Turns in flight finish with the old one. */
   redeclare(handler: Declaration): void {
     this.#handler = handler;
     this.queue.concurrency = handler.maxConcurrency;
@@ -75,9 +84,7 @@ export class Scheduler {
     return this.#turns.size > 0 || this.#discovery.hasNext || this.queue.hasNext;
   }
 
-  /**
-   * Until when the shard may sleep, ms since the epoch. 0: it must stay awake. Infinite: there is no work.
-   */
+  /** The time until which the shard may sleep: 0 if it must stay awake, and Infinity if there is no work. */
   get dueAt(): number {
     if (this.#discovery.hasNext || this.queue.hasNext) return 0;
     const ofTurns = Array.from(this.#turns.keys(), ({ dueAt }) => dueAt);
@@ -113,7 +120,11 @@ export class Scheduler {
     } else this.#turns.set(turn, coroutine);
   }
 
-  /** False: the control is not committed. Ids depend on it, and must be the same under the next leader. */
+  /**
+   * Applies changes to the handler's control, and returns false while it is uncommitted. The control holds
+   * the secret for the ids of records. If a handler ran with a secret that an election then undid, the next
+   * leader would choose another, and the same record would arrive with a different idempotency key.
+   */
   #followControl(): boolean {
     const { store, deps } = this.#leadership;
     const control = store.control(this.handler.name);
@@ -129,7 +140,10 @@ export class Scheduler {
     return true;
   }
 
-  /** Stores a checkpoint if that is worth a write. It follows the cursors that it relies on in the log. */
+  /**
+   * Stores a checkpoint if it has advanced enough to be worth a write. It may rely on uncommitted cursors,
+   * because it comes after them in the Raft log and can't commit without them.
+   */
   storeCheckpoint(): void {
     const { store, deps } = this.#leadership;
     const { checkpointRows } = deps.options.discovery;

@@ -1,3 +1,14 @@
+/**
+ * Reads and writes the state of handlers, which consists of metadata entries in the system log
+ * `HANDLERS_LOG`. `core/handlers/state.ts` defines the values:
+ * - a control for each handler, with what applies to all its logs, such as a pause;
+ * - a cursor for each handler and log, with the position and an outbox of undelivered results;
+ * - dead letters ("letters") and checkpoints.
+ *
+ * Reads are as of the leader's last entry, committed or not. A store lasts for one term, in which no other
+ * node writes, so it can cache values.
+ */
+
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { firstControl, type HandlerSource } from "../../core/handlers/plan.ts";
 import {
@@ -36,21 +47,20 @@ export interface HandlerDeps
   readonly storageLimit: StorageLimit;
 }
 
-/** A stored value, and the index of its entry; 0: there is none. */
+/** A stored value and the index of its entry. A default that is not stored has version 0. */
 export interface Versioned<T> {
   readonly value: T;
   readonly version: number;
 }
 
-/**
- * A leader's access to the state of its handlers, as of its last entry. It lasts for one term, in which only
- * this node writes. A write returns false if the leader accepts no entry at the moment.
- */
+/** Methods that write return false if the leader can't accept an entry at the moment. */
 export class HandlerStore {
   readonly #deps: HandlerDeps;
   readonly #controls = new Map<string, Versioned<Control> | null>();
   readonly #letterCounts: Map<string, number>;
-  /** The end of the shard's slots when the letters were counted. */
+  /**
+   * The end of the shard's slots when the letters were counted. A split changes it, which forces a recount.
+   */
   #countedUntil: number;
 
   constructor(deps: HandlerDeps, letterCounts: readonly (readonly [string, number])[] = []) {
@@ -59,12 +69,12 @@ export class HandlerStore {
     this.#countedUntil = this.slots.until;
   }
 
-  /** Null: no handler has ever stored anything here. */
+  /** The system log, or null if no handler has stored anything in this shard yet. */
   get log(): LogId | null {
     return this.#deps.logs.incarnation(HANDLERS_LOG)?.id ?? null;
   }
 
-  /** An uncommitted split counts too, because any new entry would follow it. */
+  /** The shard's slots. An uncommitted split already counts, because any new entry would come after it. */
   get slots() {
     return this.#deps.splits.slotsAt(this.#deps.raft.state.lastIndex);
   }
@@ -82,7 +92,7 @@ export class HandlerStore {
     return entry && { value: decodeValue<T>(entry.value), version: entry.version };
   }
 
-  /** Null removes the value. */
+  /** Proposes a new value for a key. Pass null to remove the key. */
   write(key: string, value: object | null): boolean {
     const { logs: view, host, propose } = this.#deps;
     const now = host.now();
@@ -121,7 +131,10 @@ export class HandlerStore {
     return this.read<Cursor>(keys.cursor(handler, log)) ?? { value: blankCursor, version: 0 };
   }
 
-  /** Null: the view has no such log. In the archive, its `seek` finds only the beginning of a segment. */
+  /**
+   * A log as the handler sees it, or null if the view has no such log. The result's `seek` does not read the
+   * archive, so among archived records it only finds the start of a segment.
+   */
   source(handler: Declaration, name: string, view: LogView): HandlerSource | null {
     const control = this.control(handler.name)?.value;
     const incarnation = view.incarnation(name);
@@ -143,11 +156,12 @@ export class HandlerStore {
     return found.map((key) => key.slice(keys.letter(handler, "").length));
   }
 
-  /** Null closes the letter. */
+  /** Opens or updates a dead letter. Pass null to close it. */
   writeLetter(handler: string, id: string, letter: Letter | null): boolean {
     const old = this.letter(handler, id);
     if (old === null && letter === null) return true;
-    // A record that has a letter may fail again in a replay. It still owes its outputs.
+    // Suppose that a record becomes a dead letter, and fails again in a replay that does not emit. Its
+    // outputs were never stored, so the new letter must keep `emits`.
     const merged = letter && { ...letter, emits: letter.emits || old?.emits === true };
     const count = this.openLetters(handler) + Number(letter !== null) - Number(old !== null);
     const isWritten = this.write(keys.letter(handler, id), merged);
@@ -155,7 +169,7 @@ export class HandlerStore {
     return isWritten;
   }
 
-  /** A restore writes letters without this class, so they must be counted again. */
+  /** Call this when letters change without `writeLetter`, as they do in a restore. */
   forgetLetterCounts(): void {
     this.#letterCounts.clear();
     this.#countedUntil = this.slots.until;

@@ -1,3 +1,10 @@
+/**
+ * The ways in which a turn can wait: for a write, a commit, or a call to another object.
+ *
+ * A node runs in synchronous cycles, so a turn is a generator instead of an async function. As with `await`,
+ * anything may change across a `yield`, except for the term: a deposed leader drops its turns.
+ */
+
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import type { HandlerSource } from "../../core/handlers/plan.ts";
 import type { ResultContext } from "../../core/handlers/results.ts";
@@ -5,38 +12,34 @@ import { type Cursor, keys } from "../../core/handlers/state.ts";
 import type { HandlerDeps, HandlerStore } from "./store.ts";
 import type { WorkItem } from "./work-queue.ts";
 
-/**
- * Work that spans cycles. A node has no promises, so this is a generator, which is resumed once in each
- * cycle. Like an `await`, a `yield` lets anything happen, except that the term stays the same: a node that
- * stops leading drops its coroutines.
- */
+/** Work that spans several cycles. The scheduler resumes it once in each cycle. */
 export type Coroutine<T> = Generator<void, T, void>;
 
 /** What the turns of all handlers share in one term. */
 export interface TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
-  /** How many calls the node may still make in this invocation. */
+  /** How many more subrequests handlers may use before the node's next request or alarm. */
   callsLeft: number;
-  /** The last entry of the last sleep. Only a later commit shows that this node still leads. */
+  /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */
   sleptAt: number;
-  /** The end of the log after the last turn that had work. All results and outputs so far lie before it. */
+  /** The last Raft index after the latest turn that had work. No result or output so far is beyond it. */
   progressIndex: number;
   /** Wakes the shard, and runs a cycle. */
   readonly resume: () => void;
 }
 
-/** A call that is shorter than this keeps its shard awake, ms. */
+/** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
 const SHORT_CALL_MS = 2_000;
 
-/** What the steps of one turn have in common: its log, and the ways in which it waits. */
+/** What the steps of one turn share. */
 export class TurnContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly handler: Declaration;
   readonly item: WorkItem;
   readonly #leadership: TermContext;
-  /** The calls in flight. `beganAt` is on the clock of consensus, `endsAt` in ms since the epoch. */
+  /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
   #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
   constructor(leadership: TermContext, handler: Declaration, item: WorkItem) {
@@ -47,7 +50,7 @@ export class TurnContext {
     this.#leadership = leadership;
   }
 
-  /** Until when the shard may sleep, ms since the epoch. 0: it must stay awake. */
+  /** The time until which the shard may sleep, or 0 if it must stay awake. */
   get dueAt(): number {
     const calls = this.#calls;
     return calls !== null && this.deps.now() - calls.beganAt >= SHORT_CALL_MS ? calls.endsAt : 0;
@@ -57,7 +60,7 @@ export class TurnContext {
     return this.store.cursor(this.handler.name, this.item.log);
   }
 
-  /** The log as far as it is committed. Null: there is none in this shard. */
+  /** The committed part of the turn's log, or null if this shard does not have the log. */
   source(): HandlerSource | null {
     const { storage, raft } = this.deps;
     if (!this.store.owns(this.item.log)) return null;
@@ -76,8 +79,9 @@ export class TurnContext {
   }
 
   /**
-   * Changes the cursor as it is at the moment of the write, because operators write to it too. False: the
-   * log has moved. Its new shard has the cursor as of the split, and repeats whatever came after that.
+   * Applies a change to the latest cursor, which an operator may have written since the turn began. Returns
+   * false if a split has moved the log. Its new shard has the cursor as of the split, and repeats any later
+   * work.
    */
   *update(change: (latest: Cursor) => Cursor): Coroutine<boolean> {
     const key = keys.cursor(this.handler.name, this.item.log);
@@ -93,8 +97,9 @@ export class TurnContext {
   }
 
   /**
-   * Suppose that a leader is cut off in its sleep, and its successor handles an hour of records. Then its
-   * alarm fires for a retry. That old record must not reach the handler again, so a commit must come first.
+   * Waits until this leader has committed an entry since it last slept. Suppose that it is partitioned while
+   * asleep, and its successor handles an hour of records. Then its alarm fires for a retry. Without this
+   * check, it would pass that old record to the handler again, long after the newer ones.
    */
   *confirmed(): Coroutine<void> {
     const { raft, write } = this.deps;
@@ -105,7 +110,7 @@ export class TurnContext {
     }
   }
 
-  /** Makes calls side by side. Each one must call back once, within `timeoutMs`. */
+  /** Makes calls concurrently and waits for all of them. Each must call `done` once, within `timeoutMs`. */
   *call<T>(timeoutMs: number, starts: readonly ((done: (result: T) => void) => void)[]): Coroutine<T[]> {
     const leadership = this.#leadership;
     while (leadership.callsLeft <= 0) yield;

@@ -1,9 +1,13 @@
 /**
- * One turn of a handler in one log: it delivers what is left in the outbox, invokes the handler once, and
- * stores the result. The rules are in `core/handlers/`.
+ * A turn is one step of a handler in one log. Usually it invokes the handler with the next records, and
+ * stores the new position in the log's cursor. The same entry has an outbox with the outputs and dead
+ * letters, which the turn then delivers. The rules are in `core/handlers/`, and this file does the I/O for
+ * them.
  *
- * Invariants: only committed records reach a handler. A result takes effect in one entry, or not at all. An
- * outbox is replaced only after it is delivered.
+ * Invariants:
+ * - Only committed records reach a handler.
+ * - A position and its outputs are stored in one entry, so a crash can't keep one without the other.
+ * - An outbox is only replaced after it has been delivered.
  */
 import {
   type Invocation,
@@ -24,7 +28,7 @@ import {
 } from "../../core/handlers/results.ts";
 import { type Cursor, keys, LETTERS_MAX, type Letter, letterPrefix } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
-import { sliceBatch } from "../../core/log/records.ts";
+import { clipBatch } from "../../core/log/records.ts";
 import { type StoredBatch, toSeq } from "../../core/log/types.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
@@ -34,22 +38,24 @@ import { deliver } from "./delivery.ts";
 import type { Coroutine, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
-/** The stored bytes of an invocation's records, unless a single append was larger. */
+/** The most bytes of records in one invocation, unless a single append is larger. */
 const BATCH_BYTES_MAX = 262_144;
 
-/** The records of an invocation while the speed of its handler is unknown, or low. */
+/** How many records an invocation gets if its handler is slow, or its speed is not known yet. */
 const BATCH_SIZE_MIN = 100;
 
 /** The most dead letters from one invocation. They must fit into the cursor's entry. */
 const SKIPS_MAX = 16;
 
-/** How long a busy shard leaves a delivered outbox in its cursor, ms. The next result removes it for free. */
+/**
+ * How long a delivered outbox may stay in its cursor. If another result comes by then, that saves a write.
+ */
 const LINGER_MS = 500;
 
-/** The delay after a failure that no cursor notes, ms. */
+/** The delay before retrying a failure that is not recorded in the cursor. */
 const UNAVAILABLE_MS = 5_000;
 
-const later = ({ deps }: TurnContext): TurnEnd => ({
+const retryLater = ({ deps }: TurnContext): TurnEnd => ({
   until: deps.host.now() + UNAVAILABLE_MS,
   ms: UNAVAILABLE_MS,
 });
@@ -60,14 +66,14 @@ export function* takeTurn(turn: TurnContext): Coroutine<TurnEnd> {
     try {
       return yield* work(turn);
     } catch (error) {
-      // Records are read before anything is decided, so the turn can simply begin again.
+      // Fetch the archived records and start over. That is safe because a turn reads before it writes.
       if (error instanceof BlocksMissing) {
         const fetch = (done: (isThere: boolean) => void) =>
           replica.fetch(error, { tenant: "", isWaiting: () => true, done });
         const [isThere] = yield* turn.call(DELIVERY_MS, [fetch]);
         if (isThere) continue;
       } else if (!isFault(error, "unreadable")) throw error;
-      return later(turn);
+      return retryLater(turn);
     }
   }
 }
@@ -75,7 +81,8 @@ export function* takeTurn(turn: TurnContext): Coroutine<TurnEnd> {
 function* work(turn: TurnContext): Coroutine<TurnEnd> {
   const { item, deps } = turn;
   const { value: stored, version } = turn.cursor;
-  // One batch for each commit. Otherwise a leader that is cut off would run through the whole backlog.
+  // Wait until the previous result is committed. Otherwise a partitioned leader would run the handler through
+  // the whole backlog, and the real leader would repeat all of those side effects.
   if (version > deps.raft.state.commitIndex) {
     yield* turn.committed(version);
     return "again";
@@ -93,7 +100,9 @@ function* work(turn: TurnContext): Coroutine<TurnEnd> {
     case "invoke":
       return yield* invoke(turn, source, step);
     case "gap":
-      return yield* decide(turn, source, (context) => afterGap(step.cursor, step.until, step.error, context));
+      return yield* storeResult(turn, source, (context) =>
+        afterGap(step.cursor, step.until, step.error, context),
+      );
     case "store":
       yield* turn.update(({ replay, redrives }) => ({
         ...step.cursor,
@@ -102,14 +111,14 @@ function* work(turn: TurnContext): Coroutine<TurnEnd> {
       }));
       return "again";
     case "wait":
-      return yield* rest(turn, stored, step.delay ?? "parked");
+      return yield* endWithoutWork(turn, stored, step.delay ?? "parked");
     case "idle":
-      return yield* rest(turn, stored, hasRedrive ? "parked" : "idle");
+      return yield* endWithoutWork(turn, stored, hasRedrive ? "parked" : "idle");
   }
 }
 
 /** Ends a turn without work. A log stays in the queue until its cursor shows that its outbox is delivered. */
-function* rest(turn: TurnContext, { outbox }: Cursor, end: TurnEnd): Coroutine<TurnEnd> {
+function* endWithoutWork(turn: TurnContext, { outbox }: Cursor, end: TurnEnd): Coroutine<TurnEnd> {
   turn.item.isInDoubt = false;
   if (outbox === null) return end;
   const delay = { until: outbox.decidedAt + LINGER_MS, ms: LINGER_MS };
@@ -141,10 +150,11 @@ function* invoke(
   };
   const beganAt = turn.deps.now();
   const result = yield* callRunner(turn, invocation);
-  // A runner's clock moves only on I/O, so it can't end the time slice of a handler that only computes.
+  // Size the next invocation to fit one time slice. The runner can't always enforce the slice itself: its
+  // clock only advances on I/O, so it stands still for a handler that only computes.
   const slices = Math.max(1, turn.deps.now() - beganAt) / TIME_SLICE_MS;
   if (result.kind === "handled") item.batchSize = Math.ceil((result.next - position) / slices);
-  return yield* decide(turn, source, (context) => {
+  return yield* storeResult(turn, source, (context) => {
     if (result.kind === "handled") return afterInvocation(cursor, invocation, result, context);
     if (result.kind === "lost") return afterLostCall(cursor, invocation, context);
     return postponed(cursor, result.error, context);
@@ -152,8 +162,11 @@ function* invoke(
 }
 
 /**
- * A runner may share its isolate with the leader. Then a record that exhausts the memory restarts both, and
- * nobody is left to count the lost call. So a new leader counts one for each log that it finds with work.
+ * Invokes the runner, unless an earlier call may have been lost without being counted.
+ *
+ * A runner may share its isolate with the leader. A record that exhausts the memory then restarts both, and
+ * nobody is left to count the lost call, so the record would crash them forever. That is why a new leader
+ * counts one lost call for each log in which it finds work.
  */
 function* callRunner(turn: TurnContext, invocation: Invocation): Coroutine<InvocationResult> {
   const { item, handler, deps } = turn;
@@ -167,20 +180,23 @@ function* callRunner(turn: TurnContext, invocation: Invocation): Coroutine<Invoc
   const start = (done: (result: InvocationResult) => void) =>
     deps.host.handlers.invoke(invocation, timeoutMs, done);
   const [result = lost] = yield* turn.call(timeoutMs, [start]);
-  // A full shard still takes cursors, so that a queue can be worked off and trimmed. It has no room for more.
-  const grows = result.kind === "handled" && result.outputs.length + result.skipped.length > 0;
-  if (!grows || !deps.storageLimit.isFull) return result;
+  // A full shard still accepts new positions, so that a backlog can be handled and then trimmed. But it has
+  // no room for outputs or dead letters.
+  const needsSpace = result.kind === "handled" && result.outputs.length + result.skipped.length > 0;
+  if (!needsSpace || !deps.storageLimit.isFull) return result;
   return { kind: "unavailable", error: "The storage is full, so the handler's result can't be stored." };
 }
 
-/** Stores the next cursor, and delivers its outbox. What operators have asked for meanwhile stays. */
-function* decide(
+/**
+ * Stores the next cursor and delivers its outbox. Keeps any replay or redrive that was requested meanwhile.
+ */
+function* storeResult(
   turn: TurnContext,
   source: HandlerSource,
   rule: (context: ResultContext) => Cursor,
 ): Coroutine<TurnEnd> {
   const isStored = yield* turn.update((latest) => {
-    // The log was deleted and restored during the call, and has brought its own cursor.
+    // If the log was deleted and restored during the call, keep the cursor that came with the restore.
     if (latest.log > source.incarnation.id) return latest;
     return { ...rule(turn.resultContext(source)), replay: latest.replay, redrives: latest.redrives };
   });
@@ -192,7 +208,8 @@ function* flush(turn: TurnContext, source: HandlerSource): Coroutine<TurnEnd> {
   if (outbox === null) return "again";
   const end = yield* deliver(turn, source, outbox);
   if (end !== null) return end;
-  // A shard that is about to sleep notes the delivery now, and so saves a round of messages.
+  // If more records are likely, the next result will replace the outbox anyway. Otherwise clear it now, which
+  // saves a round of messages before the shard sleeps.
   const { role } = turn.deps.raft.state;
   const expectsMore = position < source.tail || (role.name === "leader" && role.isBusy);
   const isPlain = outbox.letters.length === 0 && outbox.retry === null;
@@ -211,12 +228,12 @@ function* redrive(turn: TurnContext, source: HandlerSource, stored: Cursor): Cor
     return "again";
   }
   const result = turn.deps.storageLimit.isFull ? "unavailable" : yield* retryLetter(turn, source, letter);
-  // A retry often follows a deployment at once. A runner that is not ready must not use it up.
-  if (result === "unavailable") return later(turn);
+  // Operators often retry right after deploying a fix. If the runner is not ready yet, keep the request.
+  if (result === "unavailable") return retryLater(turn);
   const isStored = yield* turn.update((latest) => {
     const lostCalls = latest.lostCalls + 1;
     if (result === null && lostCalls < LOST_CALLS_MAX) return { ...withoutOutbox(latest), lostCalls };
-    // An operator has dismissed the letter during the call.
+    // An operator dismissed the letter during the call, so discard the result.
     if (store.letter(handler.name, id) === null) return withoutOutbox(latest);
     return afterRedrive(latest, letter, result ?? { error: CRASHED }, turn.resultContext(source));
   });
@@ -225,7 +242,7 @@ function* redrive(turn: TurnContext, source: HandlerSource, stored: Cursor): Cor
 
 const GONE = "The record is no longer in its log, and was too large to copy. ";
 
-/** Null: the call was lost. */
+/** Invokes the handler with a dead letter's record. Returns null if the call was lost. */
 function* retryLetter(turn: TurnContext, source: HandlerSource, letter: Letter) {
   const { log, attempts, emits, timestamp } = letter;
   if (timestamp === null) return { error: letter.error };
@@ -247,7 +264,7 @@ function recordOf(
   return isThere ? readRecords(turn, seq, 1).filter((batch) => batch.timestamp === timestamp) : [];
 }
 
-/** Removes this shard's copies of the records of a log that a split has moved. */
+/** After a split has moved a log, removes its outbox and dead letters here. They hold copies of records. */
 function* forgetMoved({ store, handler, item }: TurnContext, { outbox }: Cursor): Coroutine<TurnEnd> {
   if (store.owns(item.log)) return "idle";
   if (outbox !== null) while (!store.write(keys.cursor(handler.name, item.log), null)) yield;
@@ -256,18 +273,13 @@ function* forgetMoved({ store, handler, item }: TurnContext, { outbox }: Cursor)
   return ids.length > 0 ? "again" : "idle";
 }
 
-/** At most `count` committed records from `seq` on. Throws as `readPage`. */
+/** Reads at most `count` committed records, starting at `seq`. Throws the same errors as `readPage`. */
 function readRecords(turn: TurnContext, seq: number, count: number): readonly StoredBatch[] {
   const { from, next, batches } = readPage(turn, { at: "seq", seq }, count);
-  return batches.map((batch) => {
-    const first = Math.max(0, from - batch.start);
-    const until = Math.min(batch.count, next - batch.start);
-    if (until - first === batch.count) return batch;
-    return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, until) };
-  });
+  return batches.map((batch) => clipBatch(batch, from, next));
 }
 
-/** Throws `BlocksMissing`, and `StorageError`. */
+/** Throws `BlocksMissing` if archived records must be fetched first, and `StorageError` if the read fails. */
 function readPage({ deps, item }: TurnContext, from: PageStart, recordsMax: number): PageResult {
   const query = { name: item.log, from, until: null, recordsMax, bytesMax: BATCH_BYTES_MAX };
   const page = deps.replica.page(query, deps.raft.state.commitIndex);

@@ -1,40 +1,49 @@
+/**
+ * Decides which log a handler works on next, like the work queue of a Kubernetes controller. Ready logs are
+ * in one of three lanes, which are served round-robin: fresh records, backlogs and retries. So a new record
+ * does not wait behind all backlogs, and neither waits behind all retries.
+ *
+ * Invariants:
+ * - Each log in the queue is either in one lane, or active, or waiting. So it has at most one turn at a time,
+ *   which keeps its records in order.
+ * - A log that changes during its turn gets another one, because the turn may have missed the change.
+ */
+
 import type { Delay } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 
-/** A log that may have work for a handler. Only memory has this: the next leader finds the log again. */
+/** A log that may have work for a handler. Items are not stored: the next leader discovers the log again. */
 export interface WorkItem {
   readonly log: string;
-  /** A row that leads to this log. No checkpoint may pass it, unless the checkpoint names the log. */
+  /**
+   * A row through which discovery finds this log. A checkpoint may only pass it if it lists the log by name.
+   */
   index: number;
-  /** Whether an invocation may have been lost that the cursor has not counted yet. */
+  /**
+   * Whether an invocation may have been lost without the cursor counting it: see `callRunner` in `turn.ts`.
+   */
   isInDoubt: boolean;
   isFailing: boolean;
   /** The `index` of an outbox that is delivered, although the cursor still has it. */
   delivered: number | null;
-  /** How many records the handler will probably get through in its time slice. 0: not known. */
+  /** How many records the handler is expected to finish in one time slice, or 0 if that is not known yet. */
   batchSize: number;
 }
 
 /** What a log needs after its turn: nothing, another turn, a delay, or an operator. */
 export type TurnEnd = "idle" | "again" | Delay | "parked";
 
-/**
- * Decides whose turn it is, like the work queue of a Kubernetes controller. A log has one turn at a time. If
- * it changes during its turn, it gets another one.
- *
- * Three lanes take turns. So a new record does not wait behind backlogs, and neither waits behind retries.
- */
 export class WorkQueue {
   readonly #items = new Map<string, WorkItem>();
   readonly #fresh = new Set<WorkItem>();
   readonly #backlog = new Set<WorkItem>();
   readonly #retries = new Set<WorkItem>();
   #lanes = [this.#fresh, this.#backlog, this.#retries];
-  /** The logs that have their turn, each with whether it has changed since the turn began. */
+  /** The logs whose turn is running. The value says whether the log has changed since the turn began. */
   readonly #active = new Map<WorkItem, boolean>();
-  /** Null: it waits for an operator. */
+  /** The logs that are waiting for a delay to end, or for an operator if the value is null. */
   readonly #waiting = new Map<WorkItem, Delay | null>();
-  /** The most turns at a time. */
+  /** The most turns that run at the same time. */
   concurrency: number;
 
   constructor(concurrency: number) {
@@ -70,7 +79,9 @@ export class WorkQueue {
     return this.#nextLane() !== undefined;
   }
 
-  /** Failing logs get at most half of the turns at a time, because their calls may hang. */
+  /**
+   * Failing logs get only half of the concurrency, because their calls may hang and block the healthy logs.
+   */
   #nextLane(): Set<WorkItem> | undefined {
     if (this.#active.size >= this.concurrency) return undefined;
     const mayRetry = (): boolean =>
@@ -78,7 +89,7 @@ export class WorkQueue {
     return this.#lanes.find((lane) => lane.size > 0 && (lane !== this.#retries || mayRetry()));
   }
 
-  /** Begins the next turn. Null: no log is ready, or all turns are taken. */
+  /** Starts the next turn. Returns null if no log is ready, or the concurrency limit is reached. */
   take(): WorkItem | null {
     const lane = this.#nextLane();
     const [item] = lane ?? [];
@@ -97,7 +108,7 @@ export class WorkQueue {
     else this.#waiting.set(item, end === "parked" ? null : end);
   }
 
-  /** Ends the delays that are over. `now` is ms since the epoch. */
+  /** Queues the logs whose delay has ended. `now` is in ms since the epoch. */
   releaseDue(now: number): void {
     for (const [item, delay] of this.#waiting) if (delay && !isInForce(delay, now)) this.#enqueue(item);
   }
@@ -112,7 +123,7 @@ export class WorkQueue {
     return this.#waiting.size;
   }
 
-  /** Forgets the waiting logs, except the `kept` oldest. Returns their first row and their first due time. */
+  /** Evicts all waiting logs except the `kept` oldest. Returns their lowest index and earliest due time. */
   evict(kept: number): { readonly index: number; readonly dueAt: number } {
     const evicted = [...this.#waiting].sort(([a], [b]) => a.index - b.index).slice(kept);
     let dueAt = Infinity;
@@ -124,7 +135,7 @@ export class WorkQueue {
     return { index: evicted[0]?.[0].index ?? Infinity, dueAt };
   }
 
-  /** When the first delay ends, ms since the epoch. Infinite: there is none. */
+  /** When the first delay ends, in ms since the epoch, or Infinity if there is none. */
   get dueAt(): number {
     let first = Infinity;
     for (const delay of this.#waiting.values()) first = Math.min(first, delay?.until ?? first);

@@ -121,7 +121,7 @@ function damaged(message: string, index: Index | null = null): StorageError {
 /**
  * The stored sleep state, if it still applies. A new term or a new entry cancels it without a write to this
  * row. A truncation can't revive it: the node's log matched the leader's up to the sleep index, so later
- * entries of that term come from the same leader, who never takes them back.
+ * entries of that term come from the same leader, which never removes them.
  *
  * An incomplete state is ignored. A node that is awake by mistake loses at most an election timeout.
  */

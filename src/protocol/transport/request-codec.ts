@@ -1,6 +1,6 @@
 import { CodecError, pack, toNatural, unpack } from "../../core/log/packed.ts";
-import { sliceBatch } from "../../core/log/records.ts";
-import { type StoredBatch, toSeq } from "../../core/log/types.ts";
+import { clipBatch, countInRange } from "../../core/log/records.ts";
+import type { StoredBatch } from "../../core/log/types.ts";
 import type { Members } from "../../core/raft/configuration.ts";
 import type { Index } from "../../core/raft/types.ts";
 import { type AnswerOf, answerTo, isKnown } from "./answers.ts";
@@ -61,10 +61,8 @@ function narrowed(answer: Answer): Answer {
 
 /** A batch stays whole if the page needs more than half of it. Then a copy would save too little. */
 function within({ from, next }: PageResult, batch: StoredBatch): StoredBatch {
-  const first = Math.max(0, from - batch.start);
-  const until = Math.min(batch.count, next - batch.start);
-  if (until <= first || 2 * (until - first) > batch.count) return batch;
-  return { ...batch, start: toSeq(batch.start + first), ...sliceBatch(batch.records, first, until) };
+  const needed = countInRange(batch, from, next);
+  return needed === 0 || 2 * needed > batch.count ? batch : clipBatch(batch, from, next);
 }
 
 /** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */

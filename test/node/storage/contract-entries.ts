@@ -73,9 +73,9 @@ export function entriesContract(withStorage: WithStorage): void {
   it("a gap, a repeat and a truncation before the first entry are refused, and nothing is written", () =>
     withStorage((storage) => {
       begun(storage).write(persist({ append: [noop(1)] }));
-      expect(() => storage.write(persist({ append: [noop(3)] }))).toThrow("where 2 was due");
-      expect(() => storage.write(persist({ append: [noop(1)] }))).toThrow("where 2 was due");
-      expect(() => storage.write(persist({ append: [noop(2), noop(4)] }))).toThrow("where 3 was due");
+      expect(() => storage.write(persist({ append: [noop(3)] }))).toThrow("where 2 was expected");
+      expect(() => storage.write(persist({ append: [noop(1)] }))).toThrow("where 2 was expected");
+      expect(() => storage.write(persist({ append: [noop(2), noop(4)] }))).toThrow("where 3 was expected");
       expect(() => storage.write(persist({ truncateFrom: toIndex(0) }))).toThrow("before the first");
       expect(lastIndex(storage)).toBe(1);
     }));
