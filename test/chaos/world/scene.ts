@@ -63,7 +63,7 @@ export class Scene {
     cluster.onLog = (message) => {
       this.say(() => `the Worker: ${message}`);
       if (message.startsWith(REFUSAL_NOTICE)) this.faults.push(message);
-      const [, fault] = /says "(.+)": node \d+ replaces it/.exec(message) ?? [];
+      const [, fault] = /reports "(.+)": node \d+ replaces it/.exec(message) ?? [];
       if (fault !== undefined) this.coverage.count(`replaced by the cluster: ${fault}`);
       // The runtime starts again by itself.
       if (message.startsWith("*** Fatal")) this.coverage.count("the runtime broke");
