@@ -75,7 +75,7 @@ test("the path that a caller chooses can't crash a node", async () => {
   const path = `/sites/${"x".repeat(16_330)}/log/v1/sessions`;
   const socket = new WebSocket(cluster.url.replace("http", "ws") + path, { headers: ann });
   await once(socket, "error");
-  expect(logged.join()).not.toContain("the node stops");
+  expect(logged.join()).not.toContain("the node is restarting");
 });
 
 test("an event stream follows a log", async () => {
