@@ -1,7 +1,7 @@
 /**
- * Soft invariants guard bookkeeping, such as counters and positions. A broken one is an error in this
- * program, but it endangers no record. So production only counts it, while tests, the simulator and local
- * clusters stop. Consensus uses `invariant`, which always stops.
+ * Soft invariants guard bookkeeping, such as counters and positions. A violation is a bug, but it puts no
+ * record at risk. So production only counts it, while tests, the simulator and local clusters stop. Consensus
+ * uses `invariant` instead, which always stops.
  */
 export const softInvariants = {
   /** How often a soft invariant was broken in this isolate. */
@@ -13,18 +13,18 @@ export const softInvariants = {
 export function softInvariant(condition: boolean, message: string): void {
   if (condition) return;
   softInvariants.broken += 1;
-  const error = new Error(`a broken invariant of Timberline: ${message}`);
+  const error = new Error(`Timberline invariant violated: ${message}`);
   if (softInvariants.areFatal) throw error;
   if (softInvariants.broken === 1) console.error(error);
 }
 
-/** `count - amount`, which must not be negative. `what` names the count. */
+/** Returns `count - amount`, and checks that it isn't negative. `what` names the count in the error. */
 export function lowered(count: number, amount: number, what: string): number {
   softInvariant(amount <= count, `${what} went below zero`);
   return count - amount;
 }
 
-/** `next`, which must not be before `position`. `what` names the position. */
+/** Returns `next`, and checks that it isn't before `position`. `what` names the position in the error. */
 export function advanced<T extends number>(position: T, next: T, what: string): T {
   softInvariant(next >= position, `${what} went back`);
   return next;

@@ -45,6 +45,6 @@ export function rebase(core: Core, now: number): void {
     // Only a change of members asks for it.
     progress.answeredAt = progress.ackedAt;
     // Only a snapshot in progress uses it, and no log is compacted here.
-    progress.toldAt = 0;
+    progress.advancedAt = 0;
   }
 }

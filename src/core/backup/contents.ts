@@ -1,3 +1,11 @@
+/**
+ * The first pass of a restore: reads a backup to find out which logs it holds, and selects those to restore.
+ * `replay.ts` then reads it again for the records.
+ *
+ * A backup is taken while the cluster keeps changing, and shows each shard as of the moment when its part
+ * ends (decision 16). Early sections can therefore hold rows that later ones replace. Only the newest state
+ * of a log and the newest incarnation of a name count. A row is *late* if it comes after the restore point.
+ */
 import type { Control } from "../handlers/state.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { HANDLERS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
@@ -38,7 +46,7 @@ import {
 /** The contents of a backup at a restore point, without the records. */
 export interface Contents {
   readonly cluster: string;
-  /** The shards in the order of their slots, each with its last end. */
+  /** The shards in slot order, each with its head and end from the last file. */
   readonly shards: readonly WholeShard[];
   /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
@@ -53,12 +61,12 @@ export interface Contents {
 /** The shards of a backup, by their names. */
 type Shards = ReadonlyMap<string, WholeShard>;
 
-/** Names an incarnation among those of all shards. */
+/** A cluster-wide key for an incarnation. Log ids are only unique within a shard. */
 export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
- * Reads a whole backup, and the backups that continue it. Throws `BackupError`. Needs memory for logs,
- * consumers and the state of handlers, not for records or snapshots.
+ * Reads a full backup, followed by any incremental ones. It keeps logs, consumers and the state of handlers
+ * in memory, but no records or snapshots. Throws `BackupError`.
  */
 export async function contentsOf(sections: AsyncIterable<Section>, until: RestorePoint): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();
@@ -83,8 +91,8 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   }
   const [cluster] = shards.keys();
   if (cluster === undefined) throw new BackupError("truncated", "It is empty.");
-  // A name's newest incarnation in a shard may belong to another shard. Then its older incarnations are over
-  // too.
+  // Pick the newest incarnation of each name first, and only then drop those that a split has moved away. In
+  // the opposite order, an older incarnation of a moved log could come back to life.
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
@@ -96,7 +104,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
     const stored = inShards.find((log) => log.shard === shard && log.name === HANDLERS_LOG);
     if (stored !== undefined) handlers.set(shard, handlersIn(stored.metadata, end.slots));
   }
-  // A log from after the restore point takes no name from another one.
+  // A log that was created after the restore point must not win a name over a log in another shard.
   const found = new Map(counted.map((one) => [one, one.found(until, handlers.get(one.shard))]));
   const named = newestOf(
     counted.filter((incarnation) => found.get(incarnation) !== null),
@@ -104,7 +112,9 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   );
   const logs = [...found].flatMap(([one, log]) => {
     if (log === null) return [];
-    return named.get(log.name) === one ? log : { ...log, name: secondNameOf(log), isHidden: true as const };
+    return named.get(log.name) === one
+      ? log
+      : { ...log, name: substituteNameOf(log), isHidden: true as const };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
@@ -113,11 +123,11 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
 }
 
 /**
- * The name for a log whose own name goes to a log of another shard, which a salvage can cause. Such a log
- * must be restored too, even if it is deleted: forks may read its records. A long name is truncated, to make
- * room for the ending.
+ * A substitute name for a log that loses its name to a log in another shard, which can happen in a salvage.
+ * The loser must be restored even if it is deleted, because forks may read its records. Long names are
+ * shortened to make room for the suffix.
  */
-const secondNameOf = ({ name, shard, id }: FoundLog): string =>
+const substituteNameOf = ({ name, shard, id }: FoundLog): string =>
   `${name.slice(0, 200).replace(/\/$/, "")}~hidden-${shardIdOf(shard)}-${id}`;
 
 const isSystemLog = (name: string | null): boolean => name !== null && systemLogs.includes(name);
@@ -145,16 +155,14 @@ class Incarnation {
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #deleted = false;
-  /**
-   * Where the records end at the restore point. Null: the incarnation has no rows before the restore point.
-   */
+  /** Where the records end at the restore point, or null if there are no rows up to that point. */
   #end: number | null = null;
   /** Where the first row after the restore point begins. */
   #next = Number.POSITIVE_INFINITY;
   #timestamp = 0;
   #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
-  /** The last records that came in rows without a gap. */
+  /** The most recent contiguous range of records in ordinary, unarchived rows. */
   #run: RecordRange = { from: 0, until: 0 };
 
   constructor(shard: string, id: LogId) {
@@ -163,9 +171,11 @@ class Incarnation {
   }
 
   /**
-   * Compares two incarnations of a name. They are in different shards only if a salvage lacks a shard's last
-   * entries. Then the deletion of one says nothing about the other, and requests find the one in the name's
-   * own shard, even if it is older.
+   * Whether this incarnation gets the name instead of `other`. Within a shard, the newer one wins.
+   *
+   * They can only be in different shards if a salvage lacks a shard's last entries. A live log then wins over
+   * a deleted one. Next, the log in the name's own shard wins even if it is older, because that is the one
+   * that requests would find.
    */
   replaces(other: Incarnation | undefined, shards: Shards): boolean {
     if (other === undefined) return true;
@@ -182,12 +192,13 @@ class Incarnation {
   }
 
   /**
-   * Whether the incarnation belongs to its shard at the shard's end. After a split, both shards have the
-   * states of the other half's logs, and delete them. The first shard has the limits of tenants, and the
-   * other shards have only copies.
+   * Whether the incarnation belongs to this shard at the end of the backup. After a split, each half deletes
+   * its copies of the other half's logs, and those deletions must not be restored. System logs only count in
+   * the first shard, which has the original tenant limits.
    */
   countsIn(end: End | undefined): boolean {
-    const [name, state] = [this.name, this.#state];
+    const { name } = this;
+    const state = this.#state;
     if (end === undefined || name === null || state === null) return false;
     return isSystemLog(name) ? end.slots.from === 0 : holds(end.slots, { name, state });
   }
@@ -220,7 +231,7 @@ class Incarnation {
     else this.#archived.push({ from: entry.start, until: end });
   }
 
-  /** Returns where the records of an entry end. */
+  /** Updates the end of the log with an entry, and returns where that entry's records end. */
   #extend(entry: LogEntry, late: boolean): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
     // The rows before the restore point may be gone. Then the start of a late row shows where the log ended
@@ -231,12 +242,15 @@ class Incarnation {
     return end;
   }
 
-  /** Adds a metadata entry, even a late one: a consumer's position can't be known as of an earlier time. */
+  /**
+   * Adds a metadata entry, even a late one. Compaction removes old values, so the value at the restore point
+   * can't be known.
+   */
   #addMetadata({ key, value }: SetMetadataEntry): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
       if (value === null) this.metadata.delete(key);
-      // The value is copied, because it is a part of a large frame.
+      // Copy the value, because a view would keep its whole frame in memory.
       else this.metadata.set(key, value.slice());
       return;
     }
@@ -245,7 +259,7 @@ class Incarnation {
     else this.#consumers.set(consumer, decodeConsumer(value).position);
   }
 
-  /** The log as of the restore point. Null: it is a log of the system, or did not exist yet. */
+  /** The log as of the restore point, or null if it is a system log or didn't exist yet. */
   found(until: RestorePoint, handlers: FoundHandlers | undefined): FoundLog | null {
     const { shard, id, name } = this;
     const state = this.#state;
@@ -291,7 +305,7 @@ export interface RestoreTarget {
 /** The records that a target gets from one incarnation. */
 export interface RestoreSource extends RecordRange {
   readonly target: RestoreTarget;
-  /** Whether the records were appended to a fork's source. Then the target does not know their producers. */
+  /** Whether the records come from a fork's ancestor. If so, their producers are not restored. */
   readonly isInherited: boolean;
 }
 
@@ -328,7 +342,8 @@ export function allLogs({ logs }: Contents): Selection {
 }
 
 /**
- * Selects one log under another name. A fork gets copies of its source's records. Null: there is no such log.
+ * Selects the log `from`, to be restored as `name`. A fork becomes an independent log, with copies of the
+ * records that it inherited. Returns null if there is no such log.
  */
 export function oneLog({ logs }: Contents, from: string, name: string): Selection | null {
   const log = logs.find((found) => found.name === from && !found.deleted);

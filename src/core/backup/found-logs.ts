@@ -1,13 +1,17 @@
+/**
+ * What a restore knows about each log in a backup, and how it deals with the gaps in a salvage. A *salvage*
+ * is a backup that is read from the surviving nodes when a shard has lost its majority (decision 16).
+ */
 import type { Cursor, Letter } from "../handlers/state.ts";
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
-  /** The name of its shard. Ids count in each shard alone. A fork is in the shard of its source. */
+  /** The name of the log's shard. Ids are only unique within a shard. A fork is in its source's shard. */
   readonly shard: string;
   readonly id: LogId;
   readonly name: string;
-  /** Set if a log of another shard has taken its name. Then `name` is its second name. */
+  /** Set if the log lost its name to a log in another shard. `name` is then a substitute. */
   readonly isHidden?: true;
   /** The newest state, even if it comes from after the restore point. */
   readonly state: LogState;
@@ -18,17 +22,17 @@ export interface FoundLog {
   readonly timestamp: number;
   /** Whether the log changed after the restore point. */
   readonly hasLaterChanges: boolean;
-  /** The producer of the batch without records that closed the log. */
+  /** The producer that closed the log without appending records, if any. */
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
   /** The newest state of each handler in the log, by the handler's name. */
   readonly handlers: ReadonlyMap<string, FoundProgress>;
-  /** The index of the row that holds its snapshot; null: it has none. */
+  /** The index of the row that holds the log's snapshot, if it has one. */
   readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */
   readonly archived: readonly RecordRange[];
-  /** The backup has all its records from here to its tail. */
+  /** The backup has every record from this position to the log's tail. */
   readonly denseFrom: number;
   /**
    * Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them.
@@ -42,16 +46,16 @@ export interface FoundProgress {
   readonly letters: Map<string, Letter>;
 }
 
-/** Records of a log, `until` exclusive. */
+/** A range of records in a log. `until` is exclusive. */
 export interface RecordRange {
   readonly from: number;
   readonly until: number;
 }
 
 /**
- * The logs of a salvage, each trimmed to the records after its last gap. A damaged row or a missing segment
- * leaves a gap, and a log can't have one in its middle. The newest records stay, so that sequence numbers,
- * producers and readers go on.
+ * Trims each log of a salvage to the records after its last gap. A damaged row or a missing segment leaves a
+ * gap, but sequence numbers must be dense. Keeping the newest records, and not the oldest, lets producers and
+ * readers continue where they were.
  */
 export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {
   const byShard = Map.groupBy(logs, ({ shard }) => shard);

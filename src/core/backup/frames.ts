@@ -1,14 +1,21 @@
+/**
+ * The lowest layer of a backup file: a sequence of frames, each with a length, a checksum and a payload. A
+ * payload is only passed on once its checksum matches. `sections.ts` defines what is inside.
+ */
 import { viewOf } from "../log/bytes.ts";
 import { crc32c } from "../raft/crc32c.ts";
 
 /**
- * What is wrong with a backup. `truncated`: the end is missing. `damaged`: something differs from what was
- * written. `foreign`: it is not a backup. `newer`: a later version wrote it. `other`: it continues another
- * backup.
+ * What is wrong with a backup:
+ * - `truncated`: its end is missing.
+ * - `damaged`: it differs from what was written.
+ * - `foreign`: the file is not a backup.
+ * - `newer`: a later version wrote it.
+ * - `other`: it continues a different backup.
  */
 type Fault = "truncated" | "damaged" | "foreign" | "newer" | "other";
 
-/** A backup can't be downloaded or read to its end. */
+/** Thrown when a backup can't be downloaded or read to its end. */
 export class BackupError extends Error {
   override readonly name = "BackupError";
   readonly fault: Fault;
@@ -23,8 +30,8 @@ export class BackupError extends Error {
 const HEAD_BYTES = 8;
 
 /**
- * The largest payload, bytes. No section is this large. The limit keeps a reader from waiting if a length is
- * damaged.
+ * An upper bound that no real section reaches. Without it, a damaged length could make a reader buffer
+ * gigabytes before it gets to verify the checksum.
  */
 const PAYLOAD_BYTES_MAX = 8 * 1_048_576;
 
@@ -43,7 +50,7 @@ export function frame(payload: Uint8Array): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
-/** The payloads of frames, however they were cut into chunks. Throws `BackupError`. */
+/** Yields the payload of each frame, wherever the chunks' boundaries fall. Throws `BackupError`. */
 export async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
   const pieces = new ByteQueue();
   /** The head of the frame whose payload is still to come. */
@@ -72,7 +79,7 @@ function damaged(): BackupError {
   return new BackupError("damaged", "It is damaged, or is not a backup: a checksum does not match.");
 }
 
-/** Bytes that have come in pieces. Each is copied once. */
+/** A queue of bytes that arrive in pieces. Each byte is only copied once, when it is taken. */
 export class ByteQueue {
   #pieces: Uint8Array[] = [];
   length = 0;

@@ -1,4 +1,7 @@
-/** The state of handlers in a backup, and what a restore makes of it. Checkpoints are left out. */
+/**
+ * Finds the state of handlers in a backup, and adapts it to the restored logs. Checkpoints are left out,
+ * because they refer to the old cluster's Raft indexes.
+ */
 import { EARLIER_INCARNATION } from "../handlers/restore.ts";
 import {
   blankCursor,
@@ -16,11 +19,11 @@ import type { FoundLog, FoundProgress } from "./found-logs.ts";
 export interface FoundHandlers {
   readonly slots: Slots;
   readonly controls: ReadonlyMap<string, Control>;
-  /** By the name of the log, and then by that of the handler. */
+  /** Keyed by log name, and then by handler name. */
   readonly progress: ReadonlyMap<string, ReadonlyMap<string, FoundProgress>>;
 }
 
-/** Sorts the metadata entries of a shard's `HANDLERS_LOG`. See `keys` in `../handlers/state.ts`. */
+/** Groups the metadata of a shard's `HANDLERS_LOG` by kind. See `keys` in `../handlers/state.ts`. */
 export function handlersIn(metadata: ReadonlyMap<string, Uint8Array>, slots: Slots): FoundHandlers {
   const controls = new Map<string, Control>();
   const progress = new Map<string, Map<string, FoundProgress>>();
@@ -37,7 +40,10 @@ export function handlersIn(metadata: ReadonlyMap<string, Uint8Array>, slots: Slo
   return { slots, controls, progress };
 }
 
-/** One control for each handler, which fits any number of shards. `shards` is in the order of the slots. */
+/**
+ * Merges each handler's controls into one, because the new cluster may be sharded differently. `shards` must
+ * be in slot order.
+ */
 export function mergedControls(shards: Iterable<FoundHandlers>): ReadonlyMap<string, Control> {
   const merged = new Map<string, Control>();
   for (const { slots, controls } of shards)
@@ -56,7 +62,7 @@ export function mergedControls(shards: Iterable<FoundHandlers>): ReadonlyMap<str
   return merged;
 }
 
-/** The first key also counts for the slots before it: see `secretOf`. */
+/** The secrets for a range of slots. The first secret also covers all earlier slots, as in `secretOf`. */
 function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["secrets"] {
   const first = secrets.findLastIndex(([slot], at) => slot <= from || at === 0);
   return secrets
@@ -100,8 +106,9 @@ export function* handlerSteps(log: FoundLog, extent: Extent): Generator<HandlerS
 }
 
 /**
- * A backup has only the newest cursor, which may be past the restore point. New records will get those
- * positions, and must not be skipped or taken for a replay.
+ * Moves a cursor back to the restored tail. A backup only has the newest cursor, which may be past the
+ * restore point. Suppose that it is at 100, and the log is restored up to 80. The next 20 records to be
+ * appended would never be handled.
  */
 function clamped(cursor: Cursor, { tail }: FoundLog): Cursor {
   const isAtEnd = cursor.position >= tail;
@@ -115,7 +122,7 @@ function clamped(cursor: Cursor, { tail }: FoundLog): Cursor {
   };
 }
 
-/** Such a cursor only says which expired records the handler has missed: see `expiredGap`. */
+/** A cursor for an earlier incarnation only records which expired records were missed: see `expiredGap`. */
 function ofEarlierIncarnation({ log, position }: Cursor, { state: { expired } }: FoundLog): Cursor {
   if (expired === undefined || log === 0) return blankCursor;
   const cursor = { ...blankCursor, log: EARLIER_INCARNATION };

@@ -1,3 +1,11 @@
+/**
+ * Turns a backup into the commands that restore its logs. `../log/decide-restore.ts` decides them.
+ *
+ * - Each log gets its records in order.
+ * - A fork only begins once its source has the records that they share.
+ * - Snapshots come after all records, in a separate pass.
+ * - Logs are finished last, because finishing a source may trim records that its forks need.
+ */
 import { EARLIER_INCARNATION } from "../handlers/restore.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
@@ -21,21 +29,23 @@ import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
-  /** As in `Restored`. */
+  /** The name of the backup file. */
   readonly from: string;
   readonly until: RestorePoint;
-  /** Whether logs lose their retention and their time to live, which would remove old records at once. */
+  /**
+   * Whether to drop retention and expiry settings, which could remove old records right after the restore.
+   */
   readonly keepsAll: boolean;
   /** The tails of the logs that an earlier run has begun, by name. */
   readonly tails: ReadonlyMap<string, number>;
 }
 
 /**
- * The steps that restore logs from a backup. `read` begins to read the backup. Each log gets its records in
- * order, and a fork begins once its source has the shared records. Archived records can come after newer
- * ones. So a row that comes too early is left out, and the backup is read again. Snapshots need a pass of
- * their own, after the records. Logs are finished only at the end, because finishing a source may remove
- * records that its forks need.
+ * Yields the steps that restore the selected logs. Each call of `read` must start at the backup's beginning.
+ *
+ * Several passes may be needed. Suppose that a log has 200 records when its first 100 are archived. The
+ * segment's entry is the newest, so the file has records 100 to 199 before records 0 to 99. Instead of
+ * buffering the rows that come too early, the restore leaves them for the next pass.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Section>,
@@ -48,7 +58,7 @@ export async function* stepsOf(
     replay.leftOut.clear();
     yield* pass(read(), (shard, row) => replay.row(shard, row));
     if (replay.leftOut.size > 0 && replay.taken === taken)
-      throw new BackupError("damaged", "It lacks records.");
+      throw new BackupError("damaged", "Some records are missing from the backup.");
   } while (replay.leftOut.size > 0);
   for (const target of selection.targets) yield* replay.reach(target);
   if (selection.targets.some(({ log }) => log.snapshotRow !== null))
@@ -56,7 +66,7 @@ export async function* stepsOf(
   for (const target of selection.targets) yield* replay.finish(target, selection.extent);
 }
 
-/** Reads a backup once, and gives the steps for each of its rows. */
+/** Reads a backup once, and yields the steps for each of its rows. */
 async function* pass(
   sections: AsyncIterable<Section>,
   stepsFor: (shard: string, row: LogRow) => Iterable<RestoreCommand>,
@@ -71,7 +81,7 @@ async function* pass(
 class Replay {
   readonly #sources: Selection["sources"];
   readonly #options: BackupReplayOptions;
-  /** The logs that have begun, with their ends. */
+  /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
   /** How many batches were added to their logs. */
   taken = 0;
@@ -93,14 +103,15 @@ class Replay {
     const { timestamp: now } = target.log;
     const end = toSeq(start + count);
     const inArchive = isArchived(target, start, end);
-    // At the time of the backup, the nodes had forgotten the producer of such an old batch. The producer may
-    // have begun again.
+    // The nodes had already forgotten the producer of such an old batch, so it may have started over at 0.
+    // Restoring its old number would make its newer batches look out of order.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
     // A batch without records matters only for its producer. The archive may have the same batch with its
     // records.
-    if (end <= this.#tailOf(target) || (records.length === 0 && (producer === null || inArchive))) return;
+    const isRedundant = records.length === 0 && (producer === null || inArchive);
+    if (end <= this.#tailOf(target) || isRedundant) return;
     if (!this.#mayReach(target, start)) {
       this.leftOut.set(target, toSeq(Math.min(start, this.leftOut.get(target) ?? start)));
       return;
@@ -126,8 +137,8 @@ class Replay {
   }
 
   /**
-   * Whether all records of a log before `to` have come. Then its next records can follow, or a fork can
-   * begin.
+   * Whether a log can advance to `to` without skipping records that are still to come, from the archive or in
+   * a later pass. A fork that hasn't begun yet also needs its source to reach the branch point.
    */
   #mayReach(target: RestoreTarget, to: Seq): boolean {
     const { state } = target;
@@ -137,12 +148,12 @@ class Replay {
     return (to <= tail || isGap) && (source === undefined || this.#mayReach(source, state.start));
   }
 
-  /** The log that a fork shares records with; undefined: none, or the records are copied. */
+  /** The log that a fork shares records with. Undefined if it isn't restored as a fork. */
   #sourceOf({ log, state }: RestoreTarget): RestoreTarget | undefined {
     return state.fork === null ? undefined : this.#sources.get(logKey(log.shard, state.fork.source))?.target;
   }
 
-  /** Goes to the end of a log, whose last records may be trimmed. */
+  /** Advances a log to its final tail, even if its last records were trimmed. */
   *reach(target: RestoreTarget): Generator<RestoreCommand> {
     yield* this.#begin(target, target.state.createdAt);
     yield* this.#skip(target, target.log.tail);
@@ -156,11 +167,12 @@ class Replay {
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
     for (const step of handlerSteps(log, extent)) yield this.#step(target, step);
-    // A handler may have yet to note that it has missed these records.
+    // Keep the expired range, because a handler may not have reported those records as missed yet.
     const expired = extent === "cluster" && state.expired && { ...state.expired, log: EARLIER_INCARNATION };
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
     const settings = settingsOf({ ...state, ...forever });
-    // What happened after the restore point does not count.
+    // The log may have been closed, or got its `writerSeq`, after the restore point. So both are reset if it
+    // changed since then.
     const open = { closed: false, closedBy: null, writerSeq: null };
     const { closed, closedBy, writerSeq } = hasLaterChanges ? open : state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
@@ -177,8 +189,8 @@ class Replay {
   }
 
   /**
-   * Begins a log. `firstAt`: the time of its first batch. A copy of a fork has records that are older than
-   * the fork.
+   * Begins a log whose first batch has the timestamp `firstAt`. A copy of a fork has records that are older
+   * than the fork itself, so its creation is backdated to let them keep their timestamps.
    */
   *#begin(target: RestoreTarget, firstAt: number): Generator<RestoreCommand> {
     if (this.#tails.has(target)) return;
@@ -213,7 +225,7 @@ const isArchived = ({ archived }: RestoreTarget, start: Seq, end: Seq): boolean 
 
 const producerOf = (entry: LogEntry): ProducerTuple | null => ("producer" in entry ? entry.producer : null);
 
-/** The records of an entry that a log gets from this source; null if there are none. */
+/** The records of an entry that a log gets from this source, or null if there are none. */
 function batchFrom(
   { from, until }: RestoreSource,
   entry: LogEntry,
@@ -221,7 +233,8 @@ function batchFrom(
   const batch = batchOf(entry);
   if (batch === null) return null;
   const { start } = entry;
-  const [first, end] = [Math.max(from, start), Math.min(until, start + batch.count)];
+  const first = Math.max(from, start);
+  const end = Math.min(until, start + batch.count);
   if (first >= end) return null;
   if (end - first === batch.count || batch.records.length === 0)
     return { ...batch, start: toSeq(first), count: end - first };

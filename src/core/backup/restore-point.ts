@@ -1,7 +1,7 @@
 import type { LogEntry } from "../log/types.ts";
 import type { Index } from "../raft/types.ts";
 
-/** Up to where a backup is restored: the last index, and the last ms since the epoch. */
+/** How far a backup is restored. Both bounds are inclusive, and `time` is in ms since the epoch. */
 export interface RestorePoint {
   readonly index: number;
   readonly time: number;

@@ -1,3 +1,13 @@
+/**
+ * The format of a backup file (decisions 16 and 23).
+ *
+ * A backup lists its shards in slot order. Each shard has a head, then its rows in index order with archived
+ * rows in between, and then an end. The end names the shard's slots, because the shard may split while it is
+ * being read. Only logs in that range count, since a split leaves rows of the other half in both shards.
+ *
+ * Each section of rows must start where the previous one ended, and the shards must cover all slots. So a
+ * reader notices missing rows, and never mistakes part of a cluster for the whole.
+ */
 import { decodeLogEntry } from "../log/entry-codec.ts";
 import {
   CodecError,
@@ -16,17 +26,11 @@ import { isIntact } from "../raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../raft/types.ts";
 import { BackupError, frame, framesOf } from "./frames.ts";
 
-/** The version of the file's form. Raise it when an older reader can't read the file any more. */
+/** The version of the file format. Raise it for any change that an older reader can't handle. */
 const BACKUP_VERSION = 1;
 const MAGIC = "timberline-backup";
 
-/**
- * A backup is a list of shards, whose ranges of slots add up to all slots (decision 23). They come in the
- * order of their slots. A shard begins with a head. Its rows follow in order, with archived rows between
- * them. Its end has its point in time and its range of slots. Only logs in that range count: a split leaves
- * rows of the other half in both shards. Each section is one frame. Indexes, and so the ids of logs, count in
- * each shard alone.
- */
+/** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */
 export type Section = Head | Rows | Archived | Loss | End;
 
 export interface Head {
@@ -34,8 +38,8 @@ export interface Head {
   /** The name of the shard. The first shard has the name of its cluster. */
   readonly shard: string;
   /**
-   * When the shard was first backed up, ms since the epoch. It tells clusters of one name apart. 0: this is a
-   * salvage, or the shard was too full to store this time.
+   * When the shard was first backed up, in ms since the epoch. This tells clusters of the same name apart. It
+   * is 0 in a salvage, or if the shard was too full to store the time.
    */
   readonly since: number;
   /** Set in a salvage. */
@@ -43,15 +47,15 @@ export interface Head {
 }
 
 /**
- * Who gave the rows of a salvaged shard: its members under a leader, no node at all, or one node whose log
- * ended in `lastTerm`.
+ * Where a salvaged shard's rows came from: from a shard that still had a leader, from no node at all, or from
+ * one surviving node whose log ended in `lastTerm`.
  */
 export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
 
 const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number)[] =>
   typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
 
-/** Whether an answer with this head can continue the sections after an earlier head. */
+/** Whether two heads describe the same source, so that one download can continue the other. */
 export const continues = (head: Head, earlier: Head): boolean =>
   head.shard === earlier.shard &&
   head.since === earlier.since &&
@@ -74,9 +78,11 @@ interface Archived {
 const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-node"] as const;
 
 /**
- * Something that a salvage could not read. `damaged-row`: the row at the index `at`, of this `log` if that is
- * known. `partial-snapshot`: the rest of a Raft snapshot, after the index `at`. `lost-split`: the new shard
- * that begins at the slot `at`. `silent-node`: the node with the number `at`.
+ * Something that a salvage could not read. The meaning of `at` depends on the cause:
+ * - `damaged-row`: the row's index. `log` names its log, if that is known.
+ * - `partial-snapshot`: the index after which the rest of a Raft snapshot is missing.
+ * - `lost-split`: the first slot of the lost new shard.
+ * - `silent-node`: the id of the node that didn't answer.
  */
 export interface Loss {
   readonly kind: "loss";
@@ -86,7 +92,7 @@ export interface Loss {
 }
 
 /**
- * The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, ms since the
+ * The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, in ms since the
  * epoch.
  */
 export interface End {
@@ -96,7 +102,7 @@ export interface End {
   readonly slots: Slots;
 }
 
-/** The two ends of a shard that a backup has in full. */
+/** The head and the end of a shard that a backup contains in full. */
 export interface WholeShard {
   readonly head: Head;
   readonly end: End;
@@ -122,33 +128,33 @@ function fieldsOf(section: Section): readonly unknown[] {
   }
 }
 
-/** How far a backup is written or read. */
+/** Tracks how far a backup has been written or read, and checks that its sections come in order. */
 export class BackupPosition {
   /** The shards that have ended. */
   readonly shards: WholeShard[] = [];
-  /** The head of the present shard. Null: that head comes next. */
+  /** The head of the current shard, or null if a head must come next. */
   head: Head | null = null;
-  /** Where the rows of the present shard end. Null: it has none yet. */
+  /** Where the current shard's rows end so far, or null if it has none yet. */
   upTo: Index | null = null;
   readonly #earlier: readonly WholeShard[] | null;
 
-  /** `earlier` has the shards of the backup that this one continues. Null: it may continue any backup. */
+  /** `earlier` lists the shards of the backup that this one continues. Pass null to accept any. */
   constructor(earlier: readonly WholeShard[] | null = []) {
     this.#earlier = earlier;
   }
 
-  /** The first slot of the present shard. */
+  /** The first slot of the current shard. */
   get slot(): number {
     return this.shards.at(-1)?.end.slots.until ?? 0;
   }
 
-  /** This backup, or the earlier one, has all rows of the present shard up to this index. */
+  /** This backup, or the earlier one, has all rows of the current shard up to this index. */
   get after(): Index {
     return this.upTo ?? this.#earlierShard?.end.index ?? toIndex(0);
   }
 
   /**
-   * The present shard in the earlier backup. A shard that has split off since is not there, and begins with
+   * The current shard in the earlier backup. A shard that has split off since is not there, and begins with
    * its first row.
    */
   get #earlierShard(): WholeShard | undefined {
@@ -177,13 +183,13 @@ export class BackupPosition {
     return head.shard === shardNameAt(clusterNameOf(shard), this.slot);
   }
 
-  /** Whether this head continues the present shard of the earlier backup, if that has the shard. */
+  /** Whether a head matches the same shard in the earlier backup. A new shard always matches. */
   continuesEarlier(head: Head): boolean {
     const earlier = this.#earlierShard;
     return earlier === undefined || continues(head, earlier.head);
   }
 
-  /** Goes past the next section. */
+  /** Advances past a section. */
   pass(section: Section): void {
     if (section.kind === "head") this.head = section;
     if (section.kind === "rows") this.upTo = section.upTo;
@@ -195,8 +201,8 @@ export class BackupPosition {
 }
 
 /**
- * The sections of a whole backup, from a new `position`, which follows them. Throws `BackupError` at the
- * first fault.
+ * Yields the sections of a whole backup, and advances `position`, which must be fresh. Throws `BackupError`
+ * at the first fault.
  */
 export async function* sectionsOf(
   chunks: AsyncIterable<Uint8Array>,
@@ -214,15 +220,15 @@ export async function* sectionsOf(
 /** The error for a section that can't come next. */
 function misplaced(section: Section, { head, upTo, after, slot, isWhole }: BackupPosition): BackupError {
   if (section.kind === "head" && head === null && !isWhole)
-    return new BackupError("damaged", "It lacks a shard, or has one of another cluster.");
+    return new BackupError("damaged", "A shard is missing, or belongs to another cluster.");
   const isStart = section.kind === "rows" || (section.kind === "end" && section.slots.from === slot);
   if (head === null || upTo !== null || !isStart)
-    return new BackupError("damaged", "Its sections are not in their order.");
-  const from = section.kind === "rows" ? ` that ends at the index ${section.after}` : "";
+    return new BackupError("damaged", "Its sections are out of order.");
+  const from = section.kind === "rows" ? ` that ends at index ${section.after}` : "";
   return new BackupError(
     "other",
     after === 0
-      ? `It continues a backup${from}: name that backup first.`
+      ? `It continues a backup${from}. List that backup first.`
       : `It continues a backup${from}, but the previous file ends at ${after}.`,
   );
 }
@@ -244,7 +250,7 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
       case "end":
         return toEnd(fields);
       default:
-        throw new CodecError("a section is of no known kind");
+        throw new CodecError("unknown kind of section");
     }
   } catch (cause) {
     if (!(cause instanceof CodecError)) throw cause;
@@ -255,7 +261,7 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
 
 function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): Head {
   if (toNatural(version) > BACKUP_VERSION)
-    throw new BackupError("newer", "A newer version of Timberline wrote it: use that one.");
+    throw new BackupError("newer", "It was written by a newer version of Timberline. Upgrade to read it.");
   const head = { kind: "head", shard: toText(shard), since: toNatural(since) } as const;
   if (from === undefined) return head;
   if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
@@ -272,7 +278,7 @@ function toRows([after, upTo, rows]: readonly unknown[]): Rows {
   const entries = toList(rows).map(toIntact);
   let last = toNatural(after);
   for (const entry of entries) {
-    if (entry.index <= last) throw new CodecError(`row ${entry.index} is not in its place`);
+    if (entry.index <= last) throw new CodecError(`row ${entry.index} is out of order`);
     last = entry.index;
   }
   if (last > toNatural(upTo)) throw new CodecError("a section has more rows than it says");
@@ -310,7 +316,7 @@ function toLogRow({ index, data }: Entry): LogRow {
     return { index, log: entry.kind === "create" ? index : entry.log, entry };
   } catch (cause) {
     if (!(cause instanceof CodecError)) throw cause;
-    throw new BackupError("newer", "It has entries of a newer version of Timberline: use that one.", {
+    throw new BackupError("newer", "It has entries from a newer version of Timberline. Upgrade to read it.", {
       cause,
     });
   }

@@ -1,13 +1,20 @@
+/**
+ * The contract between the leader, which schedules handlers, and the runner, which calls the user's function
+ * (decision 36). The runner has no storage: an invocation carries the records, and its result only takes
+ * effect once the leader commits it.
+ */
 import type { StoredBatch } from "../log/types.ts";
 import type { Output } from "./state.ts";
 
-/** What a leader must know of a handler in the Worker's code. `HandlerOptions` explains the fields. */
+/**
+ * What the leader needs to know about a handler in the Worker's code. See `HandlerOptions` for the fields.
+ */
 export interface Declaration {
   readonly name: string;
   readonly pattern: string;
   /** Whether the function takes one record or a list. */
   readonly form: "record" | "batch";
-  /** A time, ms since the epoch; 0: the earliest records. */
+  /** Where the handler starts. A number is a time in ms since the epoch, and 0 means the earliest record. */
   readonly from: number | "tail";
   readonly maxBatchSize: number;
   readonly maxConcurrency: number;
@@ -25,30 +32,30 @@ export interface Invocation {
   readonly batches: readonly StoredBatch[];
   /** How often the first record has failed so far. */
   readonly attempts: number;
-  /** False in a replay: what the records emit is dropped. */
+  /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
-  /** How many records that can never succeed the runner may skip. At the next one it stops. */
+  /** How many permanently failing records the runner may skip before it has to stop. */
   readonly skipsMax: number;
-  /** The key of the records' ids. */
+  /** The secret from which record ids are derived. */
   readonly secret: string;
 }
 
 export type InvocationResult =
   | Handled
-  /** No record has reached the handler: the runner is out of reach, or runs another version of the code. */
+  /** The handler got no record, because the runner is unreachable or runs another version of the code. */
   | { readonly kind: "unavailable"; readonly error: string }
-  /** The runner took the call, and never answered. A record may have crashed it. */
+  /** The runner accepted the call but never answered. A record may have crashed it. */
   | { readonly kind: "lost" };
 
-/** A runner may stop after any record, so that calls stay short. */
+/** How far the runner got. It may stop after any record, to keep calls short. */
 export interface Handled {
   readonly kind: "handled";
   /** The records before this one are done or skipped. */
   readonly next: number;
-  /** What the done records have emitted. Outputs for one log are in their order. */
+  /** What the completed records emitted. Outputs to the same log are in order. */
   readonly outputs: readonly Output[];
   readonly skipped: readonly { readonly seq: number; readonly error: string }[];
-  /** Why the record `next` has failed. Null: it was not tried. */
+  /** Why the record at `next` failed, or null if it wasn't attempted. */
   readonly failure: RecordFailure | null;
 }
 
@@ -61,12 +68,12 @@ export interface RecordFailure {
    * - `cluster`: the handler needed Timberline, which was unavailable.
    */
   readonly cause: "record" | "permanent" | "batch" | "cluster";
-  /** The delay that the error has asked for, ms. */
+  /** The retry delay that the error asked for, if any. */
   readonly delayMs: number | null;
 }
 
-/** A runner begins no further record after this time, ms. So a backlog holds up no other log for long. */
+/** A runner starts no new record after this long, so that one log's backlog can't hold up the others. */
 export const TIME_SLICE_MS = 250;
 
-/** How long a leader waits for an invocation, ms. The last record may begin at the end of the slice. */
+/** How long the leader waits for an invocation. Its last record may start at the very end of the slice. */
 export const invocationMs = ({ timeoutMs }: Declaration): number => TIME_SLICE_MS + timeoutMs + 5_000;

@@ -1,23 +1,28 @@
 /**
- * Whether a stream's path matches a pattern (Durable Streams §6.2): `*` is one segment, `**` zero or more,
- * and any other segment matches itself. After a mismatch only the last `**` takes one more segment, so no
- * pattern takes long.
+ * Whether a log's name matches a pattern (Durable Streams §6.2). `*` matches one segment, `**` matches zero
+ * or more, and any other segment matches itself.
+ *
+ * After a mismatch, only the most recent `**` is extended. That is sufficient, and it keeps a pattern with
+ * many wildcards from taking exponential time.
  */
 export function matchesGlob(pattern: string, path: string): boolean {
   const wanted = pattern.split("/");
   const segments = path.split("/");
-  let [position, skip, skippedTo] = [0, -1, 0];
+  let position = 0;
+  // The most recent `**` in the pattern, and where its match ends in the path.
+  let globstar = -1;
+  let globstarEnd = 0;
   for (let at = 0; at < segments.length; ) {
     if (wanted[position] === "**") {
-      skip = position++;
-      skippedTo = at;
+      globstar = position++;
+      globstarEnd = at;
     } else if (wanted[position] === "*" || wanted[position] === segments[at]) {
       position += 1;
       at += 1;
-    } else if (skip === -1) return false;
+    } else if (globstar === -1) return false;
     else {
-      position = skip + 1;
-      at = ++skippedTo;
+      position = globstar + 1;
+      at = ++globstarEnd;
     }
   }
   return wanted.slice(position).every((segment) => segment === "**");

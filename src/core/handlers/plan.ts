@@ -1,4 +1,10 @@
-/** What a handler does next in a log. These rules are pure: `node/handlers/turn.ts` carries them out. */
+/**
+ * Decides what a handler does next in one log. These rules are pure, and `node/handlers/turn.ts` carries them
+ * out.
+ *
+ * A handler only gets committed records, and gets them in order. If records that it should have handled were
+ * trimmed or have expired, the plan reports a gap instead of skipping them silently.
+ */
 import { isInForce } from "../log/metadata.ts";
 import { slotOfLog } from "../log/slot.ts";
 import { isIncomplete } from "../log/state.ts";
@@ -7,7 +13,7 @@ import type { Declaration } from "./invocation.ts";
 import { matchesGlob } from "./pattern.ts";
 import { blankCursor, type Control, type Cursor, type Delay, type Replay, type RetryState } from "./state.ts";
 
-/** A handler, and one log as far as it is committed. */
+/** A handler, and the committed part of one log that it reads. */
 export interface HandlerSource {
   readonly handler: Declaration;
   readonly control: Control;
@@ -18,11 +24,11 @@ export interface HandlerSource {
   readonly seek: (timestamp: number) => number;
 }
 
-/** Each step has the cursor that it starts from, which may not be stored yet. */
+/** What to do next. Each step carries the cursor that it starts from, which may not be stored yet. */
 export type PlannedStep = { readonly cursor: Cursor } & (
   | { readonly kind: "idle" }
   | { readonly kind: "store" }
-  /** Null: until an operator acts. */
+  /** A null delay means waiting until an operator acts. */
   | { readonly kind: "wait"; readonly delay: Delay | null }
   /** The records from the cursor's position up to `until` are gone. */
   | { readonly kind: "gap"; readonly until: number; readonly error: string }
@@ -33,7 +39,11 @@ export type PlannedStep = { readonly cursor: Cursor } & (
 export const handles = ({ pattern }: Declaration, log: string): boolean =>
   !log.startsWith("_") && matchesGlob(pattern, log);
 
-/** Objects get new code up to 30 seconds after the Worker. Appends in that time must not be skipped. */
+/**
+ * How far a new handler's creation is backdated. Durable Objects get new code up to 30 seconds after the
+ * Worker, so the new Worker may append records before the leader knows of the handler. A handler that starts
+ * at the tail must still get those.
+ */
 const DEPLOYMENT_MS = 60_000;
 
 export function firstControl({ from }: Declaration, secret: string, now: number): Control {
@@ -49,7 +59,7 @@ export function firstControl({ from }: Declaration, secret: string, now: number)
   };
 }
 
-/** The key of the ids of a log's records. */
+/** The secret from which the ids of a log's records are derived. */
 export function secretOf({ control, incarnation }: HandlerSource): string {
   const slot = slotOfLog(incarnation);
   return control.secrets.findLast(([first], at) => first <= slot || at === 0)?.[1] ?? "";
@@ -76,7 +86,7 @@ export function nextStep(stored: Cursor, source: HandlerSource, now: number): Pl
 
 function work(stored: Cursor, source: HandlerSource): PlannedStep {
   const { handler, incarnation, tail } = source;
-  // A restore writes the cursor of a log that may not be committed yet.
+  // During a restore, the cursor can refer to an incarnation whose creation isn't committed yet.
   const isReady = !isIncomplete(incarnation) && stored.log <= incarnation.id;
   if (!isReady || !handles(handler, incarnation.name)) return { kind: "idle", cursor: stored };
   const expired = expiredGap(stored, source);
@@ -100,7 +110,7 @@ function gap(cursor: Cursor, until: number, what: string): PlannedStep {
   return { kind: "gap", cursor, until, error };
 }
 
-/** The unhandled records that went with an expired incarnation. Null: there are none. */
+/** The gap for records that expired with their log before they were handled, or null if there are none. */
 function expiredGap(stored: Cursor, { incarnation, control }: HandlerSource): PlannedStep | null {
   const { expired } = incarnation.state;
   if (expired === undefined || stored.log > expired.log) return null;
@@ -113,18 +123,22 @@ function expiredGap(stored: Cursor, { incarnation, control }: HandlerSource): Pl
 
 const owedSince = ({ from, createdAt }: Control): number => from || createdAt;
 
-/** Whether the handler is owed all records of a log. Then it must show if some are trimmed already. */
+/**
+ * Whether the log is new enough that the handler should get all its records. If some are already trimmed,
+ * they are reported as a gap.
+ */
 const isOwedWhole = ({ incarnation, control }: HandlerSource): boolean =>
   incarnation.state.createdAt >= owedSince(control);
 
 /**
- * A log that is older than its handler begins at a record that is still there. Suppose that a record is
- * appended and trimmed before its turn. Only a stored position can show the loss.
+ * Whether the starting position must be stored right away. In a log that is older than its handler, the
+ * handler starts at a record that still exists. Suppose that a new record is then appended, and trimmed
+ * before it is handled. Without a stored position, the start would simply move along and hide the loss.
  */
 const needsFirstCursor = (stored: Cursor, source: HandlerSource): boolean =>
   stored.log !== source.incarnation.id && !isOwedWhole(source);
 
-/** The cursor for the log's present incarnation, after the replays that it has not applied yet. */
+/** The cursor for the log's current incarnation, with any pending replays applied. */
 export function positioned(stored: Cursor, source: HandlerSource): Cursor {
   const { incarnation, control } = source;
   const { id, state } = incarnation;
@@ -152,7 +166,7 @@ function replayed(cursor: Cursor, { at, emits }: Replay, position: number): Curs
   return { ...cursor, position, emitsFrom, singlyUntil: 0, lostCalls: 0, retry: null, replayedAt: at };
 }
 
-/** Where a replay begins. Of a fork, a handler gets only the fork's own records. */
+/** Where a replay begins. In a fork, a handler only gets the fork's own records, not the inherited ones. */
 export function positionOf(from: Replay["from"], { incarnation, tail, seek }: HandlerSource): number {
   const { start, earliest } = incarnation.state;
   const wanted = "seq" in from ? from.seq : from.timestamp && seek(from.timestamp);

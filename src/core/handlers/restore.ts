@@ -1,23 +1,30 @@
 /**
- * How a leader takes the state of handlers from a backup. The controls come first, and pause the handlers.
- * Each log gets its letters and cursors before it is whole. At the end the controls come again.
+ * How a leader restores the state of handlers from a backup.
+ *
+ * The controls are written first, with every handler paused, so that none runs on a half-restored cluster.
+ * Each log then gets its dead letters and cursors before it is marked complete. Finally the controls are
+ * written again, which resumes the handlers that were running.
  */
 import type { HandlerStep } from "../log/types.ts";
 import { toIndex } from "../raft/types.ts";
 import { type Control, type Cursor, decodeValue, encodeValue, keys, type Letter, letterId } from "./state.ts";
 
-/** Stands for the incarnations before a restored one. A shard's first entry never creates a log. */
+/** The id for all incarnations before a restored one. It is free, because entry 1 never creates a log. */
 export const EARLIER_INCARNATION = toIndex(1);
 
-/** The control for the beginning or the end of a restore. Its stamp makes a repeat change nothing. */
+/**
+ * The control to write at the beginning or the end of a restore. The end has the higher stamp, so a repeated
+ * beginning can't pause the handler again.
+ */
 export function controlAt(phase: "begin" | "end", control: Control): Control {
   if (phase === "begin") return { ...control, isPaused: true, changedAt: control.changedAt + 1 };
   return { ...control, changedAt: control.changedAt + 2 };
 }
 
-/** The control to store. Null: the present one stays. An operator's pause outlasts the restore. */
+/** The control to store, or null to keep the current one. An operator's pause outlasts the restore. */
 export function restoredControl(present: Control | undefined, given: Control): Control | null {
   if (present === undefined) return given;
+  // Equal secrets mean that the stored control has the same origin, so the stamps can be compared.
   if (String(present.secrets) === String(given.secrets))
     return present.changedAt < given.changedAt ? given : null;
   if (!present.isPaused) return given;
@@ -37,13 +44,14 @@ export function restoredEntry(
   }
   const given = decodeValue<Cursor>(step.value);
   const { log, replay, outbox, redrives } = given;
-  // The index is from another Raft log. No other outbox of this name has the index of its creation.
+  // The outbox's index refers to the old cluster's Raft log. Replace it with the index that created this
+  // incarnation, which no other outbox of this name can have.
   const restored = outbox && { ...outbox, index: id, decidedAt: step.hasTargets ? now : outbox.decidedAt };
   const cursor: Cursor = {
     ...given,
     log: step.isCurrent ? id : Math.min(log, EARLIER_INCARNATION),
     replay: replay && { ...replay, log: id },
-    // A deleted log of this name may still have work.
+    // A deleted log of the same name may still have outputs to deliver, or dead letters to retry.
     outbox: present.outbox ?? restored,
     redrives: present.redrives.length > 0 ? present.redrives : redrives,
   };

@@ -1,4 +1,10 @@
-/** What follows from an invocation or a delivery. Each rule returns the next cursor, with its outbox. */
+/**
+ * Turns the result of an invocation into the next cursor: progress, retries, dead letters and outputs.
+ *
+ * A handler may run more than once for a record, but only one run's outputs are kept. They are stored in the
+ * cursor's outbox, in the same entry as the new position. They are then appended with a producer id, so a new
+ * leader can deliver the outbox again without creating duplicates.
+ */
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import type { Outcome } from "../log/outcome.ts";
@@ -21,9 +27,9 @@ import {
 
 /** A source, and what the leader knows when a result arrives. */
 export interface ResultContext extends HandlerSource {
-  /** Ms since the epoch. */
+  /** The leader's clock, in ms since the epoch. */
   readonly now: number;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   /** The end of the Raft log. */
   readonly lastIndex: number;
@@ -46,7 +52,7 @@ export function failedAgain(before: RetryState | null, error: string, context: R
   return { error, since, at: now, failures: failures + 1, attempts, backoff, resumedAt: control.resumedAt };
 }
 
-/** A failure that counts against no record. */
+/** Backs off after a failure that isn't the record's fault, without using up one of its attempts. */
 export function postponed(cursor: Cursor, error: string, context: ResultContext): Cursor {
   return { ...cursor, retry: failedAgain(cursor.retry, error, context) };
 }
@@ -74,8 +80,9 @@ function afterFailure(
   context: ResultContext,
 ): Cursor {
   const failed = failedAgain(cursor.retry, error, context);
-  // A missing `Retry-After` easily becomes 0, which would use up all retries at once. A batch fails only
-  // once.
+  // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
+  // That would use up all retries at once, so `retryDelayMs` is the minimum. A failed batch needs no minimum,
+  // because it uses up no attempt.
   const ms =
     delayMs === null || cause === "batch" ? delayMs : Math.max(delayMs, context.handler.retryDelayMs);
   const backoff = ms === null ? failed.backoff : { until: context.now + ms, ms };
@@ -87,9 +94,12 @@ function afterFailure(
   return mayRetry ? { ...cursor, retry: counted } : giveUp(cursor, counted, cursor.position + 1, context);
 }
 
-/** Goes on to `next`, unless the log must stop or wait. If it goes on, the caller writes the letter. */
+/**
+ * Gives up on the records before `next` and moves past them, in which case the caller writes the dead letter.
+ * The cursor stays where it is if the handler stops on failure, or has too many open dead letters.
+ */
 function giveUp(cursor: Cursor, retry: RetryState, next: number, context: ResultContext): Cursor {
-  // An expired log can't be replayed, so nothing could ever move it on from a stop.
+  // Never stop in an expired log. It can't be replayed, so no operator could get the handler moving again.
   const isOver = cursor.log === context.incarnation.state.expired?.log;
   if (context.handler.onFailure === "stop" && !isOver)
     return { ...cursor, retry: { ...retry, backoff: null } };
@@ -98,7 +108,7 @@ function giveUp(cursor: Cursor, retry: RetryState, next: number, context: Result
   return { ...cursor, retry: { ...retry, error } };
 }
 
-/** Records that are gone get one letter for the whole gap. */
+/** Handles records that were trimmed or have expired. The whole gap gets a single dead letter. */
 export function afterGap(before: Cursor, until: number, error: string, context: ResultContext): Cursor {
   const cursor = giveUp(before, failedAgain(before.retry, error, context), until, context);
   if (cursor.position < until) return cursor;
@@ -116,11 +126,14 @@ export function afterGap(before: Cursor, until: number, error: string, context: 
   return { ...cursor, outbox: outboxOf([], [opening(letter)], context) };
 }
 
-/** One deployment can lose two calls: one with the runner, one with the leader. More make a log suspect. */
+/**
+ * After this many lost calls in a row, records are sent one at a time, to find the one that crashes the
+ * runner. Two lost calls are normal in a deployment, which restarts both the runner and the leader.
+ */
 const LOST_CALLS_SUSPECT = 3;
-/** From this many on, each lost call counts against the one record that it carried. */
+/** After this many lost calls in a row, each counts as a failed attempt of the record that it carried. */
 export const LOST_CALLS_MAX = 5;
-export const CRASHED = "The handler was reset during each call, maybe for lack of memory or processor time.";
+export const CRASHED = "The handler was reset during each call. It may have run out of memory or CPU time.";
 
 /**
  * Suppose that a record of another log crashes the isolate. This log's calls are lost with it, until jitter
@@ -128,7 +141,7 @@ export const CRASHED = "The handler was reset during each call, maybe for lack o
  */
 const CRASH_RETRIES_MIN = 10;
 
-/** The last invocation may have been lost. `invocation` is the one that would repeat it. */
+/** Counts an invocation that may have been lost. `invocation` is the one that would repeat it. */
 export function afterLostCall(before: Cursor, invocation: Invocation, context: ResultContext): Cursor {
   const lostCalls = before.lostCalls + 1;
   if (lostCalls < LOST_CALLS_SUSPECT) return { ...before, lostCalls };
@@ -142,8 +155,8 @@ export function afterLostCall(before: Cursor, invocation: Invocation, context: R
 }
 
 /**
- * The retry of a letter is over. If it has succeeded, the letter is closed in the same entry that decides
- * its outputs. Otherwise it stays open, with the new error.
+ * Handles the result of a redrive, which is an operator's retry of a dead letter. On success, the same outbox
+ * holds the outputs and closes the letter. Otherwise the letter stays open, with the new error.
  */
 export function afterRedrive(
   before: Cursor,
@@ -173,13 +186,16 @@ function letterOf(invocation: Invocation, seq: number, error: string, failedAt: 
   return { log, seq, count: 1, timestamp: batch.timestamp, record, error, attempts, failedAt, emits };
 }
 
-/** More than the outputs of any invocation. */
+/** The producer epochs reserved for each outbox. No invocation has this many outputs. */
 const EPOCHS_PER_OUTBOX = 1_024;
 
 /**
- * Each output is an epoch of its own, of a producer that stands for the handler and the source log. No client
- * can name that producer, because its id has spaces. Epochs come from the Raft index, which grows through
- * elections and splits. A restored log begins at a lower index, so it gets another producer.
+ * Builds an outbox, or returns null if there is nothing to deliver.
+ *
+ * Outputs are appended by a producer that stands for the handler and the source log. Its id contains spaces,
+ * so no client can use it. Each output is batch 0 of a new epoch, which avoids keeping a counter for every
+ * target. Epochs are derived from the Raft index, which keeps growing across elections and splits. After a
+ * restore the index can be lower, so a restored log gets a different producer id.
  */
 function outboxOf(outputs: readonly Output[], letters: Outbox["letters"], context: ResultContext) {
   if (outputs.length === 0 && letters.length === 0) return null;
@@ -195,7 +211,7 @@ function outboxOf(outputs: readonly Output[], letters: Outbox["letters"], contex
   } satisfies Outbox;
 }
 
-/** The append that delivers an output. Later outputs may have other forms, so a new log gets no type. */
+/** The append that delivers an output. A log that it creates is untyped, as later outputs may not be JSON. */
 export function appendOf({ producer: id }: Outbox, output: Outbox["outputs"][number]): AppendCommand {
   return appendCommand(output.log, output, {
     producer: { id, epoch: output.epoch, seq: 0 },
@@ -205,8 +221,9 @@ export function appendOf({ producer: id }: Outbox, output: Outbox["outputs"][num
 }
 
 /**
- * Why an output is not in its log; null: it is. Outputs go to a log one at a time. So a newer epoch proves
- * that this one was stored before it.
+ * Why an output didn't reach its log, or null if it did. Two refusals count as delivered. `batch-trimmed`
+ * means that the output was stored earlier. So does a stale epoch, because the next output to a log is only
+ * sent once the previous one is stored.
  */
 export function whyUndelivered(outcome: Outcome): string | null {
   if (outcome.kind !== "refused") return null;
@@ -215,8 +232,9 @@ export function whyUndelivered(outcome: Outcome): string | null {
 }
 
 /**
- * Whether sending an outbox again could store it twice. Suppose that it was delivered, its shard was down for
- * a week before it could note that, and the target has trimmed the records and forgotten their producer.
+ * Whether delivering an outbox again could store it twice. Suppose that it was delivered, but its shard went
+ * down for a week before recording that. By then the target may have trimmed the records and forgotten their
+ * producer. The check leaves a margin of one day.
  */
 export const mayBeForgotten = ({ decidedAt }: Outbox, now: number): boolean =>
   now - decidedAt > PRODUCER_MEMORY_MS * (6 / 7);

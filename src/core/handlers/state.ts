@@ -1,7 +1,10 @@
 /**
- * What a shard stores about its handlers (decision 36). All of it is metadata of the system log
- * `HANDLERS_LOG`, so it outlives the logs that it is about. A split copies all of it, and each half ignores
- * what belongs to the other. Times are ms since the epoch.
+ * What a shard stores about its handlers (decision 36). Each handler has one `Control` and one `Checkpoint`,
+ * a `Cursor` for each log, and a `Letter` for each open dead letter.
+ *
+ * All of it is metadata of `HANDLERS_LOG`, so it outlives the logs that it describes. A split copies
+ * everything, and each half ignores what belongs to the other. Times are in ms since the epoch. A *stamp* is
+ * an increasing number that orders the changes that operators make.
  */
 import { pack, unpack } from "../log/packed.ts";
 import type { Batch } from "../log/types.ts";
@@ -9,28 +12,28 @@ import type { Batch } from "../log/types.ts";
 /** The form of a handler's name. */
 export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
 
-/** What holds for all logs of a handler. Operators change it, in each shard. */
+/** The state that applies to all logs of a handler. Each shard has its own copy, which operators change. */
 export interface Control {
-  /** The handler is owed all records of a log that was created since then. */
+  /** The handler should get every record of the logs that were created since this time. */
   readonly createdAt: number;
-  /** A log without a cursor begins at this time; 0: at its earliest record. */
+  /** The time at which the handler starts in a log without a cursor. 0 means the earliest record. */
   readonly from: number;
   /**
-   * The keys of record ids, each with its first slot, in order. A shard makes one key. A restore brings
-   * those of all shards together, so that ids stay the same.
+   * The secrets from which record ids are derived, ordered by the first slot that each applies to. A shard
+   * generates just one. A restore merges those of all shards, so that records keep their ids.
    */
   readonly secrets: readonly (readonly [slot: number, secret: string])[];
   readonly isPaused: boolean;
   /** The last replay of all logs. Each cursor applies it once, at its next turn. */
   readonly replay: Replay | null;
-  /** The stamp of the last resume. It ends the retry states that are older. */
+  /** The stamp of the last resume, which cancels all earlier retry states. */
   readonly resumedAt: number;
   /** The stamp of the last change. Stamps only grow, so a late request can't undo a newer one. */
   readonly changedAt: number;
 }
 
 export interface Replay {
-  /** Its stamp: see `Control.changedAt`. */
+  /** The stamp of the request for this replay. */
   readonly at: number;
   /** The timestamp 0 means the earliest record. */
   readonly from: { readonly timestamp: number } | { readonly seq: number };
@@ -38,25 +41,27 @@ export interface Replay {
   readonly emits: boolean;
 }
 
-/** How far a handler is in one log. The incarnations of a name share one cursor, and so one order. */
+/**
+ * A handler's progress in one log. All incarnations of a name share a cursor, so they are handled in order.
+ */
 export interface Cursor {
-  /** The incarnation that the positions are for; 0: none yet. */
+  /** The incarnation that the positions refer to, or 0 if there is none yet. */
   readonly log: number;
   /** The next record for the handler. */
   readonly position: number;
-  /** The records before this one come in a replay, so what they emit is dropped. */
+  /** The records before this one are being replayed, and their outputs are dropped. */
   readonly emitsFrom: number;
-  /** A batch that ended here has failed as a whole. So the records before this one come one at a time. */
+  /** The end of a batch that failed. Records before it are sent one at a time, to find the bad one. */
   readonly singlyUntil: number;
-  /** How many invocations in a row may have been lost, with their runner or their leader. */
+  /** How many invocations in a row may have been lost because the runner or the leader went away. */
   readonly lostCalls: number;
   /** Null unless the record at `position` is failing. */
   readonly retry: RetryState | null;
   /** The stamp of the last replay that was applied. */
   readonly replayedAt: number;
-  /** Null once it is known to be delivered. */
+  /** What still has to be delivered. Null once the delivery is confirmed. */
   readonly outbox: Outbox | null;
-  /** A replay of this log alone that is still to be applied, with the incarnation that it is for. */
+  /** A pending replay of just this log, with the incarnation that it was requested for. */
   readonly replay: (Replay & { readonly log: number }) | null;
   /** The dead letters that are still to be retried, as ranges of their ids. */
   readonly redrives: readonly { readonly after: string; readonly last: string }[];
@@ -80,11 +85,11 @@ export interface RetryState {
   /** When the first and the last failure happened. */
   readonly since: number;
   readonly at: number;
-  /** All failures in a row. */
+  /** The number of consecutive failures, which determines the backoff. */
   readonly failures: number;
-  /** Those that count against the record. A failure of Timberline itself does not. */
+  /** How many of them count towards `maxRetries`. A failure of Timberline itself does not. */
   readonly attempts: number;
-  /** Null: the log has stopped, and waits for an operator. */
+  /** Null if the handler has stopped in this log, and waits for an operator. */
   readonly backoff: Delay | null;
   /** `Control.resumedAt` at the time of the failure. */
   readonly resumedAt: number;
@@ -97,11 +102,11 @@ export interface Delay {
 }
 
 /**
- * What an invocation has decided (a transactional outbox). It is in the same entry as the new position.
- * Delivering it twice changes nothing, and the log gets no further invocation until all of it is delivered.
+ * The effects of an invocation, stored in the same entry as the new position (a transactional outbox).
+ * Delivery is idempotent, and the log gets no further invocation until it is complete.
  */
 export interface Outbox {
-  /** The end of the Raft log when it was decided. It grows from each outbox of a log to the next. */
+  /** The end of the Raft log when the outbox was created. Each outbox of a log has a higher index. */
   readonly index: number;
   readonly decidedAt: number;
   readonly producer: string;
@@ -115,36 +120,39 @@ export interface Outbox {
 /** Emitted records for one log. */
 export interface Output extends Batch {
   readonly log: string;
-  /** Whether all of them are JSON values. */
+  /** Whether all the records are JSON values. */
   readonly isJson: boolean;
 }
 
-/** An open dead letter: a record that the handler has given up, or records that it never got. */
+/** An open dead letter: a record that the handler gave up on, or a range of records that it never got. */
 export interface Letter {
   readonly log: string;
   readonly seq: number;
   /** More than 1 only for records that were trimmed or have expired. */
   readonly count: number;
-  /** The record's timestamp. Null: the handler never got the records. */
+  /** The record's timestamp, or null if the handler never got the records. */
   readonly timestamp: number | null;
-  /** A copy of the record, as a batch. Null: it is too large, and a retry reads it from its log. */
+  /** A copy of the record, as a batch. Null if it is too large, in which case a retry reads the log. */
   readonly record: Uint8Array | null;
   readonly error: string;
   readonly attempts: number;
   readonly failedAt: number;
-  /** False if the record failed in a replay, so that its outputs exist already. */
+  /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
   readonly emits: boolean;
 }
 
 /**
- * Where a leader must look for a handler's work: in the `pending` logs, and in each log that has a row after
- * `index`. So a new leader never reads idle logs. An older checkpoint is right too, and only costs time.
+ * Where a new leader must look for a handler's work: in the `pending` logs, and in each log that has a row
+ * after `index`. This saves it from reading idle logs. An outdated checkpoint is still correct, just slower.
  */
 export interface Checkpoint {
-  /** It holds only for the same pattern and the same replay: see `scopeOf`. */
+  /** The pattern, start and replay that the checkpoint is valid for: see `scopeOf`. */
   readonly scope: string;
   readonly index: number;
-  /** Up to this index any log may have work. Each log has a row with its state, so batches are skipped. */
+  /**
+   * Up to this index, any log may have work. Every log has a row with its state, so the scan can skip the
+   * rows of batches.
+   */
   readonly rescanUntil: number;
   readonly pending: readonly string[];
 }
@@ -152,7 +160,7 @@ export interface Checkpoint {
 export const scopeOf = (pattern: string, { from, replay }: Control): string =>
   `${pattern} ${from} ${replay?.at ?? 0}`;
 
-/** The keys in `HANDLERS_LOG`. No name has a space, so a key with an empty last part is a prefix. */
+/** The keys in `HANDLERS_LOG`. Names contain no spaces, so an empty last part gives a prefix to scan. */
 export const keys = {
   control: (handler: string) => `control ${handler}`,
   checkpoint: (handler: string) => `checkpoint ${handler}`,
@@ -162,24 +170,24 @@ export const keys = {
   due: "due",
 } as const;
 
-/** The beginning of the ids of a log's letters, or of one record's. Ids sort by log and position. */
+/** The id prefix of the dead letters of a log, or of one record. Ids sort by log and position. */
 export const letterPrefix = (log: string, seq?: number): string =>
   seq === undefined ? `${log} ` : `${log} ${String(seq).padStart(16, "0")} `;
 
-/** A fork with the name of a deleted log may use its positions again, so an id has the timestamp too. */
+/** An id includes the timestamp, because a fork that reuses a deleted log's name can repeat its positions. */
 export const letterId = ({ log, seq, timestamp }: Letter): string =>
   `${letterPrefix(log, seq)}${timestamp ?? 0}`;
 
 export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
 
-/** The most open letters of a handler in one shard. Beyond that, a log waits at its bad record. */
+/** The limit on a handler's open dead letters per shard. Once it is reached, logs wait at failing records. */
 export const LETTERS_MAX = 10_000;
 
-/** A letter has a copy of its record if that takes at most this many bytes. */
+/** A dead letter includes a copy of its record up to this size. */
 export const LETTER_COPY_BYTES_MAX = 8_192;
 
 /** Values are stored as maps, so that a later version can add a field. */
 export const encodeValue = (value: object): Uint8Array => pack([value]);
 
-/** Decodes what `encodeValue` gave. Throws `CodecError`. */
+/** The inverse of `encodeValue`. Throws `CodecError`. */
 export const decodeValue = <T>(bytes: Uint8Array): T => unpack(bytes)[0] as T;

@@ -1,3 +1,10 @@
+/**
+ * The rules for moving old records to the archive in R2 (decision 15). `node/archive/` carries them out.
+ *
+ * A segment is a run of whole batches, stored as one object. The leader uploads the object first, and then
+ * proposes an entry that refers to it. The segment only becomes part of the log when that entry is committed.
+ * So a crash can leave an unused object behind, but never an entry whose object wasn't written.
+ */
 import { crc32c } from "../raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../raft/types.ts";
 import { entryBase, type Subject } from "./decision.ts";
@@ -15,14 +22,14 @@ import {
 } from "./view.ts";
 
 /**
- * The batches of a log's next segment: the oldest `segmentBytes`, or a little less, once the archive rule
- * lets all of them move. `byDefault` applies if the log has no rule of its own. Null: not enough batches can
- * move. The newest batch never moves.
+ * Chooses the records for a log's next segment: the oldest `segmentBytes`, or a little less. Returns null
+ * until the archive rule allows all of them to move. `byDefault` applies if the log has no rule of its own.
+ * The newest batch is never archived.
  */
 export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentBytes: number): Span | null {
   const { incarnation, tail, view, now } = subject;
   const { id: log, state } = incarnation;
-  // Most logs are small.
+  // Most logs are smaller than one segment, and need no lookup.
   if (tail.bytes - state.trimmedBytes < segmentBytes) return null;
   const { afterBytes, afterAgeMs } = isRule(state.archive) ? state.archive : byDefault;
   const first = view.batchAt(log, nextToArchive(incarnation, view));
@@ -39,8 +46,8 @@ export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentByt
 }
 
 /**
- * Where a log's next segment begins: at the first batch that is in no segment and can still be read, also
- * through forks. Never goes back.
+ * Where a log's next segment begins: at the first unarchived batch that the log or one of its forks can still
+ * read. This position never moves back.
  */
 function nextToArchive({ id, state }: Incarnation, view: LogView): number {
   const first = Math.max(state.archived, firstNeeded(id, view));
@@ -48,8 +55,10 @@ function nextToArchive({ id, state }: Incarnation, view: LogView): number {
 }
 
 /**
- * The entry that makes a segment a part of its log. Null: the log is over, or the segment does not continue
- * the log's other segments. Then the segment must not be used. `view` has all entries of the leader.
+ * The entry that adds an uploaded segment to its log. `view` must include the leader's uncommitted entries.
+ *
+ * The log may have been deleted or trimmed during the upload, or may have expired. If the segment no longer
+ * fits, the result is null and the segment must not be used.
  */
 export function archival(log: LogId, segment: Segment, view: LogView, now: number): ArchiveEntry | null {
   const incarnation = presentIncarnation(log, view);
@@ -64,17 +73,15 @@ export function archival(log: LogId, segment: Segment, view: LogView, now: numbe
 }
 
 /**
- * Whether no committed entry needs an object of the archive, and none ever will. `view` is as of a committed
- * entry. The answer stays true whatever is committed later, so even a deposed leader may remove such an
- * object:
- * - A record that no reader can ask for will never be asked for again.
- * - An object's name has the term of its segment's entry. No entry of an older term can commit after the
- *   entry at `index`.
- * - No new segment begins before `nextToArchive`, which never goes back.
+ * Whether an object in the archive is unused and always will be. `view` is as of the committed entry at
+ * `index`. No later commit can change a positive answer, so even a deposed leader may delete the object:
+ * - A record that can no longer be read never becomes readable again.
+ * - An object's name contains the term of its entry, and no entry of an older term can follow `index`.
+ * - No new segment begins before `nextToArchive`, which never moves back.
  *
- * An object of a newer term is left alone: its entry may still come. All shards of a cluster share their
- * archive, so an object outside of the shard's `slots` is left alone too. A shard that splits off after
- * `index` has only newer terms. For `known`, see `firstNeeded`.
+ * An object of a newer term is kept, because a new leader may be about to propose its entry. All shards share
+ * the archive, so an object outside this shard's `slots` is kept too. A shard that splits off after `index`
+ * only has newer terms. `known` is the cache of `firstNeeded`.
  */
 export function isObsolete(
   name: string,
@@ -112,8 +119,9 @@ export const folderOfSlot = (slot: number): string => `${slot.toString(16).padSt
 export const folderOf = (slot: number, log: LogId): string => `${folderOfSlot(slot)}${padded(log)}/`;
 
 /**
- * The name of a segment's object. It changes with the records, the term and the contents. So two leaders
- * never write the same object, and only the object whose entry is committed counts.
+ * The name of a segment's object, which includes its range, its term and a checksum. Suppose that a deposed
+ * leader's upload finishes after its successor has archived the same records. The names differ, so the late
+ * upload can't overwrite the object that is in use.
  */
 export function nameOf(log: LogId, { slot, term, from, until, blocks }: Segment): string {
   const numbers = new Float64Array(blocks.flatMap(({ length, checksum }) => [length, checksum]));
@@ -121,7 +129,7 @@ export function nameOf(log: LogId, { slot, term, from, until, blocks }: Segment)
   return `${folderOf(slot, log)}${padded(from)}-${padded(until)}-${term}-${contents.toString(16)}`;
 }
 
-/** Reads a name that `nameOf` made. Null for any other name. */
+/** The inverse of `nameOf`. Returns null for any other name. */
 export function parseName(name: string): SegmentName | null {
   const found = /^[0-9a-f]{4}\/(\d{16})\/(\d{16})-(\d{16})-(\d+)-[0-9a-f]+$/.exec(name);
   if (found === null) return null;

@@ -1,9 +1,10 @@
+/** Byte buffers for the hot path. This code runs for every record, so it avoids allocating objects. */
 const utf8 = new TextEncoder();
 
 /** Up to this many bytes, a loop copies faster than a call. */
 const LOOP_BYTES_MAX = 12;
 
-/** The same for a part of an array, in a loop over words. There a call needs a new object for the part. */
+/** Up to this many bytes, a loop over words copies a range faster than `set`, which needs a subarray. */
 const WORD_LOOP_BYTES_MAX = 256;
 
 /** A view on the same memory. */
@@ -16,25 +17,22 @@ const PADDING = 0x3d;
 const samples: object[] = [];
 
 /**
- * Keeps an object of a class whose methods run for each record. If a full garbage collection finds no object
- * of a class, V8 forgets their shape, and drops all code that it has optimized for it. Large batches cause
- * such a collection several times a second.
+ * Keeps one instance of a hot class alive. If a full garbage collection finds no instance of a class, V8
+ * forgets its hidden class and discards all code that was optimized for it. Large batches trigger such a
+ * collection several times a second.
  */
 export function keepShape(sample: object): void {
   samples.push(sample);
 }
 
-/** Puts bytes together in one buffer, which grows when it must. */
+/** Writes bytes into a single buffer, which grows as needed. */
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
   #length = 0;
-  /**
-   * The array from which a part was copied last, with views on it and on the buffer. Most parts come from the
-   * same array.
-   */
+  /** Cached views on the last source array and on the buffer. Most copies come from the same array. */
   #copying: { readonly source: Uint8Array; readonly from: DataView; readonly to: DataView } | null = null;
 
-  /** `expected`: about how many bytes there will be. */
+  /** `expected` is an estimate of the final size in bytes. */
   constructor(expected: number) {
     this.#bytes = new Uint8Array(expected);
   }
@@ -44,7 +42,7 @@ export class ByteWriter {
     this.#take(size);
   }
 
-  /** Writes the last `size` bytes of a number, the highest first. */
+  /** Writes the lowest `size` bytes of a number, in big-endian order. */
   number(value: number, size: 1 | 2 | 4): void {
     const at = this.#take(size);
     for (let i = 1; i <= size; i += 1) this.#bytes[at + size - i] = value >>> (8 * (i - 1));
@@ -71,7 +69,7 @@ export class ByteWriter {
     to.setInt32(at + last, from.getInt32(start + last, true), true);
   }
 
-  /** Writes a text in UTF-8. */
+  /** Writes a string as UTF-8. */
   text(text: string): void {
     this.bytes(utf8.encode(text));
   }
@@ -93,7 +91,7 @@ export class ByteWriter {
     if (rest > 0) this.#bytes.fill(PADDING, at - 3 + rest, at);
   }
 
-  /** Writes a number, 0 or more, in decimal digits. */
+  /** Writes a non-negative integer in decimal digits. */
   decimal(value: number): void {
     let digits = 1;
     for (let bound = 10; value >= bound; bound *= 10) digits += 1;
@@ -140,7 +138,7 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
   return whole;
 }
 
-/** Orders texts by their UTF-8 bytes, as SQLite does. JavaScript compares UTF-16 units. */
+/** Orders strings by their UTF-8 bytes, as SQLite does. JavaScript's own order is by UTF-16 code units. */
 export function compareUtf8(a: string, b: string): number {
   const left = utf8.encode(a);
   const right = utf8.encode(b);

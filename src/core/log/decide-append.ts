@@ -1,3 +1,11 @@
+/**
+ * The rules for appending to a log, and for trimming, closing, fencing and renewing it. Group commit is at
+ * the end of the file.
+ *
+ * A batch is stored as a whole or not at all, and its records get consecutive sequence numbers. A producer
+ * numbers its batches, so that a retry is recognized and not stored again. The log only forgets a batch once
+ * it is both trimmed and older than `PRODUCER_MEMORY_MS`.
+ */
 import type { Index, Term } from "../raft/types.ts";
 import { compareUtf8 } from "./bytes.ts";
 import {
@@ -38,15 +46,15 @@ export function decideAppend(command: AppendCommand, subject: Subject): Decision
   const { producer } = command;
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
+  // Look for a retry before checking the conditions. If the first attempt succeeded and its answer was lost,
+  // it has moved the tail, and the retry would fail its own `expectedSeq`.
   const verdict = producer && checkProducer(producer, subject);
   if (verdict !== null) return answer(verdict);
   const unmet = unmetCondition(command, subject);
   return unmet === null ? proposeAppend(command, subject) : refuse(unmet);
 }
 
-/**
- * Creates a log and stores its first batch, in one entry. For when an append may do that, see `autoCreates`.
- */
+/** Creates a log and stores its first batch, in one entry. `autoCreates` says when an append may do that. */
 export function decideFirstAppend(command: AppendCommand, now: number, scope: Scope): Decision {
   const tooLarge = batchRefusal(command);
   if (tooLarge !== null) return refuse(tooLarge);
@@ -79,7 +87,7 @@ function unmetCondition(
   const { expectedSeq, fencingToken: token, writerSeq, contentType } = command;
   const { fencingToken } = state;
   if (state.closed) return { reason: "log-closed", tail };
-  if (!takes(state.contentType, contentType))
+  if (!acceptsType(state.contentType, contentType))
     return { reason: "content-type-mismatch", contentType: state.contentType };
   if (writerSeq !== null && state.writerSeq !== null && compareUtf8(writerSeq, state.writerSeq) <= 0)
     return { reason: "writer-sequence-regression", writerSeq: state.writerSeq };
@@ -89,11 +97,11 @@ function unmetCondition(
 }
 
 /** A log of JSON accepts only JSON. An append without a media type may go to any other log. */
-function takes(logType: string | null, type: string | null): boolean {
+function acceptsType(logType: string | null, type: string | null): boolean {
   return logType === null || logType === type || (type === null && logType !== JSON_TYPE);
 }
 
-/** Most appends change only the end of the log: their entry holds only the batch. */
+/** Most appends leave the log's state unchanged, so their entry only needs to hold the batch. */
 function proposeAppend(command: AppendCommand, subject: Subject): Decision {
   const { count, records, producer, writerSeq, closes } = command;
   const change: Partial<LogState> = {
@@ -131,11 +139,12 @@ function appended(
 }
 
 /**
- * The outcome of a producer's batch that is already in the log, or out of order. Null: it is the next batch.
+ * Checks a producer's sequence number. Returns null for the expected next batch, and otherwise the outcome
+ * for a duplicate or out-of-order one.
  *
- * Within an epoch a producer's batches count from 0 without a gap. A new epoch ends all earlier ones. A gap
- * in a closed log is refused as closed, because the missing batches can't come any more (Durable Streams
- * §5.2.1).
+ * Within an epoch, batches are numbered from 0 without gaps. A new epoch fences off all earlier ones. A gap
+ * in a closed log is refused as `log-closed`, because the missing batches can no longer arrive (Durable
+ * Streams §5.2.1).
  */
 function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const { view } = subject;
@@ -162,8 +171,9 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
 }
 
 /**
- * A producer's last batch that is not forgotten. A producer that has begun again has it after a forgotten one
- * with a higher tuple.
+ * The last batch of a producer that the log still remembers. Suppose that batch 9 was forgotten but still has
+ * its row, and the producer has started over at 0. The lookup finds 9 first, so it has to continue among the
+ * later entries.
  */
 function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
   const { incarnation, view } = subject;
@@ -173,10 +183,12 @@ function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | nu
 }
 
 /**
- * Whether a producer's next batch may be a late attempt from before the log forgot that producer. If the
- * producer has begun again at 0 in the same epoch, such an attempt fits the new numbers. It would be stored
- * twice, and the new batch with its number would be lost. So the log must have known the producer when the
- * request began.
+ * Whether a batch may be a delayed attempt from before the log forgot its producer.
+ *
+ * Suppose that a copy of batch 1 is delayed, the log forgets the producer, and the producer starts over at 0
+ * in the same epoch. The old batch 1 now looks like the next one. It would be stored a second time, and the
+ * new batch 1 would be dropped as a duplicate. So the log must remember a batch of this producer from before
+ * the request began.
  */
 export function predatesProducer(
   command: AppendCommand | CloseCommand,
@@ -188,7 +200,7 @@ export function predatesProducer(
   if (producer === null || producer.seq === 0 || !mayHaveForgotten(subject)) return false;
   if (command.kind === "append" && command.followsFirstBatch) return false;
   const lastAt = remembered(producer, subject)?.timestamp ?? 0;
-  // The clock of an earlier leader may have been ahead.
+  // A timestamp in the future comes from an earlier leader whose clock was ahead, and proves nothing.
   if (lastAt <= beganAt || lastAt > now) return false;
   let known = view.batchStoredBy(incarnation.id, producer.id, beganAt);
   while (known !== null && isForgotten(known, subject))
@@ -197,7 +209,8 @@ export function predatesProducer(
 }
 
 /**
- * Whether a deleted log of this name had records, or the log is old enough to have forgotten a trimmed batch.
+ * Whether any producer can have been forgotten: either an earlier log of this name had records, or this log
+ * has been trimmed and is old enough.
  */
 function mayHaveForgotten({ incarnation, now }: Subject): boolean {
   const { beyond, start, earliest, createdAt } = incarnation.state;
@@ -205,8 +218,8 @@ function mayHaveForgotten({ incarnation, now }: Subject): boolean {
 }
 
 /**
- * Whether a batch is trimmed, and older than the log's memory. Its row can't tell: each node removes it at
- * another time, or never.
+ * Whether a batch is trimmed and older than `PRODUCER_MEMORY_MS`. This must not depend on whether its row
+ * still exists. Nodes remove rows at different times, so the answer would change with the leader.
  */
 const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
   start + count <= subject.incarnation.state.earliest &&
@@ -227,8 +240,9 @@ export function decideTrim({ before }: TrimCommand, subject: Subject): Decision 
 }
 
 /**
- * Whether the row of a forgotten producer is left. Only a trim removes it, so a trim of no records is written
- * too. Otherwise a tenant whose quota is full of such rows could never append again.
+ * Whether the log still has the row of a forgotten producer. Only a trim removes such rows, so in that case
+ * even a trim that drops no records is written. Otherwise a tenant whose quota is filled by such rows could
+ * never append again.
  */
 export function keepsForgotten(subject: Subject): boolean {
   const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.incarnation.id) : null;
@@ -255,8 +269,8 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
 const retry = (subject: Subject): Decision => answer({ ...altered(subject, {}), duplicate: true });
 
 /**
- * A writer that takes over needs the position at which its token took effect, so each attempt gets the answer
- * of the first.
+ * Sets the fencing token. Repeating a fence returns the answer of the first attempt. A writer that takes over
+ * needs the position at which its token took effect, and the tail may have moved by the time it retries.
  */
 export function decideFence({ token, expected }: FenceCommand, subject: Subject): Decision {
   const { fencingToken, fencedAt, earliest, closed } = subject.incarnation.state;
@@ -284,12 +298,12 @@ function altered({ incarnation, tail }: Subject, change: Partial<LogState>): Alt
   return { kind: "altered", tail: tail.seq, state: { ...incarnation.state, ...change }, duplicate: false };
 }
 
-/** The most bytes of a coalesced append. It stays small, because a reader gets whole batches. */
+/** The size limit of a coalesced append. It is small because readers always get whole batches. */
 const COALESCED_BYTES_MAX = 65_536;
 
 /**
- * The options that keep an append from being coalesced with others. They include every new option, unless it
- * is excluded here.
+ * The options that prevent an append from being coalesced. The list is derived from `plainAppend`, so that a
+ * newly added option is safe by default.
  */
 const conditions = (Object.keys(plainAppend) as (keyof typeof plainAppend)[]).filter(
   (key) => key !== "contentType",
@@ -302,26 +316,28 @@ export const canCoalesce = (command: AppendCommand): boolean =>
   conditions.every((key) => command[key] === plainAppend[key]);
 
 /** Anything that carries an append command. */
-interface OfAppend {
+interface WithAppend {
   readonly command: AppendCommand;
 }
 
 /** Appends that share an entry, in their order. */
-type Group<T extends OfAppend> = readonly [T, ...T[]];
+type Group<T extends WithAppend> = readonly [T, ...T[]];
 
 /**
  * Group commit: divides appends that can be coalesced into groups, each of which fits into one entry. Within
  * a log they keep their order.
  */
-export function groupsOf<T extends OfAppend>(appends: readonly T[]): readonly Group<T>[] {
+export function groupsOf<T extends WithAppend>(appends: readonly T[]): readonly Group<T>[] {
   const groups: [T, ...T[]][] = [];
   const newest = new Map<string, { readonly group: T[]; count: number; bytes: number }>();
   for (const append of appends) {
     const { name, contentType, count, records } = append.command;
     const open = newest.get(name);
-    const isOfType = open?.group[0]?.command.contentType === contentType;
-    const [countSum, bytesSum] = [(open?.count ?? 0) + count, (open?.bytes ?? 0) + records.length];
-    if (open && isOfType && countSum <= BATCH_RECORDS_MAX && bytesSum <= COALESCED_BYTES_MAX) {
+    const hasSameType = open?.group[0]?.command.contentType === contentType;
+    const countSum = (open?.count ?? 0) + count;
+    const bytesSum = (open?.bytes ?? 0) + records.length;
+    const fits = countSum <= BATCH_RECORDS_MAX && bytesSum <= COALESCED_BYTES_MAX;
+    if (open && hasSameType && fits) {
       open.group.push(append);
       open.count = countSum;
       open.bytes = bytesSum;
@@ -335,7 +351,7 @@ export function groupsOf<T extends OfAppend>(appends: readonly T[]): readonly Gr
 }
 
 /** One append with the records of the whole group. */
-export function coalesce(group: Group<OfAppend>): AppendCommand {
+export function coalesce(group: Group<WithAppend>): AppendCommand {
   const [{ command }] = group;
   if (group.length === 1) return command;
   return { ...command, ...joinBatches(group.map((append) => append.command.records)) };

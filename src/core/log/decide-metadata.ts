@@ -1,3 +1,9 @@
+/**
+ * The rules for a log's metadata: plain keys, consumers with their leases, and the application's snapshot.
+ *
+ * The version of a metadata entry is the Raft index of its last write. Versions therefore never repeat, and
+ * can be used for compare-and-set and as fencing tokens. Leases are judged by the leader's clock.
+ */
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
 import { ALIASES_LOG } from "./limits.ts";
 import {
@@ -49,8 +55,9 @@ export function metadataChange(subject: Subject, key: string, value: Uint8Array 
 }
 
 /**
- * Decides on a snapshot. It only moves forward, so a late or repeated command changes nothing. The records
- * after a new snapshot must still be there, or no reader could go on from it.
+ * Decides whether to store an application's snapshot. Snapshots only move forward, so a late or repeated
+ * command changes nothing. The records after the snapshot must still exist, or no reader could continue from
+ * it.
  */
 export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject): Decision {
   const { before } = command;
@@ -61,16 +68,17 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
   const present = appSnapshotOf(incarnation.id, view);
   if (present !== null && present.before >= before)
     return answer({ kind: "snapshot", before: present.before, stored: false });
-  // A new incarnation begins at the tail of the old one, so a snapshot at that position has the old state.
-  const isOfEarlier = before === start && start > 0 && fork === null && restored === null;
-  if (before < earliest || isOfEarlier) return refuse({ reason: "trimmed", earliest, tail });
+  // Suppose that a client summarizes a log up to its tail, and the log is then deleted and created again. The
+  // new log starts at that same position, but the snapshot describes the old log's records.
+  const isOfEarlierIncarnation = before === start && start > 0 && fork === null && restored === null;
+  if (before < earliest || isOfEarlierIncarnation) return refuse({ reason: "trimmed", earliest, tail });
   const entry = metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(command));
   return propose(entry, () => ({ kind: "snapshot", before, stored: true }));
 }
 
 /**
- * When the log's snapshot was deleted, ms since the epoch; 0 if it has one, or never had one. A late command
- * must not undo that.
+ * When the log's snapshot was deleted, in ms since the epoch, so that a late command can't bring it back.
+ * Returns 0 if the log has a snapshot or never had one.
  */
 export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
   return view.metadata(id, APP_SNAPSHOT_KEY) === null ? view.metadataChangedAt(id, APP_SNAPSHOT_KEY) : 0;
@@ -93,9 +101,13 @@ export function decideConsumer(command: ConsumerCommand, subject: Subject): Deci
 }
 
 /**
- * When the consumer last changed in a way that a late command must not undo, ms since the epoch. 0: the
- * command does no harm if it is late, because it names a version, or releases a lease, or comes from the
- * holder and does not move the position back.
+ * When the consumer last changed in a way that this command must not undo, in ms since the epoch. For
+ * example, a delayed "move to 10" must not rewind a consumer that has since moved to 20.
+ *
+ * Returns 0 if the command is harmless even when it is late:
+ * - It expects a specific version.
+ * - It only releases a lease.
+ * - It comes from the lease's holder, and doesn't move the position back.
  */
 export function consumerChangedAt(
   { consumer: name, expectedVersion, holder, position, leaseMs }: ConsumerCommand,
@@ -128,8 +140,9 @@ function consumerRefusal(
   const lease = leaseAt(consumer, now);
   const version = consumer?.version ?? 0;
   if (lease !== null && lease.holder !== holder) return { reason: "lease-held", lease };
-  // After a lease has ended, another client may have taken it and moved the position. So a holder can move
-  // the position only while its lease is in force, or if it takes the lease again.
+  // Suppose that a holder stalls until its lease expires. Another client acquires the lease, moves the
+  // position, and releases it. The first holder must not overwrite that position as if it still had the
+  // lease, so it has to acquire the lease again.
   const movesUnder = holder !== null && position !== null && (leaseMs ?? 0) === 0;
   if (lease === null && movesUnder) return { reason: "lease-held", lease };
   if (expectedVersion !== null && expectedVersion !== version) return { reason: "version-mismatch", version };

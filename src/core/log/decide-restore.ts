@@ -1,3 +1,12 @@
+/**
+ * The leader's rules for restoring a log from a backup (decision 16). `../backup/replay.ts` produces the
+ * steps.
+ *
+ * - Every step can be repeated, so an interrupted restore can simply be run again.
+ * - Between `begin` and `finish` the log is *incomplete*, and only accepts steps from the same file.
+ * - Records keep their sequence numbers and timestamps.
+ * - A finished log has no gaps after its earliest record.
+ */
 import { restoredEntry } from "../handlers/restore.ts";
 import { blankCursor, type Cursor, decodeValue, keys } from "../handlers/state.ts";
 import { metadataChange } from "./decide-metadata.ts";
@@ -36,22 +45,22 @@ import {
 } from "./types.ts";
 import { endOfName, isHeld, type LogView, lineageOf } from "./view.ts";
 
-/** Decides a step of a restore. It touches no other incarnation of the same name. */
+/** Decides a step of a restore. A log of the same name that didn't come from this file is never changed. */
 export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
   const { name, from, step } = command;
   const incarnation = view.incarnation(name);
   const isOurs = incarnation?.state.restored?.from === from;
-  // If the log was deleted before it was whole, its restore begins again.
-  const isThere = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
-  if (!isThere)
+  // If the log was deleted while it was incomplete, its restore starts over.
+  const hasBegun = isOurs && !(incarnation.deleted && isIncomplete(incarnation));
+  if (!hasBegun)
     return step.kind === "begin"
       ? begin(command, step, view, now, scope)
       : refuse({ reason: "log-not-found" });
   const tail = view.tail(incarnation.id);
   if (step.kind === "begin" || !isIncomplete(incarnation))
     return progress(tail.seq, !isIncomplete(incarnation));
-  // The entries get the times of the records, not the current time. So later records can keep their own
-  // times.
+  // Timestamps never decrease within a log. If one step were stamped with the current time, all records after
+  // it would lose their original timestamps.
   const subject = { incarnation, tail, view, now: tail.timestamp };
   switch (step.kind) {
     case "batch":
@@ -111,7 +120,7 @@ function begin(
   return proposed({ kind: "create", name, start, timestamp: createdAt, state, ...empty }, start);
 }
 
-/** The state of a fork. It has the gaps of its source. */
+/** The initial state of a restored fork, which inherits any gaps in its source. */
 function forked(
   own: LogState,
   fork: NonNullable<BeginStep["fork"]>,
@@ -141,7 +150,7 @@ function append(step: BatchStep, subject: Subject): Decision {
   if (end <= tail.seq) return progress(tail.seq);
   const tooLarge = batchRefusal(step);
   if (tooLarge !== null) return refuse(tooLarge);
-  if (start !== tail.seq) return refuse(elsewhere(start, subject));
+  if (start !== tail.seq) return refuse(tailMismatch(start, subject));
   const last = producer && view.lastBatch(incarnation.id, producer.id);
   if (producer && last && !isAfter(producer, last)) {
     const expectedSeq = last.seq + 1;
@@ -158,14 +167,14 @@ function append(step: BatchStep, subject: Subject): Decision {
   return proposed({ kind: "append", ...entryBase(then), count, records, producer }, end);
 }
 
-/** The change of the state if there are no records up to `to`. */
+/** The state change that records a gap ending at `to`. */
 function gap(to: Seq, { incarnation, tail }: Subject): Partial<LogState> {
   const { restored } = incarnation.state;
   return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
 }
 
 /** The refusal for a step that does not continue where the log ends. */
-function elsewhere(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal {
+function tailMismatch(expectedSeq: Seq, { incarnation, tail }: Subject): Refusal {
   const { fencingToken } = incarnation.state;
   return { reason: "sequence-mismatch", expectedSeq, tail: tail.seq, fencingToken };
 }
@@ -192,14 +201,18 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
-/** Writes to `HANDLERS_LOG`. A single log may bring the state of a handler that this cluster lacks. */
+/**
+ * Writes a handler's cursor or dead letter to `HANDLERS_LOG`. The step is skipped if the cluster doesn't have
+ * that handler, which can happen when a single log is restored.
+ */
 function restoreHandler(step: HandlerStep, { incarnation, tail, view, now }: Subject): Decision {
   const handlers = view.incarnation(HANDLERS_LOG);
   if (handlers === null || view.metadata(handlers.id, keys.control(step.handler)) === null)
     return progress(tail.seq);
   const stored = view.metadata(handlers.id, keys.cursor(step.handler, incarnation.name));
   const present = stored === null ? blankCursor : decodeValue<Cursor>(stored.value);
-  // An earlier run has got this far, and an operator may have closed letters since.
+  // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
+  // some that an operator has closed since.
   if (present.log === incarnation.id) return progress(tail.seq);
   if (step.kind === "cursor" && step.isCurrent && decodeValue<Cursor>(step.value).position > tail.seq)
     return refuse({ reason: "beyond-tail", tail: tail.seq });
@@ -210,7 +223,7 @@ function restoreHandler(step: HandlerStep, { incarnation, tail, view, now }: Sub
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {
   const { incarnation, tail } = subject;
-  if (end !== tail.seq) return refuse(elsewhere(end, subject));
+  if (end !== tail.seq) return refuse(tailMismatch(end, subject));
   const { restored, earliest: first } = incarnation.state;
   const { earliest, contentType: _fixedAtBegin, ...rest } = state;
   if (earliest > tail.seq) return refuse({ reason: "beyond-tail", tail: tail.seq });

@@ -1,3 +1,12 @@
+/**
+ * The entry point to the rules of logs: turns a client's command into an entry to propose, or into an answer.
+ *
+ * Only the leader decides, and it does so before replication. An entry holds the result, including positions
+ * and timestamps, so followers store it without running these rules.
+ *
+ * Decisions take uncommitted entries into account, so that commands can be pipelined. An outcome, even a
+ * refusal, may therefore only reach the client once those entries are committed (decision 1).
+ */
 import { toIndex } from "../raft/types.ts";
 import {
   decideAppend,
@@ -48,13 +57,9 @@ import {
 import { endOfName, type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /**
- * Decides `command` against the leader's whole log, uncommitted entries included. `now` is the leader's wall
- * clock, ms since the epoch. `beganAt` is the latest time at which the client's request can have begun, on
+ * Decides `command` against the leader's whole log, including uncommitted entries. `now` is the leader's wall
+ * clock, in ms since the epoch. `beganAt` is the latest time at which the client's request can have begun, on
  * the same clock.
- *
- * A late command changes nothing if something newer has happened since it began. Its client may have sent it
- * again and had the answer long ago, and others may have changed the log since. The log may even be deleted,
- * and its name in use again.
  */
 export function decide(
   command: Command,
@@ -63,7 +68,9 @@ export function decide(
   beganAt = now,
   scope = everywhere,
 ): Decision {
-  const decision = decideAtOnce(command, view, { now, beganAt }, scope);
+  const decision = decideIfOnTime(command, view, { now, beganAt }, scope);
+  // A command that writes nothing is harmless even if it is late. Its own first attempt may have made the
+  // change.
   const isLate = decision.kind === "propose" && isOvertaken(command, view, now, beganAt);
   return isLate ? refuse({ reason: "overtaken" }) : unlessDryRun(command, decision);
 }
@@ -75,19 +82,23 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
 }
 
 /**
- * Whether the log changed after `beganAt`, so that the command can't have been meant for the log as it is
- * now.
+ * Whether the thing that a command affects has changed since its request began (decision 19).
+ *
+ * Suppose that writer A's fence hangs on its way. A retries and succeeds, and later writer B takes over. If
+ * the first attempt now arrived and were applied, it would hand the log back to A. In the same way, a late
+ * append could end up in a new log that reuses the name of a deleted one.
  */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
-  // It is never too late to delete an expired log. The steps of a restore name the incarnation that they are
-  // for.
+  // It is never too late to delete an expired log.
   if (beganAt >= now || command.kind === "renew") return false;
   const incarnation = view.incarnation(command.name);
+  // After `begin`, the steps of a restore only apply to the log that came from their file.
   if (incarnation === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
-  // First appends race each other. The name had no earlier incarnation, so the losers were meant for this one
-  // too.
+  // Suppose that two appends race to create a log. The loser began before the log existed, but must still
+  // succeed: the name was never used before, so it can't have been meant for another log.
   if (incarnation.state.isAutoCreated && mayAutoCreate(command)) return false;
-  // The clock of an earlier leader may have been ahead.
+  // A time in the future comes from an earlier leader whose clock was ahead. If it counted, commands would be
+  // refused until this leader's clock had caught up.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
   if (command.kind === "metadata" && isNewer(view.metadataChangedAt(incarnation.id, command.key)))
     return true;
@@ -100,20 +111,20 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (command.kind === "consumer") times.push(consumerChangedAt(command, incarnation, view, now));
   if (command.kind === "snapshot") times.push(appSnapshotDeletedAt(incarnation, view));
   if (times.some(isNewer)) return true;
-  const isOfProducer = "producer" in command && command.producer !== null;
+  const hasProducer = "producer" in command && command.producer !== null;
   return (
-    isOfProducer &&
+    hasProducer &&
     predatesProducer(command, { incarnation, tail: view.tail(incarnation.id), view, now }, beganAt)
   );
 }
 
-/** The times of `decide`. */
+/** See `decide` for the meaning of these times. */
 interface Times {
   readonly now: number;
   readonly beganAt: number;
 }
 
-function decideAtOnce(command: Command, view: LogView, times: Times, scope: Scope): Decision {
+function decideIfOnTime(command: Command, view: LogView, times: Times, scope: Scope): Decision {
   const { now } = times;
   const incarnation = view.incarnation(command.name);
   const slot = movedTo(command.name, incarnation, view, scope.slots);
@@ -157,12 +168,15 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
   }
 }
 
-/** The refusal for a log that is over. It depends on whether forks still read the log. */
+/** The refusal for a deleted or expired log, which depends on whether forks still read from it. */
 function absence({ incarnation, view }: Subject): Refusal {
   return isHeld(incarnation.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
 }
 
-/** The log's time is over by the leader's clock. A deletion makes that true for all nodes. */
+/**
+ * Deletes a log that has expired by the leader's clock. The entry makes the expiry final, even for a later
+ * leader whose clock is behind.
+ */
 function expire(subject: Subject): Decision {
   const refusal = absence(subject);
   return propose(expiry(subject), () => ({ kind: "refused", refusal }));
@@ -182,8 +196,8 @@ function decideCreate(
   if (tooLarge !== null) return refuse(tooLarge);
   const beyond = endOfName(newest, view);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, scope });
-  // A new incarnation continues where the old ones ended, so that an old position never means a new record.
-  // Its timestamps do not depend on the old incarnations: an earlier clock may have been wrong.
+  // A new incarnation continues the old sequence numbers, so that a reader's saved position never points to a
+  // different record. Timestamps do start afresh, because an earlier clock may have been wrong.
   return begin(command, {
     ...plainState(beyond, now),
     ...command.settings,
@@ -205,17 +219,19 @@ function decideExisting(
   const there = { kind: "created", fresh: false, ...end, state } as const;
   if (command.existing === "keep") return answer(there);
   if (command.existing === "match")
-    return isAsAsked(command, state) ? answer(there) : refuse({ reason: "log-exists" });
+    return matchesRequest(command, state) ? answer(there) : refuse({ reason: "log-exists" });
   const change = Object.fromEntries(command.sets.map((name) => [name, command.settings[name]]));
-  // Settings that change nothing are written too, unless a write is newer than their request. Otherwise an
-  // older request that still hangs could make the log public, or trim it.
-  const isAsItIs = command.sets.every((name) => isSame(command.settings[name], state[name]));
-  if (isAsItIs && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
+  // Even unchanged settings are written, to record the time. Suppose that `public: true` hangs on its way,
+  // and the owner then sets `public: false` on the still private log. Without that write, the first request
+  // would not count as overtaken, and would make the log public. The write is only skipped if the stored time
+  // is already recent enough.
+  const isUnchanged = command.sets.every((name) => isSame(command.settings[name], state[name]));
+  if (isUnchanged && state.changedAt.settings >= Math.min(beganAt, now)) return answer(there);
   const entry = alteration({ incarnation, tail, view, now }, change);
   return propose(entry, () => ({ ...there, timestamp: entry.timestamp, state: entry.state }));
 }
 
-function isAsAsked(command: CreateCommand, state: LogState): boolean {
+function matchesRequest(command: CreateCommand, state: LogState): boolean {
   const wanted = command.fork === null ? command.settings : inheriting(command, state);
   const isAlike = fixedKeys.every((key) => isSame(wanted[key], state[key]));
   return isAlike && command.closed === state.closed && isSameFork(command.fork, state);
@@ -227,7 +243,7 @@ function isSameFork(asked: ForkRequest | null, { fork }: LogState): boolean {
   return isSameAnchor && asked.sourceName === fork.sourceName && asked.subOffset === fork.subOffset;
 }
 
-/** The settings of a fork. A fork that names one way to expire inherits neither. */
+/** The settings of a fork. If it sets either `ttlS` or `expiresAt`, it inherits neither of them. */
 function inheriting({ settings, sets }: CreateCommand, source: Settings): Settings {
   const inherited = mapSettings<Partial<Settings>>(({ isInherited, default: unset }, key) =>
     isInherited && !sets.includes(key) && isSame(settings[key], unset) ? source[key] : undefined,
@@ -254,7 +270,9 @@ function decideFork(
   const settings = inheriting(command, source.state);
   const refusal = forkRefusal(source.state.earliest, tail.seq, Math.min(anchor, at), Math.max(anchor, at));
   if (refusal !== null) return refuse(refusal);
-  // Records that the source has inherited may have no media type.
+  // A first batch must have been parsed as the source's media type. Suppose that the source didn't exist yet
+  // when the Worker read the body, so it was read as untyped. If the fork now inherited a type such as JSON,
+  // it would begin with records that were never checked against it.
   const { contentType } = command.batch === null ? settings : command.settings;
   if (contentType !== source.state.contentType)
     return refuse({
@@ -265,8 +283,8 @@ function decideFork(
   if (lineage.length > FORK_DEPTH_MAX) return refuse({ reason: "fork-too-deep", depthMax: FORK_DEPTH_MAX });
   const { sourceName, subOffset } = asked;
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
-  // The source's timestamp may be in the future. So `changedAt`, which detects late commands, uses this
-  // leader's clock.
+  // `createdAt` must not precede the inherited records, whose timestamps may be in the future. `changedAt`
+  // still uses this leader's clock, because it has to detect late commands.
   const expired = expiredOf(view.incarnation(command.name), view);
   const created = { ...plainState(at, now), ...expired, createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });

@@ -1,3 +1,9 @@
+/**
+ * The result of deciding a command, and the building blocks that the `decide*.ts` files share.
+ *
+ * An entry that changes a log's state holds the whole new state, so the newest such row is all that a node
+ * needs to read (decision 7).
+ */
 import type { Index, Term } from "../raft/types.ts";
 import { softInvariant } from "../soft-invariant.ts";
 import { ENTRY_BYTES_MAX } from "./limits.ts";
@@ -45,19 +51,19 @@ export function refuse(refusal: Refusal): Decision {
   return answer({ kind: "refused", refusal });
 }
 
-/** A log's timestamps never go back, although the clocks of two leaders differ. */
+/** Keeps a log's timestamps from going back when a new leader's clock is behind the old one's. */
 export function notBefore({ timestamp }: Pick<Tail, "timestamp">, now: number): number {
   return Math.max(now, timestamp);
 }
 
-/** Null if the bytes fit into an entry. */
+/** The refusal for data that is too large for an entry, or null if it fits. */
 export function sizeRefusal(bytes: number): Refusal | null {
   return bytes > ENTRY_BYTES_MAX ? { reason: "batch-too-large", bytes, bytesMax: ENTRY_BYTES_MAX } : null;
 }
 
 export const batchRefusal = (batch: Batch | null): Refusal | null => sizeRefusal(batch?.records.length ?? 0);
 
-/** What a decision is about: a log that exists, its tail, and the leader's clock, ms since the epoch. */
+/** What a decision is about: an existing log and its tail. `now` is the leader's wall clock. */
 export interface Subject {
   readonly incarnation: Incarnation;
   readonly tail: Tail;
@@ -70,6 +76,7 @@ export function entryBase({ incarnation, tail, now }: Subject) {
   return { log: incarnation.id, start: tail.seq, bytes: tail.bytes, timestamp: notBefore(tail, now) };
 }
 
+/** The entry that applies `change` to a log's state. */
 export function alteration(subject: Subject, change: Partial<LogState>): AlterEntry {
   const { name, state } = subject.incarnation;
   const trims = change.earliest !== undefined;
@@ -89,11 +96,11 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
   };
 }
 
-/** The change of the state if the records before `before` are trimmed. */
+/** The state change that trims the records before `before`. Only fully trimmed batches free their bytes. */
 export function trimmed({ incarnation: { id, state }, view }: Subject, before: number): Partial<LogState> {
   let whole = view.batchAt(id, before - 1);
-  // One step back may not be enough: a batch of a segment can still have its row, and the batches before it
-  // none.
+  // One step back may not be enough. An archived batch can still have its row while earlier ones don't. The
+  // step back then finds their whole segment, which also reaches past `before`.
   while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }
@@ -104,13 +111,16 @@ export function deletion(subject: Subject): DeleteEntry {
   return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };
 }
 
-/** The deletion of a log whose time is over. */
+/** The entry that deletes an expired log. */
 export function expiry(subject: Subject): DeleteEntry {
   const entry = deletion(subject);
   return { ...entry, state: { ...entry.state, ...expiredOf(subject.incarnation, subject.view) } };
 }
 
-/** What the next state of a name says about expired records. `last` is over: deleted, or else expired. */
+/**
+ * The range of expired records to carry into the next state of a name, so that handlers can report what they
+ * missed. `last` must be deleted or expired. Adjacent ranges are merged.
+ */
 export function expiredOf(last: Incarnation | null, view: LogView): Pick<LogState, "expired"> {
   if (last === null) return {};
   const { start, expired } = last.state;

@@ -1,3 +1,7 @@
+/**
+ * Encodes a `LogEntry` as the data of a Raft entry. These bytes end up in rows, in the archive and in
+ * backups, so existing tags and fields must keep their meaning and order.
+ */
 import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
@@ -20,7 +24,7 @@ import {
 import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
 import type { Batch, Block, LogEntry, Segment } from "./types.ts";
 
-/** The kind, in the first field of a packed entry. Stored, so a number is never reused for another kind. */
+/** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */
 const tags = {
   create: 0,
   append: 1,
@@ -83,12 +87,12 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
 }
 
 /**
- * Whether the data of a Raft entry sets metadata. The tag follows the length of the packed list and the
- * format, one byte each.
+ * Whether an encoded entry sets metadata, without decoding it. The tag is the third byte, after the list's
+ * length and the format.
  */
 export const isMetadata = (data: Uint8Array): boolean => data[2] === tags.metadata;
 
-/** Decodes what `encodeLogEntry` gave. Records are a view on `data`. Throws `CodecError`. */
+/** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
   const [tag, time, ...fields] = unpack(data);
   const kind = kinds.get(tag);
@@ -121,19 +125,19 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
   }
 }
 
-/** The records that an entry appends; null if it appends none. */
+/** The records that an entry appends, or null if it appends none. */
 export function batchOf(entry: LogEntry): Batch | null {
   if (entry.kind === "append") return entry;
   return "batch" in entry ? entry.batch : null;
 }
 
-/** The bytes of a block of a segment: entries with batches. */
+/** Encodes entries as one block of an archive segment. */
 export const encodeBlock = (entries: readonly Entry[]): Uint8Array => pack(entries.map(packEntry));
 
 /** The entries of an intact block. Their data are views on `bytes`. Throws `CodecError`. */
 export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(unpackEntry);
 
-/** Whether these are the bytes that a segment's entry names. */
+/** Whether a block has the length and checksum that its segment's entry recorded. */
 export function isIntactBlock(bytes: Uint8Array, { length, checksum }: Block): boolean {
   return bytes.length === length && crc32c(bytes) === checksum;
 }

@@ -12,8 +12,9 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
 };
 
 /**
- * The oldest format that can hold an entry. The shard must allow that format. A new field needs a new format
- * too, if an older version must not ignore it. That holds for a setting too: an older version keeps it, but
- * does not enforce it.
+ * The oldest format that can hold an entry. The shard must allow that format before the entry is proposed.
+ *
+ * A new field also needs a new format if it would be wrong for an older version to ignore it. The same goes
+ * for a new setting, which an older version would preserve but not enforce.
  */
 export const formatOf = (entry: LogEntry): number => formats[entry.kind];

@@ -1,67 +1,67 @@
-/** Bytes of one record: its data, and the names and values of its headers. */
+/** The maximum size of a record, including the names and values of its headers. */
 export const RECORD_BYTES_MAX = 1_048_576;
 
-/** Bytes of one batch: the sum over its records. */
+/** The maximum total size of the records in a batch. */
 export const BATCH_BYTES_MAX = 1_048_576;
 
-/** Records of one batch. */
+/** The maximum number of records in a batch. */
 export const BATCH_RECORDS_MAX = 1_000;
 
-/** Bytes of the value of a log's snapshot. It travels as one record. */
+/** The maximum size of an application's snapshot, which is encoded as one record. */
 export const APP_SNAPSHOT_BYTES_MAX = RECORD_BYTES_MAX;
 
-/** Headers of one record. */
+/** The maximum number of headers on a record. */
 export const HEADERS_MAX = 64;
 
 /**
- * Bytes of one encoded entry. The platform's limit for a row is 2 MB, and it is not enforced locally. A batch
- * at its limits, with its framing, stays below this.
+ * The maximum size of an encoded entry. Cloudflare limits a row to 2 MB, but the local runtime doesn't
+ * enforce that. The largest allowed batch fits, including its framing.
  */
 export const ENTRY_BYTES_MAX = 1_900_000;
 
-/** Characters of a log's name. */
+/** The maximum length of a log's name, in characters. */
 export const LOG_NAME_LENGTH_MAX = 255;
 
-/** Bytes of a producer's id. */
+/** The maximum length of a producer's id, in bytes. */
 export const PRODUCER_ID_LENGTH_MAX = 255;
 
-/** A time to live: a hundred years, s. */
+/** The longest time to live: a hundred years. */
 export const TTL_SECONDS_MAX = 3_155_760_000;
 
-/** The last ms of the year 9999, since the epoch: no later time has an RFC 3339 timestamp. */
+/** The last millisecond of the year 9999. RFC 3339 can't express a later time. */
 export const EXPIRES_AT_MAX = 253_402_300_799_999;
 
-/** Ancestors of a fork: its source, the source's source, and so on. */
+/** The maximum number of a fork's ancestors: its source, the source's source, and so on. */
 export const FORK_DEPTH_MAX = 64;
 
-/** Characters of a consumer's name. */
+/** The maximum length of a consumer's name, in characters. */
 export const CONSUMER_NAME_LENGTH_MAX = 255;
 
-/** UTF-16 units of a fencing token, and of the holder of a lease. */
+/** The maximum length of a fencing token or a lease holder's name, in UTF-16 code units. */
 export const TOKEN_LENGTH_MAX = 255;
 
-/** Characters of a writer's sequence. */
+/** The maximum length of a `writerSeq`, in characters. */
 export const WRITER_SEQ_LENGTH_MAX = 255;
 
-/** Steps of one request that restores logs. */
+/** The maximum number of steps in one restore request. */
 export const RESTORE_STEPS_MAX = 500;
 
 /**
- * The last position at which a restored log may begin or end. It leaves room for all records that can ever
- * follow.
+ * The highest position at which a restored log may begin or end. It leaves enough safe integers for all
+ * records that can ever follow.
  */
 export const RESTORED_SEQ_MAX = 2 ** 52;
 
-/** The longest lease, ms. Its holder can extend it. */
+/** The longest lease. Its holder can extend it. */
 export const LEASE_MS_MAX = 86_400_000;
 
 /**
- * A retry of a producer's last batch is recognized for at least this long after the append, ms, even if its
- * records are trimmed. While the log has the records, a retry is always recognized.
+ * How long after an append a retry of the producer's last batch is still recognized, even if its records have
+ * been trimmed. As long as the log has the records, a retry is always recognized.
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
-/** An empty log that the first backup of a cluster creates. */
+/** An empty log that the first backup creates. Its creation time tells clusters of the same name apart. */
 export const BACKUPS_LOG = "_backups";
 
 /** The log whose metadata entries are the limits of tenants. */
@@ -79,7 +79,7 @@ export const SHARDS_LOG = "_shards";
 /** The log whose metadata entries are the state of handlers (decision 36). */
 export const HANDLERS_LOG = "_handlers";
 
-/** The logs that clients do not see. No split moves them: each shard can have its own. */
+/** The logs that are hidden from clients. Each shard can have its own, and a split never moves them. */
 export const systemLogs: readonly string[] = [
   BACKUPS_LOG,
   TENANTS_LOG,

@@ -1,19 +1,25 @@
+/**
+ * The values that are stored as a log's metadata: consumers, the application's snapshot, and tenant limits.
+ * This file has their keys, their encodings, and how they count towards a quota.
+ */
 import { TENANTS_LOG } from "./limits.ts";
 import type { ConsumerOffset, Lease } from "./outcome.ts";
 import { nullable, pack, toBytes, toNatural, toPosition, toText, tuple, unpack } from "./packed.ts";
 import type { AppSnapshot, LogId, SetMetadataEntry } from "./types.ts";
 import type { LogView, MetadataEntry } from "./view.ts";
 
-/** The part of a consumer that its metadata entry holds. That entry's version is the consumer's. */
+/** What is stored for a consumer. Its version is the version of the metadata entry. */
 type StoredConsumer = Omit<ConsumerOffset, "version">;
 
-/** A new leader's clock may be behind by a tenth of the lease. */
+/** A lease survives a change to a leader whose clock is behind by up to a tenth of its duration. */
 const CLOCK_TOLERANCE = 1.1;
 
 /**
- * Whether a lease of `ms` that ends at `until` is in force. If its end is much further away than `ms`, the
- * leader that gave the lease had a clock that was ahead. Such a lease counts as over. So no wrong clock can
- * make a lease last much longer than was asked for.
+ * Whether a lease that was granted for `ms` and ends at `until` is still valid.
+ *
+ * Suppose that a leader whose clock is a day ahead grants a lease of ten seconds. Under the next leader, that
+ * lease would block everyone else for a day. So a lease that ends much more than `ms` from now counts as
+ * expired.
  */
 export const isInForce = ({ until, ms }: Pick<Lease, "until" | "ms">, now: number): boolean =>
   now < until && until - now <= ms * CLOCK_TOLERANCE;
@@ -35,33 +41,33 @@ export function consumerIn({ value, version }: MetadataEntry): ConsumerOffset {
   return { ...decodeConsumer(value), version };
 }
 
-/** Decodes what `encodeConsumer` gave. Throws `CodecError`. */
+/** The inverse of `encodeConsumer`. Throws `CodecError`. */
 export const decodeConsumer = (value: Uint8Array): StoredConsumer => consumerCodec.read(unpack(value));
 
-/** The key of a log's snapshot. No name of a log has a `#`, so no alias has this key. */
+/** The key of a log's snapshot. Log names can't contain `#`, so it never collides with an alias. */
 export const APP_SNAPSHOT_KEY = "#snapshot";
 
 const snapshotCodec = tuple<AppSnapshot>({ before: toPosition, value: toBytes });
 
 export const encodeAppSnapshot = (snapshot: AppSnapshot): Uint8Array => pack(snapshotCodec.write(snapshot));
 
-/** Decodes what `encodeAppSnapshot` gave. The value is a view on `bytes`. Throws `CodecError`. */
+/** The inverse of `encodeAppSnapshot`. The value is a view on `bytes`. Throws `CodecError`. */
 export const decodeAppSnapshot = (bytes: Uint8Array): AppSnapshot => snapshotCodec.read(unpack(bytes));
 
-/** A snapshot, and when it was stored, ms since the epoch. */
+/** A snapshot with the time at which it was stored, in ms since the epoch. */
 export interface StoredAppSnapshot extends AppSnapshot {
   readonly timestamp: number;
 }
 
-/** The snapshot of an incarnation; null if it has none. A fork does not have its source's snapshot. */
+/** The snapshot of an incarnation, if it has one. A fork doesn't inherit its source's snapshot. */
 export function appSnapshotOf(log: LogId, view: LogView): StoredAppSnapshot | null {
   const metadata = view.metadata(log, APP_SNAPSHOT_KEY);
   return metadata && { ...decodeAppSnapshot(metadata.value), timestamp: metadata.timestamp };
 }
 
-/** What a tenant may use. Null: no such limit. */
+/** What a tenant may use. A null field means unlimited. */
 export interface TenantLimits {
-  /** Counts batches, not records. The appends of a whole second may come at once. */
+  /** Counts batches, not records. A whole second's worth may arrive in one burst. */
   readonly appendsPerSecond: number | null;
   /** See `Usage`. */
   readonly bytes: number | null;
@@ -82,30 +88,30 @@ export interface Quota extends TenantLimits {
 export interface Usage {
   readonly logs: number;
   /**
-   * The records that can still be read, also through forks, the snapshots, and what `ITEM_BYTES` and
-   * `producerBytes` count.
+   * The size of all records that a log or a fork can still read, plus snapshots and the overhead of
+   * `ITEM_BYTES` and `producerBytes`.
    */
   readonly bytes: number;
 }
 
-/** The bytes that each log, alias and consumer counts as. A deleted one keeps a row, and so still counts. */
+/** The quota charged for each log, alias and consumer. A deleted one leaves a row, so it still counts. */
 export const ITEM_BYTES = 1_024;
 
 /**
- * The bytes that a producer counts as once its last batch has lost its records. That row has the id in its
- * data, a column and an index.
+ * The quota charged for remembering a producer after its last batch has lost its records. The row holds the
+ * id three times: in its data, in a column and in an index.
  */
 export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
 /**
- * The bytes that an entry adds to a log's metadata. Only a snapshot counts with its size, so only it can add
- * less than 0.
+ * How many bytes of quota a metadata write adds. Only snapshots are charged by size, so the result is only
+ * negative when a snapshot replaces a larger one.
  */
 export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogView): number {
   if (value === null) return 0;
   const old = view.metadata(log, key);
   const grown = key === APP_SNAPSHOT_KEY ? value.length - (old?.value.length ?? 0) : 0;
-  // A removed metadata entry has counted all along.
+  // A key that was removed earlier is still being charged, so only a brand-new key adds `ITEM_BYTES`.
   return grown + (old === null && view.metadataChangedAt(log, key) === 0 ? ITEM_BYTES : 0);
 }
 
@@ -121,7 +127,7 @@ const limitsCodec = tuple<TenantLimits>({
  */
 export const encodeLimits = (limits: TenantLimits): Uint8Array => pack(limitsCodec.write(limits));
 
-/** Decodes what `encodeLimits` gave. Throws `CodecError`. */
+/** The inverse of `encodeLimits`. Throws `CodecError`. */
 export const decodeLimits = (value: Uint8Array): TenantLimits => limitsCodec.read(unpack(value));
 
 /**

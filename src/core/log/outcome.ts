@@ -1,3 +1,8 @@
+/**
+ * What a command can result in. A refusal is an ordinary outcome and not an exception: it means that the
+ * log's state doesn't allow the command. `routing/refusal.ts` turns refusals into the errors that clients
+ * see.
+ */
 import type { Index } from "../raft/types.ts";
 import type { Command, LogState, Seq } from "./types.ts";
 
@@ -7,20 +12,17 @@ export type Outcome =
   | AppendOutcome
   | Altered
   | { readonly kind: "deleted" }
-  /** Null: there is no such consumer, and there was nothing to do. */
+  /** `consumer` is null if it doesn't exist and the command didn't create it. */
   | { readonly kind: "consumer"; readonly consumer: ConsumerOffset | null }
-  /** `version` is the version to expect in the next write; 0 if there is no value any more. */
+  /** `version` is the version to expect in the next write, or 0 if the key no longer has a value. */
   | { readonly kind: "metadata-set"; readonly version: number }
-  /**
-   * `before` is that of the log's snapshot now. `stored`: it is the command's snapshot, and not one that was
-   * there.
-   */
+  /** `before` belongs to the log's current snapshot. `stored` is false if an existing one was kept. */
   | { readonly kind: "snapshot"; readonly before: Seq; readonly stored: boolean }
-  /** `tail` is the position of the log's next record. `whole`: nothing is missing any more. */
+  /** `tail` is the position of the log's next record. `whole` says that its restore is complete. */
   | { readonly kind: "restored"; readonly tail: Seq; readonly whole: boolean }
   | Refused;
 
-/** The outcome of each kind of command, unless the log's state forbids it. */
+/** The kind of outcome that each command has when it isn't refused. */
 export const outcomeKinds = {
   create: "created",
   append: "appended",
@@ -51,9 +53,9 @@ export interface Created {
   /** Whether this command created the log; false if it existed already. */
   readonly fresh: boolean;
   readonly tail: Seq;
-  /** Bytes of the batches that are not trimmed. For a fork, the batches of its source don't count. */
+  /** The size of the untrimmed batches. Batches that a fork inherits don't count. */
   readonly bytes: number;
-  /** Timestamp of the log's last entry, ms since the epoch. */
+  /** Timestamp of the log's last entry, in ms since the epoch. */
   readonly timestamp: number;
   readonly state: LogState;
 }
@@ -68,13 +70,13 @@ export interface AppendOutcome {
   /** The Raft index and term of the entry. */
   readonly index: Index;
   readonly term: number;
-  /** A retry: the positions are those of the first attempt. */
+  /** Whether this was a retry. If so, the positions are those of the first attempt. */
   readonly duplicate: boolean;
-  /** The producer's newest batch of this epoch; null for an append without a producer. */
+  /** The number of the producer's newest batch in this epoch, or null without a producer. */
   readonly producerSeq: number | null;
   /** Whether the log is closed now. */
   readonly closed: boolean;
-  /** This attempt has created the log. */
+  /** Set if this attempt created the log. */
   readonly created?: true;
 }
 
@@ -84,8 +86,7 @@ export interface Altered {
   readonly tail: Seq;
   readonly state: LogState;
   /**
-   * A producer's retry of the batch that had closed the log, or a fence whose token was set already: see
-   * `FencedAt`.
+   * Whether this was a producer's retry of a close, or a fence whose token was already set (see `FencedAt`).
    */
   readonly duplicate: boolean;
 }
@@ -93,14 +94,14 @@ export interface Altered {
 /** A durable position in a log. */
 export interface ConsumerOffset {
   readonly position: Seq;
-  /** Changes with each write. Also a fencing token for the holder of the lease. */
+  /** Increases with each write, so the lease's holder can use it as a fencing token. */
   readonly version: number;
   readonly lease: Lease | null;
 }
 
 export interface Lease {
   readonly holder: string;
-  /** Ms since the epoch, on the leader's clock. */
+  /** When the lease ends, in ms since the epoch on the leader's clock. */
   readonly until: number;
   /** The duration that was asked for. */
   readonly ms: number;
@@ -113,22 +114,22 @@ export interface Refused {
 }
 
 export type Refusal =
-  /** `deleted`: a log of this name existed before. */
+  /** `deleted` is set if a log of this name existed before. */
   | { readonly reason: "log-not-found"; readonly deleted?: true }
   /** The log is deleted, but forks of it exist: its name can't be used again yet. */
   | { readonly reason: "log-gone" }
   /** Something newer was decided after the command began, so it was not meant for the log as it is now. */
   | { readonly reason: "overtaken" }
-  /** A log of this name exists, with other settings than asked for. */
+  /** A log of this name already exists, with different settings. */
   | { readonly reason: "log-exists" }
-  /** The name has an alias, or a log that a split has moved: the shard that has `slot` knows more. */
+  /** The name has an alias, or a split has moved its log. Ask the shard that owns `slot`. */
   | { readonly reason: "moved"; readonly slot: number }
-  /** The name belongs to one shard, and the source of the fork to another. */
+  /** A fork must live in its source's shard, but its name has already been used in another shard. */
   | { readonly reason: "name-taken" }
   /** The log is still being restored. */
   | { readonly reason: "log-incomplete" }
   | { readonly reason: "log-closed"; readonly tail: Seq }
-  /** `source`: the type is that of this log, the source of a fork. */
+  /** When a fork is refused, `source` names the log whose `contentType` this is. */
   | {
       readonly reason: "content-type-mismatch";
       readonly contentType: string | null;
@@ -173,5 +174,5 @@ export type Refusal =
   /** The chain of forks would be too long. */
   | { readonly reason: "fork-too-deep"; readonly depthMax: number }
   | { readonly reason: "version-mismatch"; readonly version: number }
-  /** Another client holds the lease; null: the caller's lease is over, and no client holds it. */
+  /** Another client holds the lease. If `lease` is null, nobody does, and the caller's has ended. */
   | { readonly reason: "lease-held"; readonly lease: Lease | null };

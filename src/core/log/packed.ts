@@ -1,3 +1,9 @@
+/**
+ * The MessagePack encoding that entries, messages and backups share, and small codecs to build on it.
+ *
+ * A packed value is a list that begins with its format. Fields are identified by position, so new ones can
+ * only be added at the end. Decoders check the type of each field, and throw `CodecError` on a mismatch.
+ */
 import { Decoder, Encoder } from "@msgpack/msgpack";
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { entryKinds } from "../raft/messages.ts";
@@ -15,14 +21,14 @@ export function pack(fields: readonly unknown[], format = FIRST_FORMAT): Uint8Ar
   return encoder.encode([format, ...fields]);
 }
 
-/** As `pack`, without the copy. The next encoding overwrites the bytes, so use them at once. */
+/** Like `pack`, but returns the encoder's own buffer. Use the bytes before anything else is encoded. */
 export const packShared: typeof pack = (fields, format = FIRST_FORMAT) =>
   encoder.encodeSharedRef([format, ...fields]);
 
-/** Encodes one text as `pack` would. */
+/** Encodes a single string, exactly as it would appear in the output of `pack`. */
 export const packText = (text: string): Uint8Array => encoder.encode(text);
 
-/** The fields that `pack` packed. Byte strings are views on `bytes`. Throws `CodecError`. */
+/** The inverse of `pack`. Byte strings are views on `bytes`. Throws `CodecError`. */
 export function unpack(bytes: Uint8Array): readonly unknown[] {
   const decoded = decode(bytes);
   if (!Array.isArray(decoded)) throw new CodecError("not a packed array");
@@ -39,12 +45,10 @@ function decode(bytes: Uint8Array): unknown {
   }
 }
 
-/**
- * A safe integer, 0 or more. This and the conversions below throw `CodecError` for a field of another type.
- */
+/** Reads a non-negative safe integer. Like the readers below, it throws `CodecError` for anything else. */
 export function toNatural(field: unknown): number {
   if (typeof field === "number" && Number.isSafeInteger(field) && field >= 0) return field;
-  throw new CodecError("a natural number is missing");
+  throw new CodecError("expected a natural number");
 }
 
 export const toPosition = (field: unknown): Seq => toSeq(toNatural(field));
@@ -53,22 +57,22 @@ export const toRaftIndex = (field: unknown): Index => toIndex(toNatural(field));
 
 export function toText(field: unknown): string {
   if (typeof field === "string") return field;
-  throw new CodecError("a text is missing");
+  throw new CodecError("expected a string");
 }
 
 export function toBytes(field: unknown): Uint8Array {
   if (field instanceof Uint8Array) return field;
-  throw new CodecError("a byte string is missing");
+  throw new CodecError("expected a byte string");
 }
 
 export function toList(field: unknown): readonly unknown[] {
   if (Array.isArray(field)) return field;
-  throw new CodecError("a list is missing");
+  throw new CodecError("expected a list");
 }
 
 export function toBoolean(field: unknown): boolean {
   if (typeof field === "boolean") return field;
-  throw new CodecError("a boolean is missing");
+  throw new CodecError("expected a boolean");
 }
 
 /** Writes a value as one field of a packed list, and reads it back. `read` throws `CodecError`. */
@@ -77,13 +81,10 @@ export interface Codec<T, Written = unknown> {
   read(field: unknown): T;
 }
 
-/** The form of a field. A value that is written as it is needs only its conversion, such as `toText`. */
+/** How a field is encoded. A value that is written unchanged only needs a reader, such as `toText`. */
 type Form<T> = Codec<T> | ((field: unknown) => T);
 
-/**
- * The form of each field of an object. The order of the fields is their order in the bytes: add only at the
- * end.
- */
+/** How each field of an object is encoded. Fields are stored in this order, so only add at the end. */
 export type Layout<T> = { readonly [K in keyof T]-?: Form<T[K]> };
 
 const codecOf = <T>(form: Form<T>): Codec<T> =>
@@ -98,13 +99,14 @@ export function tuple<T>(layout: Layout<T>): Codec<T, unknown[]> {
     name,
     ...codecOf<T[keyof T]>(layout[name]),
   }));
-  // V8 turns an object into a slow dictionary if many fields are added by computed names. A copy has all
-  // fields at once.
+  // V8 turns an object into a slow dictionary when many fields are added under computed names. Copying a
+  // template avoids that, because the copy has all its fields from the start.
   const blank = Object.fromEntries(fields.map(({ name }) => [name, null])) as T;
   return {
     write: (value) => fields.map(({ name, write }) => write(value[name])),
     read: (field) => {
-      const [list, value] = [toList(field), { ...blank }];
+      const list = toList(field);
+      const value = { ...blank };
       let at = 0;
       for (const { name, read } of fields) value[name] = read(list[at++]);
       return value;
@@ -126,7 +128,7 @@ export const listOf = <T>({ write, read }: Codec<T>): Codec<readonly T[]> => ({
   read: (field) => toList(field).map(read),
 });
 
-/** Bytes that no encoder of this version wrote: damaged, or of a newer version. */
+/** Thrown for bytes that this version can't decode, because they are damaged or from a newer version. */
 export class CodecError extends Error {
   override readonly name = "CodecError";
 }
@@ -136,7 +138,7 @@ export function packEntry({ index, term, kind, checksum, data }: Entry): readonl
   return [index, term, entryKinds.indexOf(kind), checksum, data];
 }
 
-/** Decodes what `packEntry` gave. Throws `CodecError`. */
+/** The inverse of `packEntry`. Throws `CodecError`. */
 export function unpackEntry(packed: unknown): Entry {
   const [index, term, tag, checksum, data] = toList(packed);
   const kind = entryKinds[toNatural(tag)];

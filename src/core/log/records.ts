@@ -1,3 +1,10 @@
+/**
+ * The encoding of a batch of records. A batch is encoded once when it comes in, and nodes replicate and store
+ * those bytes without decoding the records.
+ *
+ * The format is ordinary MessagePack. It is written and read by hand, because a general codec would allocate
+ * several objects for every record.
+ */
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../raft/format.ts";
 import { ByteWriter, concat, keepShape, viewOf } from "./bytes.ts";
 import { CodecError, packText } from "./packed.ts";
@@ -6,7 +13,7 @@ import { type Batch, type StoredBatch, toSeq } from "./types.ts";
 export interface RawRecord {
   readonly format: RecordFormat;
   readonly headers: RecordHeaders;
-  /** A text in UTF-8, a JSON value in UTF-8 exactly as it was written, or the bytes of a binary record. */
+  /** UTF-8 text, a JSON value in UTF-8 exactly as it was written, or the bytes of a binary record. */
   readonly value: Uint8Array;
 }
 
@@ -59,7 +66,8 @@ export function sliceBatch(batch: Uint8Array, from: number, until: number): Batc
       if (!reader.next()) throw new CodecError("a record is missing");
     return reader.rest();
   };
-  const [first, rest] = [after(from), after(until - from)];
+  const first = after(from);
+  const rest = after(until - from);
   const count = until - from;
   return { count, records: concat([headOf(count), first.subarray(0, first.length - rest.length)]) };
 }
@@ -85,18 +93,18 @@ export function recordBytes({ headers, value }: RawRecord): number {
 /** Room for the head of a batch: the tag of an array, its length in four bytes, and the format. */
 const HEAD_BYTES = 6;
 
-/** The most bytes that a record without headers needs in addition to its value. */
+/** The maximum overhead of a record without headers. */
 const FRAMING_BYTES = 7;
 
 /**
- * Writes a batch as it is replicated and stored: byte for byte what `pack` gives for
- * `[format, value, name, value, …]` of each record, in a fraction of the time.
+ * Writes a batch, with each record as the list `[format, value, header name, header value, …]`. The output is
+ * identical to that of `pack`, but takes a fraction of the time.
  */
 export class BatchWriter {
   readonly #out: ByteWriter;
   #count = 0;
 
-  /** `count` and `bytes`: about how many records there will be, and how long their values are together. */
+  /** `count` and `bytes` estimate the number of records and the total size of their values. */
   constructor(count: number, bytes: number) {
     this.#out = new ByteWriter(HEAD_BYTES + count * FRAMING_BYTES + bytes);
     this.#out.skip(HEAD_BYTES);
@@ -170,8 +178,8 @@ const textDecoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 const none: RecordHeaders = [];
 
 /**
- * Steps through the records of a batch that `BatchWriter` wrote, without making an object for each. All
- * fields but `bytes` and its `view` describe the current record. Throws `CodecError`.
+ * Steps through the records of a batch without allocating an object for each. All fields except `bytes` and
+ * `view` describe the current record. Throws `CodecError`.
  */
 export class BatchReader {
   readonly bytes: Uint8Array;
@@ -182,7 +190,7 @@ export class BatchReader {
   end = 0;
   #at = 0;
   #left: number;
-  /** How many names and values of headers follow the value. */
+  /** How many strings follow the value: a name and a value for each header. */
   #texts = 0;
 
   constructor(bytes: Uint8Array) {
@@ -193,20 +201,20 @@ export class BatchReader {
     if (version > NEWEST_FORMAT) throw new CodecError(`format ${version} is not known`);
   }
 
-  /** How many records are to come. */
+  /** How many records are still unread. */
   get left(): number {
     return this.#left;
   }
 
-  /** The bytes of the records to come. */
+  /** The bytes of the unread records. */
   rest(): Uint8Array {
     return this.bytes.subarray(this.#at);
   }
 
-  /** Goes to the next record. False: there is none. */
+  /** Advances to the next record. Returns false at the end of the batch. */
   next(): boolean {
     if (this.#left <= 0) {
-      if (this.#at < this.bytes.length) throw new CodecError("there is something after the last record");
+      if (this.#at < this.bytes.length) throw new CodecError("unexpected bytes after the last record");
       return false;
     }
     this.#left -= 1;
@@ -218,12 +226,12 @@ export class BatchReader {
     this.start = this.#skip(length);
     this.end = this.#at;
     this.#texts = fields - 2;
-    if (this.#texts % 2 !== 0) throw new CodecError("half a header is missing");
+    if (this.#texts % 2 !== 0) throw new CodecError("a header has no value");
     for (let text = 0; text < this.#texts; text += 1) this.#skipText();
     return true;
   }
 
-  /** The headers are decoded on each call, and only then: a reader may skip most records of a batch. */
+  /** Decodes the current record's headers on demand, because a reader may skip most of a batch. */
   headers(): RecordHeaders {
     if (this.#texts === 0) return none;
     this.#at = this.end;
@@ -236,7 +244,7 @@ export class BatchReader {
     return this.bytes.subarray(this.start, this.end);
   }
 
-  /** Returns where the text begins. */
+  /** Skips a string, and returns where its bytes begin. */
   #skipText(): number {
     const tag = this.#byte();
     return this.#skip((tag & 0xe0) === 0xa0 ? tag & 0x1f : this.#sized(tag, 0xd9));
@@ -247,7 +255,7 @@ export class BatchReader {
     if ((tag & 0xf0) === 0x90) return tag & 0x0f;
     if (tag === 0xdc) return this.view.getUint16(this.#skip(2));
     if (tag === 0xdd) return this.view.getUint32(this.#skip(4));
-    throw new CodecError("an array is missing");
+    throw new CodecError("expected an array");
   }
 
   /**

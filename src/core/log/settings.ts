@@ -1,28 +1,29 @@
+/** The settings of a log, and the one table that describes them for storage, the API and the tools. */
 /** The settings of a log. */
 export interface Settings {
-  /** Which records the log keeps. It can be changed: a bound that is not given is then removed. */
+  /** Which records the log keeps. Updating it replaces all limits, so any that you omit are removed. */
   readonly retention: Retention;
-  /** Which records move to the archive. It can be changed. */
+  /** Which records move to the archive. You can change this later. */
   readonly archive: ArchiveRule;
   /**
-   * Whether its records can be read without a token. It can be changed, and needs the variable
-   * `TIMBERLINE_PUBLIC_LOGS`.
+   * Whether anyone can read the log's records without a token. Requires the `TIMBERLINE_PUBLIC_LOGS`
+   * variable. You can change this later.
    */
   readonly public: boolean;
-  /** The log is deleted when it was neither read nor written for this long, s; null: never. */
+  /** Deletes the log after this many seconds without a read or a write. Null means never. */
   readonly ttlS: number | null;
-  /** When the log is deleted, ms since the epoch; null: never. */
+  /** When the log is deleted, in ms since the epoch. Null means never. */
   readonly expiresAt: number | null;
   /**
-   * The media type of all records, in lower case; null: any. A log of `application/json` accepts only JSON
-   * values.
+   * The media type of all records, in lower case, or null to allow any. An `application/json` log only
+   * accepts JSON values.
    */
   readonly contentType: string | null;
 }
 
-/** Which records a log keeps. Null: no such bound. */
+/** Which records a log keeps. A null field sets no limit. */
 export interface Retention {
-  /** Records older than this are trimmed, ms. */
+  /** Records older than this many milliseconds are trimmed. */
   readonly ageMs: number | null;
   /** At least this many stored bytes are kept. */
   readonly bytes: number | null;
@@ -34,9 +35,9 @@ export interface Retention {
  * Which records move to the archive, if the cluster has one. If both are null, the cluster's default applies.
  */
 export interface ArchiveRule {
-  /** The newest records stay, up to this number of stored bytes. */
+  /** How many bytes of the newest records stay on the nodes. */
   readonly afterBytes: number | null;
-  /** Records older than this move, ms. */
+  /** Records older than this many milliseconds are archived. */
   readonly afterAgeMs: number | null;
 }
 
@@ -45,57 +46,61 @@ export interface Setting<Value = unknown> {
   /** Defaults are not stored, so a default must never change. */
   readonly default: Value;
   readonly isChangeable?: true;
-  /** A fork that does not name the setting gets its source's value. */
+  /** Whether a fork gets its source's value, unless it sets its own. */
   readonly isInherited?: true;
-  /** The text for the reference of the HTTP API. */
+  /** The description in the HTTP API reference. */
   readonly help: string;
-  /** The flag of `timberline logs create`. That command has its own flags for the bounds of a rule. */
+  /** The flag of `timberline logs create`. The flags for retention and archiving are defined there. */
   readonly flag?: readonly [syntax: string, help: string];
   /** The row in the dashboard and in `timberline logs describe`. */
   readonly row: readonly [label: string, afterValue?: string];
 }
 
 /**
- * Storage, backups, forks and all interfaces follow this table. A key is stored as it is, and the HTTP API
- * has it in snake case.
+ * Storage, backups, forks and all interfaces are driven by this table. Keys are stored exactly as written
+ * here, and appear in snake case in the HTTP API.
  */
 export const settingsTable: { readonly [Key in keyof Settings]: Setting<Settings[Key]> } = {
   retention: {
     type: "retention",
     default: { ageMs: null, bytes: null, records: null },
     isChangeable: true,
-    help: "Which records a log keeps. Older ones are trimmed within seconds. Null: no such bound.",
+    help: "Which records a log keeps. Older ones are trimmed within seconds. A null field sets no limit.",
     row: ["Keeps"],
   },
   archive: {
     type: "archive",
     default: { afterBytes: null, afterAgeMs: null },
     isChangeable: true,
-    help: "Which records move to the archive, if the cluster has one. They are read as before. If both are null, the variable `TIMBERLINE_ARCHIVE_AFTER_BYTES` decides.",
+    help:
+      "Which records move to the archive, if the cluster has one. Archived records stay readable. " +
+      "If both fields are null, the `TIMBERLINE_ARCHIVE_AFTER_BYTES` variable applies.",
     row: ["Archives"],
   },
   public: {
     type: "boolean",
     default: false,
     isChangeable: true,
-    help: "Whether its records can be read without a token. Setting `true` needs the variable `TIMBERLINE_PUBLIC_LOGS`, and the action `read` too.",
-    flag: ["--public", "let everybody read its records, without a token"],
+    help:
+      "Whether anyone can read the log's records without a token. Setting it to `true` requires the " +
+      "`TIMBERLINE_PUBLIC_LOGS` variable, and a token that also allows the `read` action.",
+    flag: ["--public", "let anyone read the log without a token"],
     row: ["Public", ": everybody can read its records"],
   },
   ttlS: {
     type: "seconds",
     default: null,
     isInherited: true,
-    help: "The log is deleted when it was neither read nor written for this long, s.",
-    flag: ["--ttl <TIME>", "delete the log when it was not used for this long, such as 1h"],
+    help: "Deletes the log after this many seconds without a read or a write.",
+    flag: ["--ttl <TIME>", "delete the log after it has been unused for this long, such as 1h"],
     row: ["Time to live", " after its last use"],
   },
   expiresAt: {
     type: "time",
     default: null,
     isInherited: true,
-    help: "The log is deleted then, ms since the epoch.",
-    flag: ["--expires <WHEN>", "delete the log then, for example 2030-12-31T08:00Z"],
+    help: "When the log is deleted, in milliseconds since the epoch.",
+    flag: ["--expires <WHEN>", "delete the log at this time, such as 2030-12-31T08:00Z"],
     row: ["Expires"],
   },
   contentType: {
@@ -112,8 +117,8 @@ export const settingKeys = Object.keys(settingsTable) as readonly (keyof Setting
 export const fixedKeys = settingKeys.filter((key) => !settingsTable[key].isChangeable);
 
 /**
- * An object with a member for each setting, unless `memberOf` gives undefined. The caller vouches for its
- * type.
+ * Builds an object with a property for each setting, omitting those for which `memberOf` returns undefined.
+ * The type `T` is not checked.
  */
 export function mapSettings<T = Settings>(memberOf: (setting: Setting, key: keyof Settings) => unknown): T {
   const members = settingKeys.map((key) => [key, memberOf(settingsTable[key], key)]);

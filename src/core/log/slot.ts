@@ -1,3 +1,10 @@
+/**
+ * Which shard a log belongs to (decisions 23 and 24).
+ *
+ * A log's name hashes to one of 65,536 slots, and each shard owns a contiguous range of slots. Forks are the
+ * exception: a fork reads its source's rows, so it lives in the source's slot, whatever its own name is. If
+ * its name hashes to another shard, that shard stores an *alias* that points to the right slot.
+ */
 import crc32c from "crc-32/crc32c.js";
 import type { Identity } from "../raft/configuration.ts";
 import { ALIASES_LOG, systemLogs } from "./limits.ts";
@@ -5,15 +12,12 @@ import { pack, toNatural, unpack } from "./packed.ts";
 import type { MetadataCommand } from "./types.ts";
 import type { Incarnation, LogView } from "./view.ts";
 
-/**
- * The number of slots. Each log has a slot, so that shards can divide a cluster's logs by ranges of slots
- * (decision 23).
- */
+/** The number of hash slots that a cluster's shards divide among themselves. */
 export const SLOTS = 0x1_0000;
 
 /**
- * The slot of a name, from 0. Only the part before the first `~` counts. Slots are stored, so this function
- * must never change.
+ * Hashes a name to its slot. Only the part before the first `~` counts, so `orders` and `orders~eu` always
+ * share a shard. Slots are stored, so this function must never change.
  */
 export function slotOf(name: string): number {
   const [stem = ""] = name.split("~", 1);
@@ -21,8 +25,8 @@ export function slotOf(name: string): number {
 }
 
 /**
- * A log has the slot of its name, unless it stores one. A fork has the slot of its first source, whose
- * records it reads. System logs have slot 0, which never moves.
+ * The slot of a log, which is normally that of its name. A fork has the slot of its oldest ancestor, and
+ * system logs have slot 0, which never moves.
  */
 export const slotOfLog = ({ name, state }: Pick<Incarnation, "name" | "state">): number =>
   state.fork?.slot ?? state.slot ?? (systemLogs.includes(name) ? 0 : slotOf(name));
@@ -42,10 +46,10 @@ function mixed(crc: number): number {
  */
 export const shardCounts = [1, 2, 4, 8, 16] as const;
 
-/** The most shards of a cluster. */
+/** The maximum number of shards in a cluster. */
 export const SHARDS_MAX = 16;
 
-/** The slots from `from` up to, but without, `until`. */
+/** A range of slots. `until` is exclusive. */
 export interface Slots {
   readonly from: number;
   readonly until: number;
@@ -62,8 +66,8 @@ export const hasSlot = ({ from, until }: Slots, slot: number): boolean => from <
 export const middleOf = ({ from, until }: Slots): number => from + Math.floor((until - from) / 2);
 
 /**
- * Whether both halves would be large enough for a cluster of at most `shards` shards. So no shard needs to
- * count the others.
+ * Whether a range is large enough to split in a cluster of at most `shards` shards. Limiting the size of
+ * ranges lets each shard decide alone, without counting the others.
  */
 export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
   until - from >= (1.5 * SLOTS) / shards;
@@ -76,7 +80,7 @@ export const holds = (slots: Slots, log: Pick<Incarnation, "name" | "state">): b
 export interface Scope {
   /** The slots of the shard. */
   readonly slots: Slots;
-  /** The slot by which the request has found the shard, if that is not the slot of its log's name. */
+  /** The slot that the request was routed by, if it differs from the slot of the log's name. */
   readonly slot?: number | undefined;
 }
 
@@ -84,16 +88,16 @@ export interface Scope {
 export const everywhere: Scope = { slots: allSlots };
 
 /**
- * What a new log that is no fork must store of its slot: nothing, unless its name has a slot of another
- * shard.
+ * The slot to store in the state of a new log that isn't a fork. It is only needed if the name hashes to
+ * another shard, which happens when the log reuses the name of a deleted fork.
  */
 export function slotToStore(name: string, { slots, slot }: Scope): Pick<Incarnation["state"], "slot"> {
   return slot === undefined || systemLogs.includes(name) || hasSlot(slots, slotOf(name)) ? {} : { slot };
 }
 
 /**
- * The id of the shard that begins at a slot: the slot in hexadecimal, without the zeros at its end. So 0x8000
- * gives `8`.
+ * The id of the shard that begins at a slot: the slot in hexadecimal, without trailing zeros. For example,
+ * the shard at 0x8000 has the id `8`.
  */
 export const shardIdAt = (slot: number): string =>
   slot
@@ -118,23 +122,21 @@ export const shardIdOf = (shard: string): string => shard.split("~")[1] ?? "0";
 export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(shard).padEnd(4, "0"), 16);
 
 /**
- * The slots of a node's shard, unless splits have divided them. The shards of a bootstrap have equal shares
+ * The slots of a node's shard before splits are taken into account. A bootstrap gives all shards equal ranges
  * (decision 24).
  */
 export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "shards">): Slots {
-  const [from, share] = [firstSlotOf(shard), SLOTS / shards];
+  const from = firstSlotOf(shard);
+  const share = SLOTS / shards;
   return { from, until: from - (from % share) + share };
 }
 
-/** The command that lets a name lead to a slot. An alias is a metadata entry whose key is that name. */
+/** The command that stores an alias: a metadata entry that maps a name to a slot. */
 export function aliasCommand(name: string, slot: number): MetadataCommand {
   return { kind: "metadata", name: ALIASES_LOG, key: name, value: pack([slot]), expectedVersion: null };
 }
 
-/**
- * The slot at which the logs of a name are, if that is not the name's own slot; else null. Throws
- * `CodecError`.
- */
+/** The slot that a name's alias points to, or null if it has no alias. Throws `CodecError`. */
 export function aliasOf(name: string, view: LogView): number | null {
   const aliases = view.incarnation(ALIASES_LOG);
   const alias = aliases && view.metadata(aliases.id, name);
@@ -142,9 +144,10 @@ export function aliasOf(name: string, view: LogView): number | null {
 }
 
 /**
- * The slot at which to look for a name, if another shard has it; else null. `newest` is the name's newest
- * incarnation in this shard. After a split it may belong to the other half, which then knows where the name
- * has gone since.
+ * The slot to redirect a request to, or null if this shard is responsible for the name.
+ *
+ * `newest` is the name's newest incarnation in this shard. After a split it may belong to the other half, and
+ * then only that shard knows what has happened to the name since.
  */
 export function movedTo(
   name: string,

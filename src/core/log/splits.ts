@@ -1,23 +1,27 @@
+/**
+ * How a shard records its splits (decision 25). `node/splits/` carries them out.
+ *
+ * Each step is an ordinary metadata entry in `SHARDS_LOG`, so it survives elections and snapshots without any
+ * special code. Once the `split` step is committed, the slots never return to the old shard.
+ */
 import { type Index, type NodeId, toIndex } from "../raft/types.ts";
 import { decodeLogEntry, isMetadata } from "./entry-codec.ts";
 import { pack, toList, toNatural, toText, unpack } from "./packed.ts";
 import type { MetadataEntry } from "./view.ts";
 
 /**
- * The steps of a split (decision 25). Each is a metadata entry of its own in `SHARDS_LOG`, so its version is
- * the index of the step.
+ * The steps of a split. Each has its own metadata key, whose version is therefore the step's Raft index.
  *
  * - `planned`: the nodes of the new shard copy the old shard's rows.
  * - `split`: from this entry on, the slots belong to the new shard.
- * - `released`: the new shard needs no more rows of the old one.
- * - `cleared`: this shard has deleted the logs of the other one. Each of the two shards writes this step for
- *   itself.
- * - `cancelled`: in place of `split`. The old shard keeps the slots, and the new shard's name is not used
- *   again.
+ * - `released`: the new shard needs no more rows from the old one.
+ * - `cleared`: this shard has deleted the other one's logs. Both shards write this step.
+ * - `cancelled`: written instead of `split`. The old shard keeps the slots, and the new shard's name is never
+ *   reused.
  */
 export type SplitStep = "planned" | "split" | "released" | "cleared" | "cancelled";
 
-/** What a Worker must know of a split, to find the new shard. */
+/** What a Worker needs to know about a split to find the new shard. */
 export interface SplitPoint {
   /** The first slot of the new shard. */
   readonly at: number;
@@ -25,7 +29,7 @@ export interface SplitPoint {
   readonly regions: readonly string[];
 }
 
-/** A split, as far as a node's log has its steps, committed or not. */
+/** A split according to the steps in a node's log, including uncommitted ones. */
 export interface Split extends SplitPoint {
   /**
    * The old shard's voters at the time of the plan. Node 1 of the new shard copies the first one, and so on.
@@ -33,19 +37,16 @@ export interface Split extends SplitPoint {
   readonly voters: readonly NodeId[];
   /** The first leader of the new shard. Null before the step `split`. */
   readonly leader: NodeId | null;
-  /** The index of each step. `NEVER`: the log does not have it. */
+  /** The index of each step, or `NEVER` if it isn't in the log. */
   readonly steps: Readonly<Record<SplitStep, Index>>;
-  /** The time of its last step, ms since the epoch. */
+  /** The time of its last step, in ms since the epoch. */
   readonly timestamp: number;
 }
 
 /** The index of a step that has not happened. It compares as later than any entry. */
 export const NEVER = toIndex(Number.POSITIVE_INFINITY);
 
-/**
- * The prefix of the keys of steps. No name of a log or tenant has a `#`, so no other metadata entry has such
- * a key.
- */
+/** The prefix of a step's key. Log and tenant names can't contain `#`, so no other key looks like it. */
 export const STEP_PREFIX = "g#";
 
 /** The key of a step's metadata entry. */
@@ -66,7 +67,8 @@ export function splitsIn(entries: readonly MetadataEntry[]): readonly Split[] {
   const splits = new Map<number, Split>();
   for (const { key, value, version, timestamp } of entries.toSorted((a, b) => a.version - b.version)) {
     const [slot, step = ""] = key.slice(STEP_PREFIX.length).split(":");
-    const [at, fields] = [Number(slot), unpack(value)];
+    const at = Number(slot);
+    const fields = unpack(value);
     const before = splits.get(at) ?? planOf(at, fields);
     const leader = step === "split" ? toNatural(fields[0]) : before.leader;
     const steps = { ...before.steps, [step]: version };
@@ -84,8 +86,8 @@ function planOf(at: number, [regions, voters]: readonly unknown[]): Split {
 }
 
 /**
- * Whether the data of an entry is a step. Only metadata entries are decoded, because every written entry is
- * checked.
+ * Whether an encoded entry is a step of a split. This runs for every entry that is written, so it only
+ * decodes metadata entries.
  */
 export function isStep(data: Uint8Array): boolean {
   const entry = isMetadata(data) ? decodeLogEntry(data) : null;

@@ -1,3 +1,7 @@
+/**
+ * Encodes a log's state. Every change stores the whole state again (decision 7), so the encoding leaves out
+ * default settings and rarely used fields.
+ */
 import {
   CodecError,
   type Layout,
@@ -31,8 +35,8 @@ const forkCodec = tuple<Fork>({
 type RareField = "slot" | "fencedAt" | "isAutoCreated" | "expired";
 
 /**
- * Most logs never change their state, and three timestamps would almost double its size. Null: all three are
- * `createdAt`.
+ * `changedAt` is stored as null while all its times equal `createdAt`. Most logs never change their state,
+ * and three more timestamps would almost double its size.
  */
 type StoredState = Omit<LogState, keyof Settings | RareField | "changedAt"> & {
   changedAt: ChangeTimes | null;
@@ -64,8 +68,10 @@ const expiredCodec = tuple<Expired>({
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
- * The settings of a state that differ from their defaults. Every unknown key counts as a setting, so that an
- * older version passes on what a newer one has set.
+ * The settings of a state that differ from their defaults.
+ *
+ * Every unknown key counts as a setting. Suppose that a newer version adds one, and after a rollback this
+ * version trims the log. The trim rewrites the whole state, and must not drop that setting.
  */
 export function settingsOf({
   slot,
@@ -89,10 +95,11 @@ export function encodeLogState(state: LogState): Uint8Array {
     isAutoCreated,
     expired && expiredCodec.write(expired),
   ];
-  return pack([fields, settingsOf(state), ...rare.slice(0, rare.findLastIndex((one) => one !== null) + 1)]);
+  const lastUsed = rare.findLastIndex((field) => field !== null);
+  return pack([fields, settingsOf(state), ...rare.slice(0, lastUsed + 1)]);
 }
 
-/** Decodes what `encodeLogState` gave. Throws `CodecError`. */
+/** The inverse of `encodeLogState`. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
   const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, expired = null] =
     unpack(bytes);

@@ -1,3 +1,7 @@
+/**
+ * Defaults for log states and commands, and the rules for when a log expires or is created by an append.
+ * "Plain" means that every option has its default.
+ */
 import type { ArchiveRule, Settings } from "./settings.ts";
 import { mapSettings } from "./settings.ts";
 import type { AppendCommand, Batch, Command, CreateCommand, LogState, Seq } from "./types.ts";
@@ -31,8 +35,9 @@ export function plainState(start: Seq, createdAt: number): LogState {
 }
 
 /**
- * Renewing a log after a read needs a write. So a read renews it only after this share of its time to live
- * has passed. `isExpired` adds the same share, so that a log never ends too early.
+ * Renewing a time to live costs a write, so a read only does it once this fraction of the time has passed.
+ * Suppose that a log with 100 s to live is read after 9 s, which leaves no trace. It must still exist at 109
+ * s, so `isExpired` adds the same fraction.
  */
 const RENEWAL_SHARE = 0.1;
 
@@ -41,13 +46,13 @@ export function isRenewalDue({ ttlS }: Settings, { timestamp }: Tail, now: numbe
   return ttlS !== null && now - timestamp > ttlS * 1_000 * RENEWAL_SHARE;
 }
 
-/** Whether a log's time is over. */
+/** Whether a log has passed its `expiresAt` or outlived its time to live. */
 export function isExpired({ ttlS, expiresAt }: Settings, { timestamp }: Tail, now: number): boolean {
   if (expiresAt !== null && now >= expiresAt) return true;
   return ttlS !== null && now - timestamp >= ttlS * 1_000 * (1 + RENEWAL_SHARE);
 }
 
-/** Whether the newest incarnation of a name is over: it was deleted, or its time is over. */
+/** Whether an incarnation has been deleted or has expired. */
 export function isOver(incarnation: Incarnation, view: LogView, now: number): boolean {
   return incarnation.deleted || isExpired(incarnation.state, view.tail(incarnation.id), now);
 }
@@ -60,7 +65,7 @@ export function isIncomplete({ state: { restored } }: Pick<Incarnation, "state">
 type CreateOptions = Partial<Omit<CreateCommand, "kind" | "name">>;
 type AppendOptions = Partial<Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | keyof Batch>>;
 
-/** A command that creates a log unless it exists. What `options` leaves out has its default. */
+/** A command that creates a log unless it exists. Omitted options get their defaults. */
 export function createCommand(name: string, options: CreateOptions = {}): CreateCommand {
   const defaults = {
     settings: plainSettings,
@@ -100,8 +105,11 @@ export function mayAutoCreate(command: Command): boolean {
 }
 
 /**
- * Whether a command is an append that creates its log. A deleted or expired log stays so: its producers are
- * forgotten, and a client's retry is a new request, so nothing could tell that retry from a first attempt.
+ * Whether a command is an append that creates its log. That is only allowed under a name that was never used.
+ *
+ * Suppose that an append succeeds, its answer is lost, and somebody deletes the log. The producer is
+ * forgotten along with the log, so the client's retry looks like a first attempt. It would bring the deleted
+ * records back.
  */
 export const autoCreates = (command: Command, view: LogView): boolean =>
   mayAutoCreate(command) && view.incarnation(command.name) === null;

@@ -1,10 +1,15 @@
+/**
+ * Expiry and retention. The leader sweeps its logs in the background (`node/tasks/sweeper.ts`), and proposes
+ * ordinary deletions and trims. No node drops records by its own clock, so all replicas agree on what is
+ * gone.
+ */
 import { keepsForgotten } from "./decide-append.ts";
 import { alteration, expiry, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, LogView } from "./view.ts";
 
-/** The entry that ends a log whose time is over, or trims its oldest records; null: nothing to do. */
+/** The entry that deletes an expired log or applies its retention, or null if there is nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
   const { incarnation, tail, now } = subject;
   if (isExpired(incarnation.state, tail, now)) return expiry(subject);
@@ -14,12 +19,13 @@ export function sweep(subject: Subject): LogEntry | null {
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
 }
 
-/** How long a log must be quiet before a sweep trims it only for its forgotten producers, ms. */
+/** How long a log must be idle before a sweep trims it just to remove forgotten producers. */
 const QUIET_MS = 3_600_000;
 
 /**
- * See `keepsForgotten`. The entry needs the present time, which would renew a time to live. But such a log
- * ends if it is not used.
+ * A trim that only removes the rows of forgotten producers: see `keepsForgotten`. The entry has to carry the
+ * current time, which would renew a time to live. So logs that have one are skipped. They expire anyway if
+ * they stay idle.
  */
 function trimOfProducers(subject: Subject): LogEntry | null {
   const { earliest, ttlS } = subject.incarnation.state;
@@ -28,8 +34,8 @@ function trimOfProducers(subject: Subject): LogEntry | null {
 }
 
 /**
- * The first record that retention keeps. The bounds on age and on bytes trim only whole batches, and only if
- * enough is left.
+ * The first record that retention keeps. The strictest limit wins. The limits on age and size only trim whole
+ * batches, and round towards keeping more.
  */
 function firstRetained(subject: Subject): Seq {
   const { incarnation, tail, now } = subject;
@@ -55,7 +61,7 @@ function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchP
   return first > from ? first : earliest;
 }
 
-/** Records of one incarnation, `until` exclusive. */
+/** A range of records in one incarnation. `until` is exclusive. */
 export interface Span {
   readonly log: LogId;
   readonly from: number;
@@ -63,9 +69,8 @@ export interface Span {
 }
 
 /**
- * The span's first record in a batch for which `isBefore` is false, or the span's end. If `isBefore` is false
- * for a batch, it must be false for all later ones. A binary search: it looks at about log2(until - from)
- * batches.
+ * Finds the span's first record in a batch for which `isBefore` is false, or else the span's end. This is a
+ * binary search, so once `isBefore` is false for a batch, it must be false for all later ones.
  */
 export function seek(
   { log, from, until }: Span,

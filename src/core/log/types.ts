@@ -1,3 +1,10 @@
+/**
+ * The data model of logs. A `Command` is what a client asks for, a `LogEntry` is what the leader decides and
+ * replicates, and a `LogState` is what those entries add up to.
+ *
+ * In this folder, a "log" is a user's named sequence of records. All logs of a shard share one Raft log. An
+ * *incarnation* is a log from its creation to its deletion, so reusing a name begins a new one.
+ */
 import type { Index, Term } from "../raft/types.ts";
 import type { ArchiveRule, Settings } from "./settings.ts";
 
@@ -6,13 +13,13 @@ declare const seqBrand: unique symbol;
 /** The sequence number of a record in its log: dense, from 0. Never a Raft index. */
 export type Seq = number & { readonly [seqBrand]: true };
 
-/** Names `value` as a sequence number. */
+/** Brands `value` as a sequence number. */
 export const toSeq = (value: number): Seq => value as Seq;
 
 /** One incarnation of a named log: the Raft index of the entry that created it. */
 export type LogId = Index;
 
-/** Exactly-once appends: `seq` counts a producer's batches from 0 within an epoch. */
+/** Identifies a batch for deduplication. `seq` numbers a producer's batches from 0 within each epoch. */
 export interface ProducerTuple {
   readonly id: string;
   readonly epoch: number;
@@ -31,43 +38,43 @@ export interface LogState extends Settings {
   readonly start: Seq;
   /** No earlier incarnation of the name had a record at or beyond this number. */
   readonly beyond: Seq;
-  /** When it was created, ms since the epoch. */
+  /** When the log was created, in ms since the epoch. */
   readonly createdAt: number;
   /** Records before this one are trimmed. */
   readonly earliest: Seq;
-  /** Bytes of the batches of this incarnation that are wholly trimmed. */
+  /** The total size of this incarnation's fully trimmed batches. */
   readonly trimmedBytes: number;
-  /** Its records before this one are in segments, unless they were trimmed. */
+  /** Records before this one are in the archive, unless they were trimmed. */
   readonly archived: Seq;
   /** The log is closed permanently. */
   readonly closed: boolean;
-  /** The producer's batch that closed it; null if none did. */
+  /** The producer's batch that closed the log, if any. */
   readonly closedBy: ProducerTuple | null;
-  /** An append with another token is refused. */
+  /** An append that carries a different token is refused. */
   readonly fencingToken: string | null;
-  /** The last sequence that a writer gave. The next must be greater. */
+  /** The last `writerSeq` that an append carried. The next one must be greater. */
   readonly writerSeq: string | null;
   readonly fork: Fork | null;
   /** Null for a log that was not restored. */
   readonly restored: Restored | null;
   readonly changedAt: ChangeTimes;
-  /** The slot of a log that is no fork, and was made in another shard than that of its name. */
+  /** Only set for a log that isn't a fork but lives outside its name's shard: see `slotToStore`. */
   readonly slot?: number;
   /** Absent if no fence has changed the token since the log was created or restored. */
   readonly fencedAt?: FencedAt;
-  /** An append has created this incarnation, so its name had no earlier one. */
+  /** Set if an append created this incarnation, which implies that it is the first of its name. */
   readonly isAutoCreated?: true;
   /** Absent unless this incarnation, or an earlier one of its name, has expired with records. */
   readonly expired?: Expired;
 }
 
-/** The last records of a name that expired. Their rows are gone, but a handler must know what it missed. */
+/** The latest expired records of a name. Their rows are gone, but a handler must learn what it missed. */
 export interface Expired {
   /** The incarnation that had the last of them. */
   readonly log: LogId;
   readonly from: Seq;
   readonly until: Seq;
-  /** The time of that incarnation's last entry, ms since the epoch. */
+  /** The time of that incarnation's last entry, in ms since the epoch. */
   readonly lastUsedAt: number;
 }
 
@@ -79,8 +86,8 @@ export interface FencedAt {
 }
 
 /**
- * When parts of the state last changed, to detect late commands: ms since the epoch, on the clock of the
- * leader at that time.
+ * When parts of the state last changed, for detecting late commands (see `isOvertaken`). Times are in ms
+ * since the epoch, on the clock of the leader that made the change.
  */
 export interface ChangeTimes {
   /** When this incarnation of the log began or ended. */
@@ -93,9 +100,9 @@ export interface ChangeTimes {
 export interface Restored {
   /** The name of the file. Only the same file can continue an incomplete log. */
   readonly from: string;
-  /** While the log is incomplete: the position after the last gap in its records. Null once it is whole. */
+  /** The position after the last gap in the records restored so far. Null once the restore is complete. */
   readonly denseFrom: Seq | null;
-  /** Once the log is whole: the records before this one came from the file. */
+  /** The records before this one came from the file. Null until the restore is complete. */
   readonly until: Seq | null;
 }
 
@@ -103,9 +110,7 @@ export interface Restored {
 export interface Fork {
   readonly source: LogId;
   readonly sourceName: string;
-  /**
-   * As in the request: `anchor` is a record of the source, and the fork branches off `subOffset` beyond it.
-   */
+  /** The branch point as it was requested: `subOffset` beyond the source's record `anchor`. */
   readonly anchor: Seq;
   readonly subOffset: number;
   /**
@@ -140,14 +145,16 @@ export interface CreateCommand {
   readonly kind: "create";
   readonly name: string;
   readonly settings: Settings;
-  /** Closed as soon as it holds `batch`. */
+  /** Whether to close the log right after storing `batch`. */
   readonly closed: boolean;
-  /** Its first records; null: none. */
+  /** The log's first records, if any. */
   readonly batch: Batch | null;
   readonly fork: ForkRequest | null;
   /**
-   * What happens if the log exists already. `keep`: nothing. `set`: it gets the settings that `sets` names.
-   * `match`: the command is refused unless the log has the requested settings.
+   * What happens if the log already exists:
+   * - `keep` leaves it unchanged.
+   * - `set` updates the settings that are listed in `sets`.
+   * - `match` refuses the command unless the log has the requested settings.
    */
   readonly existing: "keep" | "set" | "match";
   readonly sets: readonly (keyof Settings)[];
@@ -158,17 +165,17 @@ export interface CreateCommand {
 /** Where a fork branches off from its source. */
 export interface ForkRequest {
   readonly sourceName: string;
-  /** Null: the source's tail. */
+  /** A position in the source, or null for its tail. */
   readonly anchor: number | null;
   readonly subOffset: number;
-  /** Where the fork's own records begin; null: at the anchor. */
+  /** Where the fork's own records begin, or null to begin at the anchor. */
   readonly at: number | null;
 }
 
 export interface Batch {
   /** How many records `records` holds; at least 1. */
   readonly count: number;
-  /** As `encodeRecords` gives it. */
+  /** The records, encoded by `encodeRecords`. */
   readonly records: Uint8Array;
 }
 
@@ -199,13 +206,13 @@ export interface AppendCommand extends Batch {
   /** Close the log with this batch. */
   readonly closes: boolean;
   /**
-   * Create the log if its name was never used, unless the append expects earlier records. `typed`: the log
-   * gets `contentType`. Sessions must not set this (see `askedFor`).
+   * Create the log if its name was never used, unless the append expects earlier records. With `typed`, the
+   * log gets the append's `contentType`. Sessions must not set this (see `node/sessions/ask.ts`).
    */
   readonly creates?: "typed" | "untyped";
   /**
-   * A session has sent this batch right behind its producer's batch 0, so the two are of one numbering. No
-   * client can set it.
+   * Set by a session that sent this batch right after its producer's batch 0. It then can't be left over from
+   * before the producer started over (see `predatesProducer`). Clients can't set this.
    */
   readonly followsFirstBatch?: true;
 }
@@ -229,15 +236,15 @@ export interface FenceCommand {
   readonly kind: "fence";
   readonly name: string;
   readonly token: string | null;
-  /** Only if this is the token in force (null: there is none); undefined: any. */
+  /** The token that the log must currently have, or null if it must have none. Omit it to skip the check. */
   readonly expected?: string | null;
 }
 
-/** Deletes the log if its time is over. */
+/** Deletes the log if it has expired. Otherwise it may renew the log's time to live. */
 export interface RenewCommand {
   readonly kind: "renew";
   readonly name: string;
-  /** The log was read: its time to live begins again. */
+  /** Whether the log was read, which restarts its time to live. */
   readonly touch: boolean;
 }
 
@@ -251,29 +258,29 @@ export interface ConsumerCommand {
   readonly kind: "consumer";
   readonly name: string;
   readonly consumer: string;
-  /** The next record that the consumer wants; null: unchanged. */
+  /** The next record that the consumer wants, or null to leave the position unchanged. */
   readonly position: number | null;
-  /** Only if this is the consumer's version; 0: only if the consumer does not exist yet; null: any. */
+  /** The version that the consumer must have. 0 requires that it doesn't exist, and null skips the check. */
   readonly expectedVersion: number | null;
-  /** The caller. It must be the holder while there is a lease. */
+  /** Identifies the caller. While there is a lease, only its holder can change the consumer. */
   readonly holder: string | null;
-  /** Begins or extends the lease of `holder`, ms; 0 ends it; null: unchanged. */
+  /** Acquires or extends the lease for `holder`. 0 releases it, and null leaves it unchanged. */
   readonly leaseMs: number | null;
 }
 
-/** Sets a metadata entry, a value of a log that is not a record. Null removes it. */
+/** Sets a key in a log's metadata. A null value removes the key. */
 export interface MetadataCommand {
   readonly kind: "metadata";
   readonly name: string;
   readonly key: string;
   readonly value: Uint8Array | null;
-  /** Only if this is the metadata entry's version; 0: only if it does not exist; null: any. */
+  /** The version that the key must have. 0 requires that it doesn't exist, and null skips the check. */
   readonly expectedVersion: number | null;
 }
 
 /**
- * An application's snapshot of a log: the state that the records before `before` result in. It is not a
- * snapshot of Raft.
+ * An application's snapshot of a log: its state after applying all records up to, but excluding, `before`.
+ * This has nothing to do with Raft's snapshots.
  */
 export interface AppSnapshot {
   readonly before: Seq;
@@ -281,20 +288,17 @@ export interface AppSnapshot {
   readonly value: Uint8Array;
 }
 
-/** Stores a snapshot, unless the log has one that reaches as far. */
+/** Stores a snapshot, unless the log already has one that covers at least as many records. */
 export interface AppSnapshotCommand extends AppSnapshot {
   readonly kind: "snapshot";
   readonly name: string;
 }
 
-/**
- * A step of restoring a log. The records keep their positions, times and producers. Until the last step, only
- * restore commands can change the log, but it can be deleted. A step that was done already changes nothing.
- */
+/** One step of restoring a log from a backup. `decide-restore.ts` has the rules. */
 export interface RestoreCommand {
   readonly kind: "restore";
   readonly name: string;
-  /** As in `Restored`. */
+  /** The name of the backup file. */
   readonly from: string;
   readonly step: RestoreStep;
 }
@@ -314,7 +318,7 @@ export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdA
   readonly kind: "begin";
   /** The fork's source must come from the same file, and have the records before `start`. */
   readonly fork: Omit<Fork, "source" | "lineage" | "slot"> | null;
-  /** Lets old records be archived while newer ones still come. Undefined: the cluster's rule. */
+  /** Lets old records be archived while the restore is still running. Defaults to the cluster's rule. */
   readonly archive?: ArchiveRule | undefined;
 }
 
@@ -343,7 +347,7 @@ export interface AppSnapshotStep extends AppSnapshot {
   readonly kind: "snapshot";
 }
 
-/** The state of a handler in the log: first its letters, then its cursor. */
+/** Restores a handler's state for the log: first its dead letters, then its cursor. */
 export type HandlerStep = LetterStep | CursorStep;
 
 interface LetterStep {
@@ -364,15 +368,15 @@ interface CursorStep {
   readonly hasTargets: boolean;
 }
 
-/** The log is whole, and gets the rest of its state. */
+/** Completes the restore, and sets the rest of the log's state. */
 export interface FinishStep {
   readonly kind: "finish";
-  /** Where its records must end. */
+  /** Where the restored records must end. */
   readonly tail: Seq;
   readonly state: FinalState;
-  /** The time of the log's last entry. A time to live begins again. */
+  /** The time of the log's last entry. A log with a time to live gets the current time instead. */
   readonly timestamp: number;
-  /** The batch without records that closed the log; null if none did. */
+  /** The producer that closed the log without appending records, if any. */
   readonly producer: ProducerTuple | null;
   /**
    * The log was deleted. Only its name and its end are left, so that the next incarnation continues at that
@@ -391,11 +395,11 @@ type FinalState = Partial<Settings> &
 export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | SetMetadataEntry | ArchiveEntry;
 
 interface EntryBase {
-  /** The leader's clock, ms since the epoch. Never decreases within a log. */
+  /** The leader's clock, in ms since the epoch. Never decreases within a log. */
   readonly timestamp: number;
   /** The log's tail before this entry. */
   readonly start: Seq;
-  /** Bytes of all batches of this incarnation before this entry. */
+  /** The total size of this incarnation's batches before this entry. */
   readonly bytes: number;
 }
 
@@ -442,7 +446,7 @@ export interface SetMetadataEntry extends EntryBase {
   readonly kind: "metadata";
   readonly log: LogId;
   readonly key: string;
-  /** Null: it is removed. */
+  /** Null removes the key. */
   readonly value: Uint8Array | null;
 }
 
@@ -463,20 +467,20 @@ export interface Segment {
   readonly term: Term;
   readonly from: Seq;
   readonly until: Seq;
-  /** Bytes of this incarnation's batches up to the segment's end. */
+  /** The total size of this incarnation's batches up to the segment's end. */
   readonly bytes: number;
   /** The timestamp of its last batch. */
   readonly timestamp: number;
-  /** In their order in the object. */
+  /** The blocks, in the order in which they are stored in the object. */
   readonly blocks: readonly Block[];
 }
 
-/** Batches that are read together. */
+/** A part of a segment that can be fetched and verified by itself. */
 export interface Block {
   readonly until: Seq;
   /** The timestamp of its last batch. */
   readonly timestamp: number;
-  /** Its size in the object, bytes. */
+  /** The block's size in bytes. */
   readonly length: number;
   /** CRC-32C over these bytes. */
   readonly checksum: number;
@@ -487,6 +491,6 @@ export interface StoredBatch {
   readonly start: Seq;
   readonly count: number;
   readonly timestamp: number;
-  /** As `encodeRecords` gave it. */
+  /** The records, encoded by `encodeRecords`. */
   readonly records: Uint8Array;
 }

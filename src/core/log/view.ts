@@ -1,3 +1,10 @@
+/**
+ * `LogView`, through which the rules of logs read storage, and the rules for which records forks still need.
+ *
+ * A fork shares its source's records instead of copying them, so they must outlive a trim or deletion of the
+ * source. There are no reference counts: what is still needed is computed from the forks that exist (decision
+ * 8).
+ */
 import type { Index, Term } from "../raft/types.ts";
 import { type Ancestor, type LogId, type LogState, type Segment, type Seq, toSeq } from "./types.ts";
 
@@ -36,12 +43,12 @@ export interface ProducerBatch {
   readonly timestamp: number;
 }
 
-/** The position of a batch, or of the batches of a segment, which count as one. */
+/** The position of a batch. An archived segment counts as one large batch. */
 export interface BatchPosition {
   readonly start: Seq;
   readonly count: number;
   readonly timestamp: number;
-  /** Bytes of this incarnation's batches up to this one's end. */
+  /** The total size of this incarnation's batches, up to and including this one. */
   readonly bytes: number;
 }
 
@@ -59,20 +66,17 @@ export interface MetadataEntry {
 
 /** The state of all logs after a prefix of the Raft log, read from its rows. */
 export interface LogView {
-  /** The newest incarnation of `name`, deleted or not; null if there never was one. */
+  /** The newest incarnation of `name`, deleted or not, or null if there never was one. */
   incarnation(name: string): Incarnation | null;
-  /** The incarnation with this id; null if no rows of it are left. */
+  /** The incarnation with this id, or null if no rows of it are left. */
   incarnationOf(log: LogId): Incarnation | null;
   /** The incarnations that were forked from this one. Deleted ones that no fork needs may be missing. */
   forksOf(log: LogId): readonly LogId[];
   /** The end of a log, deleted or not. */
   tail(log: LogId): Tail;
-  /** The batch of this incarnation that holds a record; null if there is none. */
+  /** The batch of this incarnation that holds a record, or null if there is none. */
   batchAt(log: LogId, seq: number): BatchPosition | null;
-  /**
-   * At most `limit` segments of this incarnation, in order. They begin with the first segment that ends after
-   * record `from`.
-   */
+  /** Up to `limit` segments of this incarnation in order, starting with the first that ends after `from`. */
   segments(log: LogId, from: number, limit: number): readonly Segment[];
   /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
   lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
@@ -84,16 +88,16 @@ export interface LogView {
    */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
   /**
-   * The oldest batch of an incarnation that has a row, if that row is kept only for its producer. Nodes can
-   * differ in this.
+   * The incarnation's oldest stored batch, if its row is only kept to remember its producer. The result can
+   * differ between nodes, because they collect garbage at different times.
    */
   oldestTombstone(log: LogId): ProducerBatch | null;
   metadata(log: LogId, key: string): MetadataEntry | null;
-  /** When a metadata entry was last set or removed, ms since the epoch; 0: never. */
+  /** When a key was last set or removed, in ms since the epoch, or 0 if it never was. */
   metadataChangedAt(log: LogId, key: string): number;
 }
 
-/** Whether living forks, or forks of forks, still read from this log. For `known`, see `firstNeeded`. */
+/** Whether a live fork, direct or indirect, still depends on this log. `known` caches the results. */
 export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
   const holds = (fork: LogId): boolean =>
     presentIncarnation(fork, view) !== null || isHeld(fork, view, known);
@@ -102,7 +106,7 @@ export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean
   return held;
 }
 
-/** Null for an incarnation that is over: it was deleted, or its name has another incarnation. */
+/** The incarnation with this id, or null if it has been deleted or replaced by a newer one. */
 export function presentIncarnation(log: LogId, view: LogView): Incarnation | null {
   const found = view.incarnationOf(log);
   return found !== null && !found.deleted && view.incarnation(found.name)?.id === log ? found : null;
@@ -113,8 +117,9 @@ export const firstReadable = ({ earliest, restored }: LogState): Seq =>
   toSeq(Math.max(earliest, restored?.denseFrom ?? 0));
 
 /**
- * The first record that can still be read from this log, also through forks. Infinite if none can. `known`
- * caches the results for one view. Share it between calls: otherwise the same forks are examined again for
+ * The first record that this log or any of its forks can still read, or infinity if there is none.
+ *
+ * `known` caches the results for one view. Share it between calls, or the same forks are examined again for
  * each source in a chain.
  */
 export function firstNeeded(log: LogId, view: LogView, known = new Map<LogId, number>()): number {
@@ -145,6 +150,6 @@ export function lineageOf({ id, state }: Incarnation, at: Seq): readonly Ancesto
   return [...clipped, { log: id, until: at }];
 }
 
-/** No incarnation of a name has had a record at or beyond this number. */
+/** The first sequence number beyond all records that any incarnation of a name has had. */
 export const endOfName = (newest: Incarnation | null, view: LogView): Seq =>
   toSeq(newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond));

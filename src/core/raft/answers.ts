@@ -1,3 +1,9 @@
+/**
+ * How a leader handles its followers' answers, and when it commits (paper §5.3, §5.4.2).
+ *
+ * Answers can be late, duplicated or reordered, so a peer's `matchIndex` and `ackedRound` only ever grow.
+ * Only durable copies count towards a commit, and that includes the leader's own copy.
+ */
 import { advanceMembership, noteCatchUp } from "./membership.ts";
 import type {
   AppendEntriesAccepted,
@@ -6,7 +12,7 @@ import type {
   InstallSnapshotResponse,
 } from "./messages.ts";
 import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
-import { beginSnapshot, pauseSnapshot, toldOfSnapshot } from "./snapshot.ts";
+import { beginSnapshot, onSnapshotProgress, pauseSnapshot } from "./snapshot.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -14,7 +20,8 @@ import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 export function onAccepted(state: State, leader: Leader, message: AppendEntriesAccepted, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // A late answer may set `hasReaders`, but must not clear it.
+  // Suppose that a reader has just begun to wait at the peer, and an answer from before then arrives late. If
+  // that answer cleared `hasReaders`, the reader would only learn of commits with the next heartbeat.
   const isLate = message.round < progress.ackedRound || message.matchIndex < progress.matchIndex;
   progress.hasReaders = message.hasReaders || (isLate && progress.hasReaders);
   if (!isLate) progress.storageBytes = message.storageBytes;
@@ -36,14 +43,15 @@ export function onInstallSnapshotResponse(
   if (progress === null) return;
   const isGap = prevIndex > commitIndex && prevIndex < progress.nextIndex;
   if (progress.mode === "snapshot")
-    toldOfSnapshot(progress, commitIndex, isGap, now, state.options.electionTimeoutMs);
+    onSnapshotProgress(progress, commitIndex, isGap, now, state.options.electionTimeoutMs);
   holdsUpTo(state, progress, from, commitIndex);
   noteCatchUp(state, leader, from, now);
   advance(state, leader, now);
 }
 
 /**
- * A peer that is receiving a snapshot gets entries again once it holds the log up to the snapshot's index.
+ * Records how much of the log a peer holds. A peer that is receiving a snapshot only goes back to ordinary
+ * replication once it has reached the snapshot's index.
  */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
   invariant(matchIndex <= state.lastIndex, `node ${peer} holds more than its leader`);
@@ -51,37 +59,43 @@ function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: I
   else progress.matchIndex = toIndex(Math.max(progress.matchIndex, matchIndex));
 }
 
-/** The logs differ at `prevIndex`, or the peer's is shorter: go back by whole terms (paper §5.3, end). */
+/**
+ * Handles a rejection: the logs differ at `prevIndex`, or the peer's log is shorter. The peer's hint lets the
+ * leader skip whole terms, instead of going back one entry per round trip (end of paper §5.3).
+ */
 export function onRejected(state: State, leader: Leader, message: AppendEntriesRejected, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
   if (progress === null) return;
-  // The peer rejects a message that announces a commit if it arrives before the entries. So that commit must
-  // be sent again.
+  // A heartbeat that announces a commit can overtake the entries that it refers to. The peer then rejects it,
+  // so the leader has to announce that commit again.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
-    toldOfSnapshot(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
+    onSnapshotProgress(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
     return;
   }
   const afterMatch = progress.matchIndex + 1;
   if (progress.mode === "replicate") {
+    // A rejection at or below `matchIndex` is stale, because the peer has accepted that entry since.
     if (message.prevIndex > progress.matchIndex) probeFrom(progress, toIndex(afterMatch), false);
     return;
   }
+  // Only the answer to the current probe counts.
   if (message.prevIndex !== progress.nextIndex - 1) return;
   const hint = toIndex(Math.min(message.hintIndex, message.prevIndex - 1));
   if (Math.max(hint, progress.matchIndex) < state.snapshot.index) {
     beginSnapshot(progress, message.commitIndex, now);
     return;
   }
-  const meeting = lastIndexWithTermAtMost(state, hint, message.hintTerm);
-  const next = toIndex(Math.max(afterMatch, meeting + 1));
-  // The same probe waits for the heartbeat. Sent at once, it could be rejected again without end.
+  const lastPossibleMatch = lastIndexWithTermAtMost(state, hint, message.hintTerm);
+  const next = toIndex(Math.max(afterMatch, lastPossibleMatch + 1));
+  // If the hint doesn't move the probe back, wait for the next heartbeat. Repeating the same probe right away
+  // could start an endless loop of rejections.
   if (next < progress.nextIndex) probeFrom(progress, next, false);
 }
 
 /**
- * The peer takes no part any more. Its entries in flight count as lost, so the shard stays awake until the
- * peer is replaced.
+ * Handles the answer of a peer that is damaged or has lost its storage. The entries in flight to it count as
+ * lost, so the shard stays awake until the peer is replaced.
  */
 export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
   const progress = leader.peers.get(from);
@@ -99,7 +113,8 @@ export function onUnreachable(progress: Progress): void {
 }
 
 /**
- * Notes an answer. Even a rejection shows that the peer still follows. Null: the peer was removed meanwhile.
+ * Records that a peer has answered. Even a rejection shows that it still follows this leader. Returns null if
+ * the peer has been removed in the meantime.
  */
 function acknowledge(leader: Leader, from: NodeId, round: number, now: number): Progress | null {
   const progress = leader.peers.get(from);
@@ -118,15 +133,19 @@ export function onOwnLogDurable(state: State, leader: Leader, index: Index, now:
   advance(state, leader, now);
 }
 
-/** More entries are durable: commits what it can, and takes the next step of a change of the members. */
+/** Commits what has become durable on a majority, and then continues any membership change. */
 function advance(state: State, leader: Leader, now: number): void {
   advanceCommit(state, leader);
   advanceMembership(state, leader, now);
 }
 
 /**
- * Commits what a majority holds durably. Only entries of the leader's own term are committed this way (paper
- * §5.4.2).
+ * Commits the entries that a majority holds durably, provided that the last of them is from the leader's own
+ * term (paper §5.4.2, figure 8).
+ *
+ * Suppose that the leader of term 4 copies an entry of term 2 to a majority, and crashes. A node whose log
+ * ends in term 3 can still win the next election, and overwrite that entry. Once the majority also holds an
+ * entry of term 4, it refuses to vote for that node.
  */
 function advanceCommit(state: State, leader: Leader): void {
   const held = reachedByMajority(

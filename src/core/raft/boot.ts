@@ -1,3 +1,9 @@
+/**
+ * Builds a node's state from what is on its disk, and turns the effects of each input into a `Ready`.
+ *
+ * The commit index is not stored. A restarted node begins at its snapshot's index and learns the rest from a
+ * leader. Only a node that was asleep knows that its whole log is committed.
+ */
 import { assertReadable } from "./configuration.ts";
 import type { Persist, Ready } from "./ready.ts";
 import { resumeAsleep } from "./sleep.ts";
@@ -28,7 +34,7 @@ export interface RaftInit {
   /** The configuration that precedes the log, and its index. */
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   readonly hardState: HardState;
   readonly lastIndex: Index;
@@ -63,8 +69,10 @@ export function boot(init: RaftInit, now: number): State {
   adoptConfiguration(state, init.lastIndex);
   assertReadable(state.configuration);
   resetElectionDeadline(state, now);
-  // A node that has probably led its term would wait in vain for that term's leader (decision 31).
-  if (hardState.votedFor === init.id && init.lastTerm === hardState.currentTerm) state.electionDeadline = now;
+  // A node that voted for itself and holds an entry of this term was probably the leader before it restarted.
+  // Nobody else will send heartbeats in this term, so it campaigns right away (decision 31).
+  const wasProbablyLeader = hardState.votedFor === init.id && init.lastTerm === hardState.currentTerm;
+  if (wasProbablyLeader) state.electionDeadline = now;
   if (sleepState !== null) resumeAsleep(state, sleepState, now);
   return state;
 }
@@ -79,11 +87,11 @@ const noEffects = (): Effects => ({
   reads: [],
 });
 
-/** Whether a term, a vote or a change of the log waits to be written. */
+/** Whether a term, a vote or a change to the log is waiting to be written. */
 export const changesLog = ({ hardStateChanged, truncateFrom, snapshot, append }: Effects): boolean =>
   hardStateChanged || truncateFrom !== null || snapshot !== null || append.length > 0;
 
-/** Takes the effects of the inputs since the last call. */
+/** Returns the effects that have accumulated since the last call, and clears them. */
 export function takeEffects(state: State): Ready {
   const { messages, reads } = state.effects;
   const ready = { persist: persistOf(state), afterPersist: { messages, reads } };

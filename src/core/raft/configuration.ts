@@ -1,32 +1,38 @@
+/**
+ * Who belongs to a shard (`Configuration`), and who a node is (`Identity`).
+ *
+ * Node ids are never reused. An id that is below `nextId` and belongs to no member must therefore belong to a
+ * removed node. `membership.ts` has the rules for changing a configuration.
+ */
 import { FIRST_FORMAT, NEWEST_FORMAT } from "./format.ts";
 import { type Fault, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /**
- * The members of a shard, as an entry of the log. It is in force on a node as soon as it is in that node's
- * log, committed or not (paper §6). No node is in a list twice.
+ * The members of a shard, stored as an entry of the log. A node uses a configuration as soon as it is in its
+ * log, whether or not it is committed (paper §6). None of the lists contains duplicates.
  */
 export interface Configuration {
-  /** The nodes that elect and commit. In a joint configuration: the new voters. */
+  /** The nodes that elect leaders and commit entries. During joint consensus, these are the new voters. */
   readonly voters: readonly NodeId[];
-  /** The old voters of a joint configuration: a majority of them is needed too. Otherwise empty. */
+  /** The old voters during joint consensus, whose majority is needed too. Empty at other times. */
   readonly outgoing: readonly NodeId[];
   /**
-   * Nodes that receive the log but do not count. They become voters together, once all have caught up (thesis
-   * §4.2.1).
+   * Nodes that receive the log but don't count towards a quorum. They are promoted together, once all of them
+   * have caught up (thesis §4.2.1).
    */
   readonly learners: readonly NodeId[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly NodeId[];
   /** The region of each member: a location hint that consensus does not use. */
   readonly regions: Readonly<Record<NodeId, string>>;
-  /** Greater than the number of any past or present member: numbers are never reused. */
+  /** The next unused node id. It is greater than the id of every past or present member. */
   readonly nextId: NodeId;
   /**
    * The newest format that later entries may have. When the leader raised it, all members understood the new
    * format.
    */
   readonly format: number;
-  /** The last replacement that a leader has begun by itself, for operators. Consensus does not use it. */
+  /** The most recent automatic replacement of a member. It is only kept to inform operators. */
   readonly replacement?: Replacement;
 }
 
@@ -35,9 +41,9 @@ export interface Replacement {
   readonly member: NodeId;
   readonly fault: Fault;
   readonly by: NodeId;
-  /** When it began, ms since the epoch. */
+  /** When the replacement began, in ms since the epoch. */
   readonly timestamp: number;
-  /** How many replacements the shard has begun, with this one. */
+  /** How many replacements the shard has begun, including this one. */
   readonly count: number;
 }
 
@@ -64,7 +70,7 @@ export function votersOf({ voters, outgoing }: Configuration): readonly NodeId[]
   return [...new Set([...voters, ...outgoing])];
 }
 
-/** The same nodes, each with its region. */
+/** The nodes of `votersOf`, each with its region. */
 export const votersIn = (configuration: Configuration): Origin["members"] =>
   votersOf(configuration).map((id) => ({ id, region: configuration.regions[id] ?? "" }));
 
@@ -77,8 +83,8 @@ export const isVoter = ({ voters, outgoing }: Configuration, id: NodeId): boolea
   voters.includes(id) || outgoing.includes(id);
 
 /**
- * A `learner` receives the log and does not count yet. An `outgoing` voter counts until the change is
- * complete.
+ * A member's voting rights. A `learner` receives the log but doesn't count towards a quorum yet. An
+ * `outgoing` voter counts until the membership change is complete.
  */
 export type Suffrage = "voter" | "learner" | "outgoing";
 
@@ -90,13 +96,14 @@ export function suffrageOf({ voters, outgoing }: Configuration, id: NodeId): Suf
 export const isJoint = ({ outgoing }: Configuration): boolean => outgoing.length > 0;
 
 /**
- * Throws if the log may have entries that this version can't read. Then the node must not touch them or take
- * part.
+ * Throws if the log may contain entries that this version can't read, for example after a rollback. The node
+ * must then leave them alone and stay out of consensus.
  */
 export function assertReadable({ format }: Configuration): void {
   if (format <= NEWEST_FORMAT) return;
   throw new Error(
-    `the shard uses format ${format}, and this version knows none after ${NEWEST_FORMAT}: deploy a newer version again`,
+    `the shard uses format ${format}, but this version only supports formats up to ${NEWEST_FORMAT}: ` +
+      "deploy a newer version",
   );
 }
 
@@ -105,33 +112,33 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(configuration));
 }
 
-/** Decodes what `encodeConfiguration` gave. The entry's checksum has been verified. */
+/** The inverse of `encodeConfiguration`. The caller must have verified the entry's checksum. */
 export function decodeConfiguration(data: Uint8Array): Configuration {
   const configuration: Configuration = JSON.parse(new TextDecoder().decode(data));
   invariant(Array.isArray(configuration.voters), "a configuration entry holds no configuration");
   return configuration;
 }
 
-/** The identity of a node. Written once, when it becomes a node of its shard. */
+/** The identity of a node. It is written once, when the node joins its shard. */
 export interface Identity {
-  /** The name of its shard. With only one shard, that is the name of the cluster. */
+  /** The name of the node's shard. The first shard has the name of the cluster. */
   readonly shard: string;
-  /** How many shards the cluster had at its bootstrap. Absent: one. Consensus does not use it. */
+  /** How many shards the cluster was bootstrapped with, one by default. Consensus does not use it. */
   readonly shards?: number;
   /** Set for the first nodes of a shard that is split off. Consensus does not use it. */
   readonly origin?: Origin;
   readonly id: NodeId;
-  /** Its region: a location hint. */
+  /** The location hint of the node's region. */
   readonly region: string;
   /** The regions of nodes 1, 2 … at the bootstrap of the shard. */
   readonly regions: readonly string[];
   /** The configuration in force until the node's log holds a newer one. */
   readonly configuration: Configuration;
-  /** The index of that configuration; 0 at a bootstrap. */
+  /** The index of that configuration, or 0 for a bootstrapped node. */
   readonly configurationIndex: Index;
 }
 
-/** The plan from which a node of a new shard is initialized (decision 25). */
+/** The planned split from which a node of a new shard is initialized (decision 25). */
 export interface Origin {
   /** The name of the old shard. */
   readonly shard: string;
@@ -141,10 +148,10 @@ export interface Origin {
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
 }
 
-/** The members to ask: all that elect and commit, in either half of a joint configuration. */
+/** The nodes that requests can be sent to: the voters in either half of a joint configuration. */
 export interface Members {
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
-  /** The index of their configuration. The newest configuration counts. */
+  /** The index of their configuration. Of two lists, the one with the higher index wins. */
   readonly configurationIndex: Index;
 }
 
@@ -162,8 +169,9 @@ export function bootstrapIdentity(shard: string, id: NodeId, regions: readonly s
 }
 
 /**
- * The steps of a node's bootstrap: a `prepared` node knows its identity and is silent, a `started` node takes
- * part. A node is prepared only once, so that it can't vote twice in a term after it lost its storage.
+ * The two phases of a node's bootstrap (decision 3). A `prepared` node knows its identity but stays silent,
+ * and a `started` node takes part in consensus. A node is only prepared once. Otherwise it could vote, lose
+ * its storage, be set up again, and vote a second time in the same term.
  */
 export type Phase = "prepared" | "started";
 

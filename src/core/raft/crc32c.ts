@@ -1,19 +1,23 @@
+/**
+ * CRC-32C, the checksum of entries, archive blocks and backups. Short inputs use a lookup table. Long inputs
+ * are first folded into a short one with the same CRC, which is faster.
+ */
 import table from "crc-32/crc32c.js";
 
 /**
- * Folding shortens long data and keeps its CRC. CRC-32C's polynomial divides x^209 + x^144 + x^54 + x^39 +
- * x^14 + 1, also if x stands for a shift by a whole word. So the CRC stays the same if a word is replaced by
- * zero, and is added (by XOR) to the words at these distances after it. In the end only the last 209 words
- * are left. The idea is from S. Russell, "Chorba", 2024.
+ * The distances for folding, in words. CRC-32C's polynomial divides x^209 + x^144 + x^54 + x^39 + x^14 + 1,
+ * even when x stands for a shift by a whole word. So the CRC stays the same if we zero a word and XOR it into
+ * the words at these distances after it. Repeating that leaves only the last 209 words. The idea is from S.
+ * Russell, "Chorba", 2024.
  */
 const distances = [65, 155, 170, 195, 209] as const;
 const REACH = 209;
 const WORD_BYTES = 8;
 
-/** Shorter data is faster by the table alone, bytes. */
+/** Below this size, the table alone is faster. */
 const FOLDED_BYTES_MIN = 8_192;
 
-/** So many words are folded at a time. They fit into the processor's first cache. */
+/** How many words are folded at a time. They fit into the processor's L1 cache. */
 const STEP_WORDS = 2_048;
 
 /** All checksums share this buffer: `REACH` words that are folded already, and then the next ones. */
@@ -22,7 +26,8 @@ const next = new Uint8Array(words.buffer, REACH * WORD_BYTES);
 const first = new DataView(words.buffer, REACH * WORD_BYTES);
 
 /**
- * CRC-32C (RFC 3720 appendix B.4), without a sign. `before` is the CRC of the bytes that come before these.
+ * Computes CRC-32C (RFC 3720 appendix B.4) as an unsigned number. To continue a checksum, pass the CRC of the
+ * preceding bytes as `before`.
  */
 export function crc32c(bytes: Uint8Array, before = 0): number {
   if (bytes.length < FOLDED_BYTES_MIN) return table.buf(bytes, before) >>> 0;
@@ -42,8 +47,8 @@ export function crc32c(bytes: Uint8Array, before = 0): number {
 }
 
 /**
- * Folds the next `count` words, and moves the last ones to the front. The distances are written out, and
- * nothing is tested: then V8 uses plain 64-bit integers. All positions are inside the buffer.
+ * Folds the next `count` words, and moves the last ones to the front. With literal distances and no checks
+ * for undefined, V8 uses plain 64-bit integers here. All positions are inside the buffer.
  */
 function fold(w: BigInt64Array, count: number): void {
   for (let at = REACH; at < REACH + count; at += 1) {
@@ -53,7 +58,7 @@ function fold(w: BigInt64Array, count: number): void {
   w.copyWithin(0, count, count + REACH);
 }
 
-/** Adds the folded words to the last words of the data, which stay. */
+/** XORs the folded words into the last `REACH` words of the data, which are not folded themselves. */
 function foldIntoRest(w: BigInt64Array): void {
   for (const distance of distances)
     for (let at = REACH; at < REACH + distance; at += 1)

@@ -1,3 +1,12 @@
+/**
+ * Leader election (paper §5.2), with pre-vote (thesis §9.6) and leadership transfer (thesis §3.10).
+ *
+ * - A node votes at most once per term, and its vote only counts once it is durable. So a term has at most
+ *   one leader.
+ * - A node only votes for a log that is at least as up to date as its own. So a leader has every committed
+ *   entry.
+ * - A pre-vote promises nothing: granting one changes neither the term nor the vote.
+ */
 import { isVoter, votersOf } from "./configuration.ts";
 import { becomeLeader, quorumHeardAt } from "./leader.ts";
 import type { PreVote, PreVoteResponse, RequestVote, RequestVoteResponse, TimeoutNow } from "./messages.ts";
@@ -7,7 +16,7 @@ import {
   becomeFollower,
   configurationBefore,
   enterTerm,
-  hasHalfSnapshot,
+  hasPartialSnapshot,
   resetElectionDeadline,
   type State,
   takeRole,
@@ -17,8 +26,9 @@ import type { VoteRefusal } from "./trace.ts";
 import type { Index, NodeId, Term } from "./types.ts";
 
 /**
- * Starts an election with a pre-vote: would a majority vote for this node? No node enters the new term yet,
- * so a node that was cut off does not depose the leader when it returns (thesis §9.6).
+ * Starts an election with a pre-vote, which asks whether a majority would vote for this node (thesis §9.6).
+ * Without it, a partitioned node would raise its term at every timeout. When it came back, its higher term
+ * would depose a healthy leader.
  */
 export function campaign(state: State, now: number, why: "election-timeout" | "leader-suspected"): void {
   resetElectionDeadline(state, now);
@@ -27,22 +37,24 @@ export function campaign(state: State, now: number, why: "election-timeout" | "l
   const votes = new Map([[state.id, true]]);
   takeRole(state, { name: "pre-candidate", votes }, why);
   const { lastIndex, lastTerm } = state;
-  ask(state, { type: "PreVote", term: state.currentTerm + 1, lastIndex, lastTerm });
+  requestVotes(state, { type: "PreVote", term: state.currentTerm + 1, lastIndex, lastTerm });
   if (electionResult(state.configuration, votes) === "won") becomeCandidate(state, now, "pre-votes-won");
 }
 
 /**
- * The leader hands over to this node. No pre-vote, because all nodes still hear the leader (thesis §3.10).
+ * Takes over from a leader that is transferring its leadership (thesis §3.10). The pre-vote is skipped: the
+ * other nodes still hear the leader, so they would refuse it.
  */
 export function onTimeoutNow(state: State, { lastIndex }: TimeoutNow, now: number): void {
+  // If the log has grown since, the leader has carried on, and a late message must not depose it.
   const isTimely = lastIndex === state.lastIndex;
   if (isTimely && state.role.name === "follower" && canLead(state))
     becomeCandidate(state, now, "leadership-handed-over");
 }
 
 /**
- * A removal is final, so even a late `Removed` is true. Only a leader that is awake ignores the message,
- * because it may be completing its own removal.
+ * Handles the news that this node was removed. A removal is final, so even a late message is true. Only a
+ * leader that is awake ignores it, because it may be in the middle of completing its own removal.
  */
 export function onRemoved(state: State, now: number): void {
   if (state.role.name === "leader" && state.sleepState === null) return;
@@ -53,14 +65,17 @@ export function onRemoved(state: State, now: number): void {
 }
 
 /**
- * Whether this node may campaign. Learners may not, nor may nodes that know of their removal. While its
- * removal is not committed, a node may be the only one with the newest entries: it may lead, but does not
- * count itself (thesis §4.2.2). A node with half of a snapshot may not campaign: it lacks committed entries,
- * maybe even the newest configuration.
+ * Whether this node may campaign. Learners and nodes that know of their removal may not. Neither may a node
+ * with a partial snapshot, which lacks committed entries and maybe even the newest configuration.
+ *
+ * A voter whose removal is not committed yet may still campaign, but its own vote doesn't count (thesis
+ * §4.2.2). Suppose that the leader of two nodes appends the configuration without itself, and restarts before
+ * sending it. The other node needs its vote, but can't get it with a shorter log. Only the leaving node can
+ * win.
  */
 export function canLead(state: State): boolean {
   const { configuration, configurationIndex, commitIndex, id } = state;
-  if (state.isRemoved || hasHalfSnapshot(state)) return false;
+  if (state.isRemoved || hasPartialSnapshot(state)) return false;
   if (isVoter(configuration, id)) return true;
   return configurationIndex > commitIndex && isVoter(configurationBefore(state), id);
 }
@@ -75,32 +90,39 @@ function becomeCandidate(state: State, now: number, why: "pre-votes-won" | "lead
   takeRole(state, { name: "candidate", votes: new Map() }, why);
   const { currentTerm: term, lastIndex, lastTerm } = state;
   const isTransfer = why === "leadership-handed-over";
-  ask(state, { type: "RequestVote", term, lastIndex, lastTerm, isTransfer });
+  requestVotes(state, { type: "RequestVote", term, lastIndex, lastTerm, isTransfer });
 }
 
-type Known = "from" | "to" | "configurationIndex";
-type Question = Omit<PreVote, Known> | Omit<RequestVote, Known>;
+type Addressing = "from" | "to" | "configurationIndex";
+type VoteRequest = Omit<PreVote, Addressing> | Omit<RequestVote, Addressing>;
 
-function ask(state: State, question: Question): void {
+function requestVotes(state: State, request: VoteRequest): void {
   const { id: from, configuration, configurationIndex, effects } = state;
   for (const to of votersOf(configuration)) {
-    if (to !== from) effects.messages.push({ ...question, from, to, configurationIndex });
+    if (to !== from) effects.messages.push({ ...request, from, to, configurationIndex });
   }
 }
 
-/** A vote goes only to a log at least as new as the voter's (paper §5.4.1). */
+/**
+ * The election restriction (paper §5.4.1). Every majority includes a node that holds a given committed entry,
+ * and this check makes that node refuse a candidate that lacks it.
+ */
 function isUpToDate(state: State, lastIndex: Index, lastTerm: Term): boolean {
   return lastTerm > state.lastTerm || (lastTerm === state.lastTerm && lastIndex >= state.lastIndex);
 }
 
-/** Whether a leader was heard recently, so that no other leader is needed (thesis §4.2.3). */
+/**
+ * Whether this node has heard from a leader within an election timeout. If so, it supports no candidate, so
+ * that one node with a bad link can't depose a leader that the others can reach (thesis §4.2.3).
+ */
 export function hasLiveLeader(state: State, now: number): boolean {
   const heardAt = state.role.name === "leader" ? quorumHeardAt(state, state.role, now) : state.leaderHeardAt;
   return state.leader !== null && now - heardAt < state.options.electionTimeoutMs;
 }
 
 export function onPreVote(state: State, message: PreVote, now: number): void {
-  // A node that asks for votes in a later term does not lead any more.
+  // If our own leader asks for a pre-vote, it has restarted or stepped down. Forget it, or its last heartbeat
+  // would make us refuse every candidate for another election timeout.
   if (message.from === state.leader && message.term > state.currentTerm) state.leader = null;
   const refusedFor = preVoteRefusal(state, message, now);
   traceVote(state, message, refusedFor);
@@ -111,10 +133,11 @@ export function onPreVote(state: State, message: PreVote, now: number): void {
 
 export function onPreVoteResponse(state: State, message: PreVoteResponse, now: number): void {
   if (state.role.name !== "pre-candidate") return;
+  // A grant carries the term that it was given for. A late grant for another term must not count.
   const sameElection = !message.granted || message.term === state.currentTerm + 1;
   if (!sameElection) return;
   const win = (): void => becomeCandidate(state, now, "pre-votes-won");
-  count(state, state.role.votes, message.from, message.granted, now, win);
+  countVote(state, state.role.votes, message.from, message.granted, now, win);
 }
 
 function preVoteRefusal(state: State, message: PreVote, now: number): VoteRefusal | null {
@@ -138,9 +161,11 @@ export function traceVote(
 }
 
 /**
- * Answers a request of the current term. A learner votes too. A candidate asks only the voters of its own
- * configuration, so a learner that is asked is a voter in that configuration, and may not know it yet.
- * Without the learner's vote, a quorum of the newest configuration might be unable to elect a leader.
+ * Answers a request for a vote in the current term.
+ *
+ * Learners vote too. Suppose that a learner is promoted, and the leader crashes before that entry reaches it.
+ * A candidate that has the entry may need this node's vote to win. Granting it is safe, because a candidate
+ * only counts the voters of its own configuration.
  */
 export function onRequestVote(state: State, message: RequestVote, now: number): void {
   const refusedFor = voteRefusal(state, message);
@@ -156,16 +181,19 @@ export function onRequestVote(state: State, message: RequestVote, now: number): 
 
 export function onRequestVoteResponse(state: State, message: RequestVoteResponse, now: number): void {
   if (state.role.name !== "candidate") return;
-  count(state, state.role.votes, message.from, message.granted, now, becomeLeader);
+  countVote(state, state.role.votes, message.from, message.granted, now, becomeLeader);
 }
 
-/** A candidate's vote for itself counts only once it is durable, like any other vote. */
+/**
+ * Counts a candidate's own vote, now that it is durable. Otherwise a single voter, which needs no other vote,
+ * would begin to lead a term that a crash could still make it forget.
+ */
 export function onOwnVoteDurable(state: State, now: number): void {
   if (state.role.name !== "candidate") return;
-  count(state, state.role.votes, state.id, true, now, becomeLeader);
+  countVote(state, state.role.votes, state.id, true, now, becomeLeader);
 }
 
-function count(
+function countVote(
   state: State,
   votes: Map<NodeId, boolean>,
   from: NodeId,

@@ -1,3 +1,11 @@
+/**
+ * Lets a follower commit an entry without waiting for its leader to do so (decision 32).
+ *
+ * Of three voters, the leader and one follower are a majority. When a follower forwards a request, the
+ * leader's answer says how far the leader's log is durable. Once the follower's own copy is durable too, it
+ * can commit and answer, which saves a round trip. This is the commit rule of paper §5.4.2, with another node
+ * doing the counting.
+ */
 import { isJoint } from "./configuration.ts";
 import type { LeaderDurable } from "./messages.ts";
 import type { WritePosition } from "./ready.ts";
@@ -5,9 +13,8 @@ import type { Leader, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
 
 /**
- * Lets a follower count the leader's copy of the log, at least up to `index` (decision 32). Of three voters,
- * these two are a majority. So the follower can commit one round trip before the leader could tell it to.
- * Null: the leader must commit.
+ * Returns the message that lets a follower count the leader's copy of the log, at least up to `index`.
+ * Returns null if the follower has to wait for the leader's commit instead.
  */
 export function delegateCommit(state: State, leader: Leader, to: NodeId, index: Index): LeaderDurable | null {
   const { id: from, currentTerm: term } = state;
@@ -17,11 +24,13 @@ export function delegateCommit(state: State, leader: Leader, to: NodeId, index: 
   // A follower that lags would answer later than the leader.
   const progress = leader.peers.get(to);
   if (progress?.mode !== "replicate" || progress.nextIndex <= index) return null;
+  // The follower may now acknowledge an append before this leader knows that it is committed. If the client
+  // then reads from the leader, it must see its append. So later reads wait for this index.
   leader.delegatedIndex = durableIndex;
   return { type: "LeaderDurable", from, to, term, index: durableIndex };
 }
 
-/** Whether this node and `peer` are a majority, and no change of the members is in flight. */
+/** Whether this node and `peer` form a majority, and no membership change is in progress. */
 function isMajorityWith(
   { id, configuration, configurationIndex, commitIndex }: State,
   peer: NodeId,
@@ -37,13 +46,16 @@ export function onLeaderDurable(state: State, { index }: LeaderDurable): void {
 }
 
 /**
- * What a follower may commit once its log is durable up to `position`. If that log ends with an entry of the
- * current term, it is a prefix of the leader's log (paper §5.3), and nothing truncates it in this term.
+ * How far a follower may commit once its log is durable up to `position`.
+ *
+ * The log only counts if it ends with an entry of the current term. Then it is a prefix of the leader's log
+ * (paper §5.3), and nothing truncates it in this term. Otherwise the follower might hold a deposed leader's
+ * entry at the same index, and would commit the wrong one.
  */
 export function committableAt(state: State, position: WritePosition): Index {
   if (position.lastTerm !== state.currentTerm) return state.commitIndex;
-  // A change of the members has begun since the leader vouched. Each commit needs a quorum of the
-  // configuration in force.
+  // A membership change has begun since the leader sent `LeaderDurable`. The two nodes may not be a quorum of
+  // the new configuration.
   if (state.configurationIndex > state.leaderDurableIndex) return state.commitIndex;
   return toIndex(Math.max(state.commitIndex, Math.min(state.leaderDurableIndex, position.lastIndex)));
 }

@@ -1,3 +1,9 @@
+/**
+ * How a node becomes the leader, by election or by resuming after a sleep, and how it appends entries.
+ *
+ * A leader only ever appends to its log. It never overwrites or truncates it (Leader Append-Only, paper
+ * figure 3).
+ */
 import { membersOf } from "./configuration.ts";
 import { createEntry } from "./messages.ts";
 import {
@@ -19,7 +25,10 @@ import {
 } from "./state.ts";
 import { type EntryKind, type Index, type NodeId, type SleepState, toIndex } from "./types.ts";
 
-/** A new leader opens its term with a no-op, which also commits the entries of earlier terms (paper §8). */
+/**
+ * Opens a new leader's term with a no-op (paper §8). Entries of earlier terms can only be committed together
+ * with one of this term, so without the no-op they would have to wait for the next client's write.
+ */
 export function becomeLeader(state: State, now: number): void {
   const termStart = toIndex(state.lastIndex + 1);
   const role = leaderFrom(state, termStart, now, () => createProgress(termStart, now));
@@ -46,9 +55,11 @@ export function appendProposal(state: State, leader: Leader, data: Uint8Array): 
 }
 
 /**
- * A leader that restarts while asleep resumes its term. Its sleep state shows that all present nodes held the
- * whole log, and that the leader has sent nothing new since then. Old acknowledgements may still be in
- * flight, so its read rounds continue from the sleep state.
+ * Resumes the term of a leader that restarted while asleep (decision 5). Its sleep state proves that all
+ * present nodes held the whole log, and that it has sent nothing new since.
+ *
+ * Read rounds continue from the stored round. If they began again at 1, a delayed answer from before the
+ * restart could confirm a new read, even though its sender has voted for another leader by now.
  */
 export function resumeLeader(state: State, { index, round, absent }: SleepState, now: number): void {
   const progress = (id: NodeId): Progress =>
@@ -93,7 +104,7 @@ export function catchUpsOf(
   return new Map(learners.map((id) => [id, { roundEnd, roundBeganAt, isDone: false }]));
 }
 
-/** When a majority was last heard, ms. The leader always hears itself. */
+/** When the leader last heard from a majority. It always counts itself as heard. */
 export function quorumHeardAt(state: State, leader: Leader, now: number): number {
   return reachedByMajority(state.configuration, (id) => leader.peers.get(id)?.ackedAt ?? now);
 }

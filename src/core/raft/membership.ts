@@ -1,3 +1,14 @@
+/**
+ * Membership changes by joint consensus (paper §6, thesis §4.3). A change has up to three steps:
+ *
+ * - New nodes join as learners and catch up (thesis §4.2.1).
+ * - A joint configuration requires a majority of the old voters and a majority of the new ones.
+ * - The final configuration drops the old voters.
+ *
+ * Each step is an entry, so a new leader can continue a change from its log alone. A leader only appends a
+ * step once the previous one is committed. Otherwise some nodes could still be using the old voters while
+ * others use only the new ones, and each group could elect a leader.
+ */
 import {
   type Configuration,
   encodeConfiguration,
@@ -12,31 +23,31 @@ import { createProgress, reachedByMajority } from "./progress.ts";
 import { becomeFollower, type Leader, type State } from "./state.ts";
 import type { Index, NodeId } from "./types.ts";
 
-/** One change of the members. All of it takes effect at once, when the added nodes have caught up. */
+/** A membership change. It takes effect as a whole, once the added nodes have caught up. */
 export interface ConfigurationChange {
-  /** The nodes to add. Their numbers must never have been used. */
+  /** The nodes to add. Their ids must never have been used. */
   readonly add: readonly { readonly id: NodeId; readonly region: string }[];
   readonly remove: readonly NodeId[];
-  /** The configuration in force must have this index. Null: any. */
+  /** The index that the current configuration must have, or null to skip this check. */
   readonly expectedIndex: Index | null;
   /** Set if the leader itself replaces a member. */
   readonly replacement?: Replacement;
 }
 
-/** Why a change is refused. Nothing happened. */
+/** Why a change was refused. A refused change has no effect. */
 export type ChangeRefusal =
   /**
    * The leader has committed no entry of its own term yet, or has just woken and waits for its peers. Try
    * again soon.
    */
   | "not-ready"
-  /** Another change is in progress. To cancel it, remove its learners while they still catch up. */
+  /** Another change is in progress. To cancel it, remove its learners while they are still catching up. */
   | "change-in-progress"
   /** The configuration in force is not the expected one. */
   | "stale-configuration"
   /** A node to remove is not a member. */
   | "no-such-member"
-  /** A number to add was used already. */
+  /** The id of a node to add has been used before. */
   | "used-id"
   /** No voter would be left, or the change is empty. */
   | "empty-change"
@@ -61,14 +72,16 @@ export function nextConfiguration(
   const refusal = refusalOf(configuration, change);
   if (refusal !== null) return refusal;
   const next = changed(configuration, change);
+  // A joint configuration applies as soon as it is appended. If most of its new voters were down, the shard
+  // could commit nothing more, not even a change back.
   if (!isJoint(next) || isAlive(state, leader, next.voters, now)) return next;
   return isAlive(state, leader, next.voters, now, "ackedAt") ? "not-ready" : "no-quorum";
 }
 
 /**
- * The voter that a leader may replace now; null if there is none. Only a voter that says `Faulty` is
- * replaced, never a silent one: an unreachable region comes back. No other change may be in flight, and the
- * other voters that answer must be a majority.
+ * The voter that the leader may replace now, if any. Only a voter that answers `Faulty` is replaced. A silent
+ * one is not, because an unreachable region comes back. No other change may be in progress, and the healthy
+ * voters that answer must form a majority.
  */
 export function dueReplacement(state: State, now: number): Pick<Replacement, "member" | "fault"> | null {
   const { role, configuration, configurationIndex, commitIndex, sleepState, options } = state;
@@ -86,7 +99,7 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
 
 /**
  * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts
- * if it still has time to answer.
+ * if the leader has only just begun to wait for it, after an election or a sleep.
  */
 function isAlive(
   { options }: State,
@@ -111,7 +124,10 @@ function refusalOf(
   return isEmpty || leftVoters === 0 ? "empty-change" : null;
 }
 
-/** Added nodes first become learners. If nodes are only removed, the joint configuration comes at once. */
+/**
+ * The first step of a change. Added nodes become learners, while a pure removal goes straight to joint
+ * consensus.
+ */
 function changed(before: Configuration, { add, remove, replacement }: ConfigurationChange): Configuration {
   if (before.learners.length > 0) return withoutLearners(before, remove);
   const staying = before.voters.filter((id) => !remove.includes(id));
@@ -144,7 +160,7 @@ function pruned(configuration: Configuration): Configuration {
   return { ...configuration, regions: Object.fromEntries(regions) };
 }
 
-/** Appends a configuration, which is in force from now on, and begins to talk to its members. */
+/** Appends a configuration, which applies immediately, and starts tracking its new members. */
 export function appendConfiguration(
   state: State,
   leader: Leader,
@@ -160,9 +176,9 @@ export function appendConfiguration(
 }
 
 /**
- * Allows entries of a newer format, permanently. Such entries follow the new configuration, so a node that
- * has one of them has the configuration too. False: not all members have told this leader that they
- * understand the format, or a change is in progress.
+ * Permanently allows entries of a newer format. They come after the new configuration in the log, so an older
+ * version meets that configuration first and stops there. Returns false if a member has not reported that it
+ * understands the format, or if a membership change is in progress.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
   const { configuration, configurationIndex, commitIndex } = state;
@@ -173,9 +189,9 @@ export function raiseFormat(state: State, { peers }: Leader, format: number): bo
 }
 
 /**
- * A learner has caught up when one round took at most an election timeout. In a round it receives the entries
- * that came in during the round before (thesis §4.2.1). Such a learner delays no commit when it becomes a
- * voter.
+ * Tracks how a learner catches up (thesis §4.2.1). In each round it receives the entries that were appended
+ * during the previous round. It has caught up once a round takes at most an election timeout. If it were
+ * promoted earlier, commits that need its copy would stall until it had the whole log.
  */
 export function noteCatchUp(state: State, leader: Leader, learner: NodeId, now: number): void {
   const catchUp = leader.catchUps.get(learner);
@@ -217,8 +233,8 @@ function promote(state: State, leader: Leader, now: number): void {
 }
 
 /**
- * Runs once the configuration is committed. Nodes that are not in it receive nothing more, and a leader that
- * is not in it steps down. A voter that has not heard of its removal is told when it asks for votes.
+ * Completes a change once its configuration is committed. The leader stops sending to removed nodes, and
+ * steps down if it is one of them. A voter that missed its removal finds out when it asks for votes.
  */
 function dismiss(state: State, leader: Leader, now: number): void {
   const { configuration, id } = state;

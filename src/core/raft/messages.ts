@@ -1,3 +1,9 @@
+/**
+ * The messages that nodes exchange, and the checksums that protect their entries.
+ *
+ * Unlike the paper's RPCs, messages are one-way: an answer is a message of its own. Any message may be lost,
+ * duplicated or reordered. docs/development/raft.md lists them in a table.
+ */
 import { crc32c } from "./crc32c.ts";
 import type { Entry, EntryKind, Fault, Index, NodeId, Term } from "./types.ts";
 
@@ -16,31 +22,28 @@ export type Message =
   | InstallSnapshot
   | InstallSnapshotResponse;
 
-/**
- * The part that all messages share. Messages are one-way: an answer is a message of its own, so loss,
- * duplicates and reordering are ordinary. docs/development/raft.md has a table of them.
- */
+/** The fields that all messages share. */
 interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   /**
-   * The sender's current term. In a PreVote, and in an answer that grants it: the term that the candidate
-   * would campaign in.
+   * The sender's current term. A PreVote, and an answer that grants it, instead carry the term that the
+   * candidate would campaign in.
    */
   readonly term: Term;
 }
 
-/** The part that all requests share. */
-interface Question extends Envelope {
+/** The fields that all requests share. */
+interface RequestEnvelope extends Envelope {
   /**
-   * The index of the sender's configuration. If the receiver does not know the sender, its own configuration
-   * may be older.
+   * The index of the sender's configuration. It lets a receiver that doesn't know the sender see that its own
+   * configuration is out of date: see `isHeard`.
    */
   readonly configurationIndex: Index;
 }
 
-/** "Would you vote for me?" Raises no term (thesis §9.6). */
-export interface PreVote extends Question {
+/** Asks "Would you vote for me?" without raising anybody's term (thesis §9.6). */
+export interface PreVote extends RequestEnvelope {
   readonly type: "PreVote";
   readonly lastIndex: Index;
   readonly lastTerm: Term;
@@ -51,8 +54,8 @@ export interface PreVoteResponse extends Envelope {
   readonly granted: boolean;
 }
 
-/** Paper §5.2 and figure 2. */
-export interface RequestVote extends Question {
+/** Asks for a vote (paper §5.2, figure 2). */
+export interface RequestVote extends RequestEnvelope {
   readonly type: "RequestVote";
   readonly lastIndex: Index;
   readonly lastTerm: Term;
@@ -65,8 +68,8 @@ export interface RequestVoteResponse extends Envelope {
   readonly granted: boolean;
 }
 
-/** Paper §5.3 and figure 2; a heartbeat is an AppendEntries without entries. */
-export interface AppendEntries extends Question {
+/** Replicates entries (paper §5.3, figure 2). Without entries, it is a heartbeat. */
+export interface AppendEntries extends RequestEnvelope {
   readonly type: "AppendEntries";
   readonly prevIndex: Index;
   readonly prevTerm: Term;
@@ -76,8 +79,8 @@ export interface AppendEntries extends Question {
   /** The leader's latest read round (thesis §6.4), echoed by the answer. Unique within the term. */
   readonly round: number;
   /**
-   * The shard falls asleep. Everything up to `prevIndex` is committed, and a node whose log ends there may
-   * sleep.
+   * Whether the shard is falling asleep. If so, everything up to `prevIndex` is committed, and a node whose
+   * log ends there may sleep.
    */
   readonly sleep: boolean;
 }
@@ -89,9 +92,9 @@ export interface AppendEntriesAccepted extends Envelope {
   readonly matchIndex: Index;
   /** The follower is asleep. It starts no election until something wakes it. */
   readonly asleep: boolean;
-  /** Readers wait at the follower, so the leader announces each commit at once. */
+  /** Whether readers are waiting at the follower. If so, the leader announces each commit right away. */
   readonly hasReaders: boolean;
-  /** The size of the follower's storage, bytes; 0: not known. */
+  /** The size of the follower's storage, or 0 if it is unknown. */
   readonly storageBytes: number;
   /** The newest format of entries that the follower understands. */
   readonly format: number;
@@ -110,17 +113,17 @@ export interface AppendEntriesRejected extends Envelope {
 }
 
 /**
- * A chunk of the sender's snapshot (paper figure 13, but cut by rows): the rows that are left between two
- * committed indexes.
+ * A chunk of the sender's snapshot: the rows that remain between two committed indexes. This is paper figure
+ * 13, except that chunks are cut by index and not by byte offset.
  */
-export interface InstallSnapshot extends Question {
+export interface InstallSnapshot extends RequestEnvelope {
   readonly type: "InstallSnapshot";
   /** Where the chunk before this one ended. */
   readonly prevIndex: Index;
   /** Where this chunk ends, and the term of that entry. The entry itself may be left out. */
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Rows that were obsolete as of this index may be left out. At or after `lastIndex`. */
+  /** Rows that were obsolete as of this index may be left out. It is never below `lastIndex`. */
   readonly snapshotIndex: Index;
   readonly entries: readonly Entry[];
   /** See `chunkChecksum`. */
@@ -137,8 +140,8 @@ export interface InstallSnapshotResponse extends Envelope {
 }
 
 /**
- * From a leader to a follower with which it is a majority: the follower may count the leader's copy (decision
- * 32). It travels with the answer to a forwarded request.
+ * Allows a follower to count the leader's copy towards a commit, when the two form a majority (decision 32).
+ * It travels with the answer to a forwarded request.
  */
 export interface LeaderDurable extends Envelope {
   readonly type: "LeaderDurable";
@@ -146,7 +149,7 @@ export interface LeaderDurable extends Envelope {
   readonly index: Index;
 }
 
-/** From a leader to its successor: campaign now (thesis §3.10). */
+/** Tells the leader's successor to campaign immediately (thesis §3.10). */
 export interface TimeoutNow extends Envelope {
   readonly type: "TimeoutNow";
   /**
@@ -156,16 +159,16 @@ export interface TimeoutNow extends Envelope {
 }
 
 /**
- * Tells a node to stop, because the sender knows that the node's removal is committed. A removal is final:
- * numbers are never reused. The `term` is 0, because a removed node must not learn a term.
+ * Tells a node to stop, because the sender knows that the node's removal is committed. Ids are never reused,
+ * so this holds in every term. The `term` is always 0.
  */
 export interface Removed extends Envelope {
   readonly type: "Removed";
 }
 
 /**
- * The answer to a leader from a member that takes no part any more, and must be replaced. It acknowledges
- * nothing. The `term` is that of the leader's request, because the sender's own is lost or can't be trusted.
+ * How a member that is damaged or has lost its storage answers its leader. It acknowledges nothing, and asks
+ * to be replaced. The `term` echoes the request, because the member's own is lost or can't be trusted.
  */
 export interface Faulty extends Envelope {
   readonly type: "Faulty";
@@ -193,7 +196,7 @@ export function createEntry(index: Index, term: Term, kind: EntryKind, data: Uin
   return { ...fields, checksum: checksumOf(fields) };
 }
 
-/** Whether an entry is as its author wrote it. Checked on receipt and on read. */
+/** Whether an entry matches its checksum. Nodes check this whenever they receive or read one. */
 export function isIntact(entry: Entry): boolean {
   return checksumOf(entry) === entry.checksum;
 }

@@ -1,3 +1,9 @@
+/**
+ * What a leader knows about each peer, and the quorum arithmetic for commits, reads and elections.
+ *
+ * During joint consensus, every quorum must be reached among the old voters and among the new ones (paper
+ * §6).
+ */
 import type { Configuration } from "./configuration.ts";
 import { FIRST_FORMAT } from "./format.ts";
 import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
@@ -26,15 +32,13 @@ export interface Progress {
   paused: boolean;
   /** The last index of each unanswered message. Only snapshot chunks and AppendEntries with entries count. */
   inflight: Index[];
-  /**
-   * In `snapshot`: the peer's last known commit index. `toldAt`: when it last grew, or when sending began
-   * again, ms.
-   */
-  told: Index;
-  toldAt: number;
-  /** In `snapshot`: the commit index at which the last resending of chunks began. Null: none were resent. */
+  /** In `snapshot`: the commit index that the peer last reported. */
+  reportedCommit: Index;
+  /** In `snapshot`: when `reportedCommit` last grew, or when sending last started over. */
+  advancedAt: number;
+  /** In `snapshot`: the commit index from which chunks were last resent, or null if none were. */
   resentFrom: Index | null;
-  /** When anything was last sent, ms. */
+  /** When the leader last sent the peer an AppendEntries. */
   sentAt: number;
   /** The latest read round that was sent to the peer, and the latest that it acknowledged. */
   sentRound: number;
@@ -48,17 +52,15 @@ export interface Progress {
   asleepRound: number;
   /** Whether readers wait at the peer, according to its last answer. */
   hasReaders: boolean;
-  /** The size of the peer's storage according to its last answer, bytes; 0: not known. */
+  /** The size of the peer's storage according to its last answer, or 0 if it is unknown. */
   storageBytes: number;
   /** The newest format of entries that the peer understands; `FIRST_FORMAT` until it has answered. */
   format: number;
-  /**
-   * When the peer last answered, or when the leader began to wait for it (at its election, or on waking), ms.
-   */
+  /** When the peer last answered, or when the leader began to wait for it, after an election or a sleep. */
   ackedAt: number;
-  /** When the peer really last answered, ms. Minus infinity: not since the leader began or restarted. */
+  /** When the peer actually last answered. Minus infinity until it has answered this leader. */
   answeredAt: number;
-  /** When any message last arrived from the peer, even a request for votes, ms. */
+  /** When any message last arrived from the peer, even a request for votes. */
   heardAt: number;
   /**
    * Reads do not wait for the peer: since its last answer, a message to it was lost, or it kept a read
@@ -81,8 +83,8 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     nextIndex,
     paused: false,
     inflight: [],
-    told: toIndex(0),
-    toldAt: now,
+    reportedCommit: toIndex(0),
+    advancedAt: now,
     resentFrom: null,
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,

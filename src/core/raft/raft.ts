@@ -1,3 +1,15 @@
+/**
+ * The entry point to consensus: Raft as a pure state machine, without I/O or a clock of its own.
+ *
+ * The host (`node/member.ts`) feeds in messages, proposals and the time. After each input it calls `ready`,
+ * writes what that returns, and sends the messages once the write is durable. It then reports back with
+ * `durable`. Times are in milliseconds, on any clock that never goes back.
+ *
+ * Comments in this folder cite three sources:
+ * - "paper": Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)".
+ * - "thesis": Ongaro, "Consensus: Bridging Theory and Practice".
+ * - "decision": the numbered records in docs/decisions.
+ */
 import { onOwnLogDurable, onUnreachable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
 import { campaign, canLead, hasLiveLeader, onOwnVoteDurable } from "./election.ts";
@@ -26,14 +38,10 @@ import { type Entry, type Index, invariant, type NodeId, type Term } from "./typ
  */
 type Proposed = Pick<Entry, "index" | "term">;
 
-/**
- * Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version) as a
- * pure state machine. Messages, proposals and the time go in. After each input the host must call `ready`,
- * which returns all effects, and write its `persist`. Times are in ms, on any clock that never goes back.
- */
+/** One node of a Raft group. After each input, the host must call `ready` and write its `persist`. */
 export class Raft {
   readonly #state: State;
-  /** Entries and snapshot chunks that arrived damaged, and were dropped with their message. */
+  /** How many entries and snapshot chunks arrived damaged, and were dropped with their message. */
   corruptEntries = 0;
 
   constructor(init: RaftInit, now: number) {
@@ -70,8 +78,7 @@ export class Raft {
   }
 
   /**
-   * The leader appends `data` to its log. The entry may never be committed. After a refusal, nothing has
-   * happened.
+   * Appends `data` to the leader's log. The entry may never be committed. A refused proposal has no effect.
    */
   propose(data: Uint8Array, format = FIRST_FORMAT): Proposed | NotTaken {
     const state = this.#state;
@@ -85,7 +92,7 @@ export class Raft {
     return { index, term: state.currentTerm };
   }
 
-  /** A leader that is awake appends a no-op, so that the entry before it can be compacted. */
+  /** Appends a no-op if this node is an awake leader, for example so that the last entry can be compacted. */
   appendNoop(): void {
     const { role, sleepState } = this.#state;
     this.#expectTaken();
@@ -93,9 +100,11 @@ export class Raft {
   }
 
   /**
-   * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns its
-   * context, which is unique within the term. `ready` hands the read out when it is confirmed, unless this
-   * node stops leading first. `asker` is the peer that forwarded the read. `mayWrite`: see `writeForReads`.
+   * Begins a linearizable read that covers the index `atLeast` and all committed entries. Returns the read's
+   * context, an id that is unique within the term. `ready` returns that context once the read is confirmed,
+   * unless this node stops leading first.
+   *
+   * `asker` is the peer that forwarded the read. `mayWrite` allows `writeForReads` to speed it up.
    */
   read(atLeast: Index, asker: Asker | null = null, mayWrite = false): number | "not-leader" {
     const state = this.#state;
@@ -106,7 +115,7 @@ export class Raft {
   }
 
   /**
-   * A leader appends a no-op if that confirms a read sooner, and the read may write. Call it before
+   * Appends a no-op if that confirms a waiting read sooner, and the read allows it. Call it before
    * `replicate`.
    */
   writeForReads(): void {
@@ -114,16 +123,16 @@ export class Raft {
     if (role.name === "leader" && readsWantEntry(this.#state, role)) this.appendNoop();
   }
 
-  /** The message that lets a follower commit the entry at `index` by itself. Null: it can't, or not yet. */
+  /** The message that lets a follower commit the entry at `index` by itself, or null if it can't now. */
   delegateCommit(to: NodeId, index: Index): LeaderDurable | null {
     const { role } = this.#state;
     return role.name === "leader" ? delegateCommit(this.#state, role, to, index) : null;
   }
 
   /**
-   * Begins to hand leadership to a peer, which campaigns once it holds the whole log. During the transfer,
-   * which lasts at most an election timeout, proposals are refused as `not-leader`. The status shows the
-   * result.
+   * Begins to transfer leadership to a peer, which campaigns once it holds the whole log (thesis §3.10). The
+   * transfer lasts at most an election timeout, and proposals are refused as `not-leader` in the meantime.
+   * Watch `state` for the result.
    */
   transfer(to: NodeId, now: number): "begun" | "not-leader" | "no-such-peer" {
     const state = this.#state;
@@ -136,9 +145,8 @@ export class Raft {
   }
 
   /**
-   * Begins a change of the members. It continues by itself, also under later leaders. Added nodes are
-   * learners first. Then a joint configuration brings the whole change into force. Last, the joint
-   * configuration is replaced by the new one (paper §6, thesis §4.3).
+   * Begins a membership change, which then continues by itself, even under later leaders. `membership.ts`
+   * describes the steps.
    */
   changeMembers(change: ConfigurationChange, now: number): Proposed | "not-leader" | ChangeRefusal {
     const state = this.#state;
@@ -151,8 +159,8 @@ export class Raft {
   }
 
   /**
-   * Does what is due: starts an election, steps down if no majority was heard, ends a late transfer, probes
-   * absent peers.
+   * Acts on the timers that have run out. It may start an election, step down for lack of a majority, abort
+   * an overdue transfer, or probe absent peers.
    */
   tick(now: number): void {
     this.#expectTaken();
@@ -160,9 +168,9 @@ export class Raft {
   }
 
   /**
-   * A `tick` that a request causes. It is needed because the platform may fire an alarm a minute late. It
-   * starts an election or ends a transfer. A leader does not step down here: its peers may be silent only
-   * because it has sent no heartbeat.
+   * A `tick` triggered by a request, because the platform may fire an alarm up to a minute late. It can start
+   * an election or abort a transfer, but never makes a leader step down. If the alarm is late, the leader has
+   * sent no heartbeats, so its peers' silence says nothing about them.
    */
   tickForRequest(now: number): void {
     const { role } = this.#state;
@@ -179,7 +187,8 @@ export class Raft {
   }
 
   /**
-   * A pre-candidate leaves the election to another one. This has the effect of lost answers to its pre-vote.
+   * Makes a pre-candidate leave the election to a rival. This is safe, because it has the same effect as
+   * losing the answers to its pre-vote.
    */
   withdraw(now: number): void {
     const { role, currentTerm } = this.#state;
@@ -199,8 +208,8 @@ export class Raft {
   }
 
   /**
-   * Whether the entry at `index` has this term. The log must reach `index`. Null: a snapshot has left the
-   * entry out. A leader need not read its own entries, because it never rewrites them.
+   * Whether the entry at `index` has this term, or null if compaction has removed the entry. The log must
+   * reach `index`. A leader doesn't need to read its own entries, because it never rewrites them.
    */
   isOfTerm(index: Index, term: Term): boolean | null {
     const state = this.#state;
@@ -217,14 +226,14 @@ export class Raft {
   }
 
   /**
-   * Sets whether readers wait here for commits. This node's answers tell the leader, which then announces
-   * each commit at once.
+   * Sets whether readers are waiting for commits on this node. Its answers pass that on to the leader, which
+   * then announces each commit right away.
    */
   expectCommits(hasReaders: boolean): void {
     this.#state.hasReaders = hasReaders;
   }
 
-  /** Sets the size of this node's storage, bytes. This node's answers report it to the leader. */
+  /** Sets the size of this node's storage, which its answers report to the leader. */
   reportStorage(bytes: number): void {
     this.#state.storageBytes = bytes;
   }
@@ -239,8 +248,8 @@ export class Raft {
   }
 
   /**
-   * A leader sends what its peers lack. Call it at the end of each cycle. `isHostDone`: the host has nothing
-   * left to do, so the shard may fall asleep.
+   * Sends the leader's peers what they lack. Call it after each batch of inputs. `isHostDone` says that the
+   * host has no background work left, so the shard may fall asleep.
    */
   replicate(now: number, isHostDone = true): void {
     this.#expectTaken();
@@ -254,15 +263,17 @@ export class Raft {
     return { term, lastIndex, lastTerm };
   }
 
-  /** Whether this follower commits more as soon as `durable` tells it that all its writes are durable. */
+  /** Whether this follower could commit more if all its writes were durable. */
   get awaitsOwnCopy(): boolean {
     const { leaderDurableIndex, commitIndex } = this.#state;
     return leaderDurableIndex > commitIndex && committableAt(this.#state, this.writePosition()) > commitIndex;
   }
 
   /**
-   * Everything that was written when `position` was taken is durable. A position of an older term is ignored:
-   * its entries may have been rewritten since.
+   * Reports that all writes up to `position` are durable.
+   *
+   * A position from an older term is ignored. Suppose that a sync begins at index 9, and a new leader then
+   * replaces entries 8 and 9. That sync says nothing about their replacements.
    */
   durable(position: WritePosition, now: number): void {
     const state = this.#state;
@@ -273,16 +284,17 @@ export class Raft {
     else state.commitIndex = committableAt(state, position);
   }
 
-  /** Takes the effects of the inputs since the last call. */
+  /** Returns the effects that have accumulated since the last call, and clears them. */
   ready(): Ready {
     return takeEffects(this.#state);
   }
 
-  /** When `tick` and `replicate` are next due. Null: never. */
+  /** When `tick` and `replicate` are next due, or null if no timer is needed. */
   wakeAt(): number | null {
     return dueAt(this.#state);
   }
 
+  /** The core reads its log from the host's storage, so each write must happen before the next input. */
   #expectTaken(): void {
     invariant(!changesLog(this.#state.effects), "effects were not taken");
   }
@@ -306,13 +318,16 @@ function doWhatIsDue(state: State, now: number): void {
   }
 }
 
-/** When a leader that hears from no majority must step down (thesis §6.2). */
+/**
+ * When a leader that hears from no majority must step down (CheckQuorum, thesis §6.2). Otherwise a
+ * partitioned leader would keep its clients waiting, although another leader could serve them.
+ */
 function quorumDeadline(state: State, leader: Leader, now: number): number {
   const { checkQuorum, electionTimeoutMs } = state.options;
   return checkQuorum ? quorumHeardAt(state, leader, now) + electionTimeoutMs : Number.POSITIVE_INFINITY;
 }
 
-/** When something is next due, heartbeats included. Null: never. */
+/** When the next timer runs out, including heartbeats. Null if there is none. */
 function dueAt(state: State): number | null {
   const { sleepState, role, options, electionDeadline } = state;
   if (sleepState !== null) return role.name === "leader" ? probesAt(state, role) : null;

@@ -1,3 +1,18 @@
+/**
+ * Linearizable reads (ReadIndex, thesis §6.4). They don't depend on clocks.
+ *
+ * A leader may have been deposed without knowing it. So before it serves a read, it must confirm that it
+ * still led after the read began. Either of these confirms it:
+ * - A read quorum answers a round that was sent after the read began. A round is one numbered AppendEntries
+ *   to each peer. Reads that arrive during a round share the next one.
+ * - An entry that was appended after the read began is committed.
+ *
+ * The thesis only needs a majority, but a Durable Object can briefly have two instances (decision 21).
+ * Suppose that a follower's new instance helps to elect a new leader, while its old instance still answers
+ * the old leader's heartbeats. The old leader would see a majority and serve stale data. A read quorum is
+ * large enough to tolerate one such answer. A commit needs no extra voter, because an old instance can't
+ * write.
+ */
 import { reachedByMajority, reachedByReadQuorum } from "./progress.ts";
 import type { Asker, Leader, PendingRead, PendingReads, State } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
@@ -5,9 +20,10 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
 export const noReads = (): PendingReads => ({ round: 0, confirmedRound: 0, waiting: [], contexts: 0 });
 
 /**
- * Begins a read that covers the index `atLeast` and all committed entries, and returns its context. If
- * `asker` is in this term, its request counts as its answer to the next round: when the read began, it had
- * voted for no later leader.
+ * Begins a read that covers the index `atLeast` and all committed entries, and returns its context.
+ *
+ * If the peer that forwarded the read is in this term, its request counts as its answer to the next round.
+ * The request proves that the peer had not voted for a later leader when the read began.
  */
 export function beginRead(
   state: State,
@@ -18,6 +34,8 @@ export function beginRead(
 ): number {
   const { reads } = leader;
   reads.contexts += 1;
+  // The commit index alone may be too low. A new leader only knows what its predecessor committed once its
+  // own no-op is committed (paper §8), and a follower may have committed up to `delegatedIndex`.
   const index = toIndex(Math.max(atLeast, state.commitIndex, leader.termStart, leader.delegatedIndex));
   const follower = asker?.term === state.currentTerm ? asker.id : null;
   const { lastIndex } = state;
@@ -36,14 +54,15 @@ export function beginRead(
 /** Opens the next round if a read waits for it, and if the last round was answered or may be lost. */
 export function openRound(reads: PendingReads, mayBeLost: boolean): void {
   const newest = reads.waiting.at(-1)?.round ?? 0;
-  if (newest > reads.round && (reads.confirmedRound === reads.round || mayBeLost)) reads.round += 1;
+  const isLastRoundOver = reads.confirmedRound === reads.round || mayBeLost;
+  if (newest > reads.round && isLastRoundOver) reads.round += 1;
 }
 
 /** Releases the reads that are confirmed and whose index is committed. */
 export function settleReads(state: State, leader: Leader): void {
   const { reads } = leader;
   if (reads.waiting.length === 0) return;
-  // This node confirms every round itself, also the next one.
+  // The leader is not among its own peers. It confirms every round, including the next one.
   const answered = (id: number): number => leader.peers.get(id)?.ackedRound ?? Number.POSITIVE_INFINITY;
   reads.confirmedRound = reachedByMajority(state.configuration, answered);
   const quorumRound = reachedByReadQuorum(state.configuration, answered);
@@ -58,8 +77,8 @@ export function settleReads(state: State, leader: Leader): void {
   const isSettled = (read: PendingRead): boolean => isConfirmed(read) && read.index <= state.commitIndex;
   for (const { context, index, follower } of reads.waiting.filter(isSettled)) {
     state.effects.reads.push({ context, index });
-    // The reader waits until its follower learns of the commit. There may be no further round that tells the
-    // follower.
+    // The reader now waits for its follower to learn of the commit. No further round may be coming, so make
+    // sure that the leader announces the commit before the next heartbeat.
     const progress = follower === null ? undefined : leader.peers.get(follower);
     if (progress !== undefined) progress.hasReaders = true;
   }
@@ -67,9 +86,11 @@ export function settleReads(state: State, leader: Leader): void {
 }
 
 /**
- * Whether the waiting reads need a new entry, because a majority answers and a read quorum does not. Call it
- * after `settleReads`. Once a majority has answered, the slower peers have half of `heartbeatMs` to answer.
- * After that, reads do not wait for them until they answer again.
+ * Whether the waiting reads need a new entry to confirm them. Call it after `settleReads`.
+ *
+ * Suppose that one of three voters is down. A read quorum needs all three, but the other two can still commit
+ * a no-op. Once a majority has answered, slower peers get half of `heartbeatMs` to follow. After that they
+ * are marked as silent, and reads don't wait for them until they answer again.
  */
 export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader, now: number): boolean {
   const [oldest] = reads.waiting;
@@ -85,9 +106,9 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
 }
 
 /**
- * Whether a read wants a new entry at once (decision 32). Its commit needs only the nearest majority, and a
- * read quorum is larger than that from three voters on. At most one such entry is in flight: the reads that
- * come meanwhile share the next one.
+ * Whether to append a no-op right away to speed up a read (decision 32). A commit only needs the nearest
+ * majority, while a read quorum may have to wait for a distant voter. At most one such entry is in flight,
+ * and reads that arrive in the meantime share the next one.
  */
 export function readsWantEntry(state: State, leader: Leader): boolean {
   if (state.commitIndex < state.lastIndex || state.configuration.voters.length < 3) return false;

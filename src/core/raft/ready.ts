@@ -1,10 +1,17 @@
+/**
+ * The output of the core: what the host must write, and what it may send afterwards. It is modelled on etcd's
+ * `Ready`.
+ *
+ * The order matters for safety (thesis §3.8). Suppose that a follower acknowledges an entry, and crashes
+ * before the write is durable. The leader would commit an entry that no majority holds.
+ */
 import type { Message } from "./messages.ts";
 import type { Entry, HardState, Index, SleepState, SnapshotMetadata, Term } from "./types.ts";
 
 /** The writes of an input: one transaction, in the order of these fields. */
 export interface Persist {
   readonly hardState: HardState | null;
-  /** The state of a node that falls asleep. `awake` clears it, null leaves it as it is. */
+  /** The sleep state to store. `awake` clears the stored one, and null leaves it unchanged. */
   readonly sleep: SleepState | "awake" | null;
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
@@ -12,7 +19,10 @@ export interface Persist {
   readonly append: readonly Entry[];
 }
 
-/** Whether a sleep ends with a new entry. The entry voids the sleep state, which then need not be cleared. */
+/**
+ * Whether a sleep ends with a new entry. The stored sleep state then no longer matches the end of the log, so
+ * the host can save the write that would clear it.
+ */
 export const voidsSleepState = ({ sleep, append }: Persist): boolean =>
   sleep === "awake" && append.length > 0;
 
@@ -32,9 +42,13 @@ export interface ConfirmedRead {
 }
 
 /**
- * Whether the messages of a leader may leave before this write is durable. They may if the write only adds
- * entries, because the leader counts its own copy only once it is durable (thesis §10.2.1). A vote, a term
- * and the end of a sleep are promises, and must be durable first.
+ * Whether this write may trail behind a leader's messages, so that all disks work in parallel. That is safe
+ * if it only adds entries, because the leader doesn't count its own copy until it is durable (thesis
+ * §10.2.1).
+ *
+ * Everything else must be durable first. Suppose that a leader wakes, sends a new entry, and crashes while
+ * its disk still says that it is asleep. It would resume its term, and could write a different entry with the
+ * same index and term.
  */
 export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
   return hardState === null && sleep === null && truncateFrom === null && snapshot === null;
@@ -62,10 +76,10 @@ export interface WritePosition {
   readonly lastTerm: Term;
 }
 
-/** Why a proposal was refused. Nothing happened. */
+/** Why a proposal was refused. A refused proposal has no effect. */
 export type NotTaken =
   | "not-leader"
-  /** Too much is proposed and not yet committed. */
+  /** Too many proposed bytes are waiting to be committed. */
   | "busy"
   /** Not all members have said yet that they understand the entry's format. */
   | "upgrade-in-progress";

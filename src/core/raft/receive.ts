@@ -1,3 +1,12 @@
+/**
+ * Handles incoming messages, and implements the follower's side of AppendEntries (paper §5.3).
+ *
+ * A message passes three checks before it reaches its handler: its sender (`isHeard`), its integrity
+ * (`soundnessOf`), and its term (`receive`, paper §5.1).
+ *
+ * A follower only accepts entries if its log matches the leader's just before them (Log Matching, paper
+ * figure 3). It only truncates at a conflict, and never removes a committed entry.
+ */
 import { onAccepted, onFaulty, onInstallSnapshotResponse, onRejected } from "./answers.ts";
 import { isMember } from "./configuration.ts";
 import {
@@ -35,7 +44,7 @@ import {
 } from "./state.ts";
 import { type Entry, type Index, invariant, toIndex } from "./types.ts";
 
-type OfTerm = Exclude<Message, Removed>;
+type MessageWithTerm = Exclude<Message, Removed>;
 
 /**
  * Handles a message that passed `isHeard` and `soundnessOf`. The node first enters the message's term if that
@@ -48,15 +57,19 @@ export function receive(state: State, message: Message, now: number): void {
   }
   if (state.role.name === "leader") markPresent(state, state.role, message.from, now);
   if (state.sleepState !== null && disturbs(state.sleepState, message)) wake(state, now);
-  if (message.term > state.currentTerm && !meetNewerTerm(state, message, now)) return;
+  if (message.term > state.currentTerm && !handleNewerTerm(state, message, now)) return;
   if (message.term < state.currentTerm) answerStale(state, message);
   else dispatch(state, message, now);
 }
 
-/** Enters a newer term if the message proves one. False: the message must be ignored. */
-function meetNewerTerm(state: State, message: OfTerm, now: number): boolean {
-  const isOfFuture = message.type === "PreVote" || (message.type === "PreVoteResponse" && message.granted);
-  if (isOfFuture) return true;
+/**
+ * Enters the message's newer term, unless that is only the term that a pre-vote asks about. Returns false if
+ * the message must be ignored, because a candidate is challenging a live leader (thesis §4.2.3).
+ */
+function handleNewerTerm(state: State, message: MessageWithTerm, now: number): boolean {
+  const isProposedTerm =
+    message.type === "PreVote" || (message.type === "PreVoteResponse" && message.granted);
+  if (isProposedTerm) return true;
   if (message.type === "RequestVote" && !message.isTransfer && hasLiveLeader(state, now)) {
     traceVote(state, message, "live-leader");
     return false;
@@ -68,7 +81,7 @@ function meetNewerTerm(state: State, message: OfTerm, now: number): boolean {
 /**
  * A request of an older term changes nothing, and its sender learns the newer term. Old answers are dropped.
  */
-function answerStale(state: State, message: OfTerm): void {
+function answerStale(state: State, message: MessageWithTerm): void {
   const { id: from, currentTerm: term, effects } = state;
   const to = message.from;
   if (message.type === "PreVote" || message.type === "RequestVote") traceVote(state, message, "older-term");
@@ -77,8 +90,9 @@ function answerStale(state: State, message: OfTerm): void {
   } else if (message.type === "RequestVote") {
     effects.messages.push({ type: "RequestVoteResponse", from, to, term, granted: false });
   } else if (message.type === "AppendEntries" || message.type === "InstallSnapshot") {
-    // The request's round and index are not echoed: they belong to the older term, and its sender may lead
-    // this term by now.
+    // Don't echo the request's round or index. Suppose that the sender led term 2, now leads term 4, and its
+    // old request arrives late. This rejection carries term 4, so the sender treats it as current. Rounds
+    // start over in each term, so the old round could confirm a read that this node knows nothing about.
     const none = {
       round: 0,
       prevIndex: toIndex(0),
@@ -91,7 +105,7 @@ function answerStale(state: State, message: OfTerm): void {
 }
 
 /** Passes a message of the current term, or a pre-vote about a later one, to its handler. */
-function dispatch(state: State, message: OfTerm, now: number): void {
+function dispatch(state: State, message: MessageWithTerm, now: number): void {
   switch (message.type) {
     case "PreVote":
       onPreVote(state, message, now);
@@ -136,8 +150,8 @@ function dispatch(state: State, message: OfTerm, now: number): void {
 }
 
 /**
- * Only the leader of the current term sends entries and snapshot chunks. So the leader was heard, whatever
- * the message contains.
+ * Accepts the sender as the leader. Only a leader sends entries and snapshot chunks, so even a message that
+ * this node goes on to reject resets its election timer.
  */
 function followSender(state: State, { from }: Message, now: number): void {
   invariant(state.role.name !== "leader", `two leaders in term ${state.currentTerm}`);
@@ -147,25 +161,31 @@ function followSender(state: State, { from }: Message, now: number): void {
 }
 
 /**
- * A node hears only members, and nodes that show a newer configuration than its own: they may have become
- * members since. A removed node is not heard, so it does not depose the leader. A leader that removes itself
- * is heard until it steps down, although it is not in its own configuration.
+ * Whether this node listens to the sender of a message (decision 4).
+ *
+ * Non-members are ignored, so that a removed node can't depose the leader (thesis §4.2.3). There are two main
+ * exceptions:
+ * - The sender shows a newer configuration. Suppose that this node missed the change that added the sender,
+ *   and then the leader fails. The sender may be unable to win without this node's vote.
+ * - The sender is a leader that is removing itself. It has to keep replicating until that is committed,
+ *   although it is no longer in the configuration (thesis §4.2.2).
  */
 export function isHeard(state: State, message: Message): boolean {
   const { configuration, configurationIndex, base, role } = state;
   if (isMember(configuration, message.from)) return true;
   if (role.name === "leader" && role.peers.has(message.from)) return true;
   if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
-  const isLeaders = message.type === "AppendEntries" || message.type === "InstallSnapshot";
-  const isLeaving = isLeaders && configurationIndex > base.index;
+  const isFromLeader = message.type === "AppendEntries" || message.type === "InstallSnapshot";
+  const isLeaving = isFromLeader && configurationIndex > base.index;
   const { configurationIndex: index } = message;
   const committed = committedConfiguration(state);
   const isUnknown = message.from >= committed.nextId;
-  // A removed sender may have an uncommitted configuration with any index, but its number is never used
-  // again.
+  // A removed node may hold an uncommitted configuration with a high index, so the index can't be trusted
+  // here. Its id can, because ids are never reused.
   const isRemoved = !isUnknown && !isMember(committed, message.from);
-  if (isRemoved && !isLeaders) return false;
-  // The sender may have been added by a change that replaces this node's uncommitted one.
+  if (isRemoved && !isFromLeader) return false;
+  // This node's uncommitted configuration may have lost to another change, which added the sender at a lower
+  // index.
   const mayBeAdded = isUnknown && configurationIndex > state.commitIndex;
   if (mayBeAdded && index > lowestConfigurationIndex(state)) return true;
   return index > configurationIndex || (isLeaving && index === configurationIndex);
@@ -176,8 +196,9 @@ function isOfLeader({ leader, currentTerm }: State, { from, term }: Message): bo
 }
 
 /**
- * Sends `Removed` to a node that is not in the committed configuration. A removed node gets it when it asks
- * for votes, or acts as the leader of an older term. Nothing else changes here.
+ * Answers a removed node with `Removed` when it asks for votes, or acts as the leader of an older term.
+ * Leaders send nothing to former members, so a node that was partitioned during its removal would otherwise
+ * campaign forever.
  */
 export function dismissNonMember(state: State, message: Message): void {
   if (!("configurationIndex" in message)) return;
@@ -238,8 +259,9 @@ function onAppendEntries(state: State, message: AppendEntries): void {
     return;
   }
   const lastNewIndex = toIndex(message.prevIndex + message.entries.length);
-  take(state, message.entries);
-  // Never beyond the entries that this request proved to match: later entries may be another leader's.
+  appendNewEntries(state, message.entries);
+  // Only commit what this request proved to match. Suppose that the logs match up to 5, this node still has a
+  // deposed leader's entry 6, and the leader has committed its own entry 6. Ours must not be committed.
   const commitIndex = toIndex(Math.min(message.commitIndex, lastNewIndex));
   if (commitIndex > state.commitIndex) state.commitIndex = commitIndex;
   const { id: from, currentTerm: term } = state;
@@ -262,8 +284,12 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   });
 }
 
-/** Appends the new entries. Only a real conflict truncates: an old request may end before the log does. */
-function take(state: State, entries: readonly Entry[]): void {
+/**
+ * Appends the entries that this log lacks, and truncates only where terms conflict. Suppose that this node
+ * has acknowledged entries up to 7, and then a delayed request with entry 5 arrives. Cutting the log after 5
+ * would lose entries that the leader has already counted.
+ */
+function appendNewEntries(state: State, entries: readonly Entry[]): void {
   const isNew = ({ index, term }: Entry): boolean =>
     index > state.snapshot.index && termAt(state, index) !== term;
   const firstNew = entries.findIndex(isNew);

@@ -1,3 +1,9 @@
+/**
+ * What a leader sends to its peers: entries, heartbeats, snapshot chunks and `TimeoutNow`.
+ *
+ * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
+ * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
+ */
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
@@ -6,7 +12,7 @@ import { sendChunk } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
 import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
 
-/** The most entries in one message. If a peer lacks a million entries, each round must not read them all. */
+/** The maximum number of entries per message. It bounds the rows read for a peer that is far behind. */
 const ENTRIES_MAX = 1_024;
 
 /**
@@ -22,57 +28,59 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   );
   openRound(leader.reads, heartbeatDue);
   for (const [peer, progress] of leader.peers) {
-    stayBehindSnapshot(state, progress);
+    probeIfCompacted(state, progress);
     if (progress.mode === "snapshot") sendChunk(state, peer, progress, ENTRIES_MAX);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
-    const isQuestion = progress.mode === "probe" && !progress.paused;
+    const isProbeDue = progress.mode === "probe" && !progress.paused;
     const entries = entriesFor(state, leader, progress);
-    if (!isDue && !isQuestion && entries.length === 0) continue;
+    if (!isDue && !isProbeDue && entries.length === 0) continue;
     send(state, leader, peer, progress, entries, now);
-    progressAfter(progress, entries.length);
+    recordSent(progress, entries.length);
   }
-  tellTarget(state, leader, heartbeatDue);
+  sendTimeoutNow(state, leader, heartbeatDue);
   // The no-op is sent by the next `replicate`, because only written entries can be sent.
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
 
 /**
- * A sleeping leader sends its absent peers a heartbeat. It has no new entry or round, so the sleep state
- * stays true.
+ * Sends a sleeping leader's heartbeat to its absent peers. The heartbeat carries no new entry or round, so
+ * the stored sleep state remains valid.
  */
 export function probeAbsent(state: State, leader: Leader, now: number): void {
   for (const [peer, progress] of leader.peers) {
     if (!progress.isAbsent) continue;
-    stayBehindSnapshot(state, progress);
+    probeIfCompacted(state, progress);
     send(state, leader, peer, progress, [], now);
   }
 }
 
 /**
- * The entries of the next message. A peer gets one message at a time, however much it lacks, because each
- * call must arrive in time. A probe carries entries only once, and only entries of the leader's own term,
- * because then the logs probably match.
+ * The entries for the next message to a peer. A peer that is far behind still gets just one message per
+ * `replicate`, so that each call is small enough to arrive in time.
+ *
+ * The entries of a rejected probe are wasted. So a probe only carries entries on its first attempt, and only
+ * if they are from the leader's own term, when the logs are likely to match.
  */
 function entriesFor(state: State, leader: Leader, progress: Progress): readonly Entry[] {
   const { mode, paused, nextIndex, inflight } = progress;
   if (mode === "snapshot") return [];
-  const isHopeful = !paused && nextIndex >= leader.termStart;
+  const isLikelyToMatch = !paused && nextIndex >= leader.termStart;
   const hasRoom = inflight.length < state.options.inflightMax;
-  return (mode === "probe" ? isHopeful : hasRoom) ? nextEntries(state, progress) : [];
+  return (mode === "probe" ? isLikelyToMatch : hasRoom) ? nextEntries(state, progress) : [];
 }
 
 /**
  * Compacted entries can't be sent. A probe at the snapshot's end finds out whether the peer needs the
  * snapshot.
  */
-function stayBehindSnapshot({ snapshot }: State, progress: Progress): void {
+function probeIfCompacted({ snapshot }: State, progress: Progress): void {
   const { mode, paused, nextIndex } = progress;
   if (mode === "snapshot" || nextIndex > snapshot.index) return;
   probeFrom(progress, toIndex(snapshot.index + 1), mode === "probe" && paused);
 }
 
-function progressAfter(progress: Progress, sentEntries: number): void {
+function recordSent(progress: Progress, sentEntries: number): void {
   if (progress.mode === "probe") {
     progress.paused = true;
   } else if (sentEntries > 0) {
@@ -123,10 +131,13 @@ function send(
 /** Begins to hand over to a peer. This replaces a transfer that was in progress. */
 export function beginTransfer(state: State, leader: Leader, to: NodeId, now: number): void {
   if (leader.transfer?.to === to) return;
-  leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, isTold: false };
+  leader.transfer = { to, deadline: now + state.options.electionTimeoutMs, sentTimeoutNow: false };
 }
 
-/** A target that can't catch up, or does not answer, must not keep the shard from working. */
+/**
+ * Aborts a transfer at its deadline. The leader refuses proposals during a transfer, so a target that is slow
+ * or down would otherwise block all writes (thesis §3.10).
+ */
 export function endLateTransfer(leader: Leader, now: number): void {
   if (leader.transfer !== null && now >= leader.transfer.deadline) leader.transfer = null;
 }
@@ -135,11 +146,11 @@ export function endLateTransfer(leader: Leader, now: number): void {
  * Tells the target to campaign once it holds the whole log, and again with each heartbeat, in case the
  * message was lost.
  */
-function tellTarget(state: State, leader: Leader, heartbeatDue: boolean): void {
+function sendTimeoutNow(state: State, leader: Leader, heartbeatDue: boolean): void {
   const { transfer } = leader;
-  if (transfer === null || (transfer.isTold && !heartbeatDue)) return;
+  if (transfer === null || (transfer.sentTimeoutNow && !heartbeatDue)) return;
   if (leader.peers.get(transfer.to)?.matchIndex !== state.lastIndex) return;
   const { id: from, currentTerm: term, lastIndex } = state;
   state.effects.messages.push({ type: "TimeoutNow", from, to: transfer.to, term, lastIndex });
-  transfer.isTold = true;
+  transfer.sentTimeoutNow = true;
 }

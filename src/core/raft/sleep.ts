@@ -1,3 +1,15 @@
+/**
+ * Lets an idle shard sleep, so that it doesn't pay for heartbeats and alarms (decision 5). CockroachDB calls
+ * this quiescence, and TiKV hibernation. It is not part of the paper.
+ *
+ * - A shard only sleeps when its whole log is committed, and every present member holds it.
+ * - The followers fall asleep first. One that was left awake would miss the heartbeats and campaign.
+ * - A node that wakes makes that durable before it sends anything. So a leader that restarts and finds its
+ *   sleep state can safely resume its term.
+ *
+ * A member that has been silent for a long time is *absent*, and the shard sleeps without it. All other
+ * members are *present*.
+ */
 import { isJoint } from "./configuration.ts";
 import { quorumHeardAt, resumeLeader } from "./leader.ts";
 import type { Message } from "./messages.ts";
@@ -18,13 +30,16 @@ const presentPeers = ({ peers }: Leader): readonly Progress[] =>
   Array.from(peers.values()).filter(({ isAbsent }) => !isAbsent);
 
 /**
- * Takes the next step towards sleep, or cancels it. The message that announces the last commit puts the
- * followers to sleep. Once all present followers have answered that they are asleep, the leader falls asleep
- * too. This takes a round of its own, so that earlier answers don't count. The round begins only if
- * `isHostDone`: the node is not archiving, compacting or running handlers.
+ * Takes the next step towards sleep, or cancels the attempt. The leader asks its followers to sleep, and
+ * falls asleep itself once all present ones have confirmed. An attempt only begins if `isHostDone`, which
+ * means that the node is not archiving, compacting or running handlers.
+ *
+ * Each attempt has its own round. Suppose that a follower confirms one attempt, and new work then wakes it.
+ * If its answer arrived late and counted for the next attempt, the leader would leave it awake.
  */
 export function advanceSleep(state: State, leader: Leader, now: number, isHostDone: boolean): void {
-  if (!maySleep(state, leader, now) || (leader.sleepRound === null && !isHostDone)) {
+  const waitsForHost = leader.sleepRound === null && !isHostDone;
+  if (!maySleep(state, leader, now) || waitsForHost) {
     cancelSleep(leader);
     return;
   }
@@ -69,9 +84,11 @@ export function maySleep(state: State, leader: Leader, now: number): boolean {
 }
 
 /**
- * Marks a peer as absent if it was not heard for a long time, but only while a majority answers. True if it
- * marked any: then the leader must append an entry. The absent peers lack that entry when they come back. So
- * sleeping nodes, which hear no leader, still refuse to vote for them.
+ * Marks peers that have been silent for a long time as absent, but only while a majority answers. Returns
+ * true if it marked any, in which case the leader must append an entry.
+ *
+ * Suppose that an absent peer comes back and campaigns. The sleeping nodes have not heard from their leader
+ * lately, so they would elect the peer if its log were up to date. The extra entry ensures that it isn't.
  */
 export function markAbsent(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
@@ -103,8 +120,8 @@ export function markPresent(state: State, leader: Leader, peer: NodeId, now: num
 }
 
 /**
- * When a sleeping leader next probes its absent peers. Null: none is absent. Probes are needed because a peer
- * that was cut off while asleep does not know that it missed anything, and never asks.
+ * When a sleeping leader next probes its absent peers, or null if there are none. A peer that was partitioned
+ * while asleep doesn't know that it missed anything, so it would never get in touch by itself.
  */
 export function probesAt({ options }: State, { peers }: Leader): number | null {
   const absent = Array.from(peers.values()).find(({ isAbsent }) => isAbsent);
@@ -112,13 +129,14 @@ export function probesAt({ options }: State, { peers }: Leader): number | null {
 }
 
 /**
- * When a leader without peers, which has no heartbeats to send, must check whether it may sleep. Null: never.
+ * When a leader without peers must check whether it may sleep, or null if there is no need. Other leaders
+ * check with each heartbeat.
  */
 export function sleepsAt(state: State, leader: Leader): number | null {
   return state.options.sleepAfterMs > 0 && isSettled(state, leader) ? staysAwakeUntil(state, leader) : null;
 }
 
-/** There is work for the leader. */
+/** Records that the leader has work, and cancels any attempt to fall asleep. */
 export function keepAwake({ options }: State, leader: Leader, now: number): void {
   leader.isBusy = now - leader.workedAt <= options.sleepAfterMs;
   leader.workedAt = now;
@@ -126,8 +144,8 @@ export function keepAwake({ options }: State, leader: Leader, now: number): void
 }
 
 /**
- * Ends the round of falling asleep. Heartbeats are due at once, and wake the followers that are asleep
- * already.
+ * Cancels the attempt to fall asleep. Heartbeats become due immediately, to wake the followers that are
+ * already asleep.
  */
 function cancelSleep(leader: Leader): void {
   if (leader.sleepRound === null) return;
@@ -140,14 +158,14 @@ export function fallAsleep(state: State, sleep: SleepState): void {
   invariant(state.commitIndex === sleep.index, `not all up to ${sleep.index} is committed`);
   state.sleepState = sleep;
   state.effects.sleepChanged = true;
-  // Peers may remove rows while they fall asleep or sleep, and do not report their new size.
+  // Forget the peers' sizes. They may remove rows from now on, and won't report that while they sleep.
   if (state.role.name === "leader")
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
 
 /**
- * A node that restarts goes on sleeping if its sleep state has the current term and the log's last index. Any
- * other is stale.
+ * Puts a restarted node back to sleep. If its term or its log has moved on since the sleep state was written,
+ * the node has woken in between, and the state is ignored.
  */
 export function resumeAsleep(state: State, sleep: SleepState, now: number): void {
   if (sleep.term !== state.currentTerm || sleep.index !== state.lastIndex) return;
@@ -158,8 +176,8 @@ export function resumeAsleep(state: State, sleep: SleepState, now: number): void
 }
 
 /**
- * Wakes this node. A leader heard no peer while it slept, so it restarts the time limits of all present
- * peers. A follower restarts its election timer.
+ * Wakes this node and restarts its timers. Nobody was heard during the sleep, so with the old timers a
+ * follower would campaign right away, and a leader would step down for lack of a majority.
  */
 export function wake(state: State, now: number): void {
   if (state.sleepState === null) return;
@@ -182,7 +200,7 @@ export function wake(state: State, now: number): void {
  * answers don't show that.
  */
 export function disturbs(sleep: SleepState, message: Message): boolean {
-  // A node that gives its pre-vote for a later term has not entered that term.
+  // A granted pre-vote carries a later term, but nobody has entered that term yet.
   if (message.type === "PreVoteResponse" && message.granted) return false;
   if (message.term !== sleep.term) return message.term > sleep.term;
   switch (message.type) {
@@ -194,7 +212,7 @@ export function disturbs(sleep: SleepState, message: Message): boolean {
     case "Faulty":
       return true;
     case "InstallSnapshot":
-      // A late message put this node to sleep, although it lacks entries.
+      // A delayed message may have put this node to sleep even though it lacks entries.
       return message.lastIndex > sleep.index;
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":

@@ -1,56 +1,69 @@
+/**
+ * Log compaction, and snapshots for followers that lack compacted entries (paper §7, decision 6).
+ *
+ * The log is also the database, so there is no separate snapshot file. Each entry is stored as a row, and a
+ * snapshot is simply the rows that compaction has left. A follower installs and commits each chunk as it
+ * arrives. Its commit index is therefore all the progress there is to track, and a transfer can continue
+ * after a restart or under a new leader.
+ */
 import { chunkChecksum, type InstallSnapshot } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { adoptConfiguration, adoptFrom, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
-/** Begins a snapshot for a peer that lacks compacted entries. `told` is the peer's commit index. */
-export function beginSnapshot(progress: Progress, told: Index, now: number): void {
+/** Begins to send a snapshot to a peer that lacks compacted entries. */
+export function beginSnapshot(progress: Progress, reportedCommit: Index, now: number): void {
   progress.mode = "snapshot";
   progress.resentFrom = null;
-  resumeSnapshot(progress, told, now);
+  resumeSnapshot(progress, reportedCommit, now);
 }
 
 /** Chunks in flight count as lost: sending continues from the peer's last known commit index. */
-function resumeSnapshot(progress: Progress, told: Index, now: number): void {
-  progress.nextIndex = toIndex(told + 1);
+function resumeSnapshot(progress: Progress, reportedCommit: Index, now: number): void {
+  progress.nextIndex = toIndex(reportedCommit + 1);
   progress.inflight = [];
   progress.paused = false;
-  progress.told = told;
-  progress.toldAt = now;
+  progress.reportedCommit = reportedCommit;
+  progress.advancedAt = now;
 }
 
 /** The peer can't be reached: wait until it answers a heartbeat. */
 export function pauseSnapshot(progress: Progress): void {
-  progress.nextIndex = toIndex(progress.told + 1);
+  progress.nextIndex = toIndex(progress.reportedCommit + 1);
   progress.inflight = [];
   progress.paused = true;
 }
 
 /**
- * The peer reports its commit index, `told`. `isGap`: it refused a chunk because an earlier one is missing.
- * The peer reports the gap for every later chunk, but the chunks are sent again only once: otherwise they
- * would multiply. Chunks also count as lost after `patienceMs` without progress. If `told` is lower than
- * before, the peer has restarted or the answer is late. Waiting for `patienceMs` shows which is true.
+ * Handles the commit index that a peer reports during a snapshot, and resends chunks if necessary. `isGap`
+ * says that the peer refused a chunk because an earlier one is missing.
+ *
+ * Suppose that the first of four chunks is lost. The peer reports the same gap three times, and resending on
+ * each report would multiply the chunks in flight. So each gap only causes one resend.
+ *
+ * Chunks also count as lost after `timeoutMs` without progress. This covers a commit index that goes down,
+ * too. That is either a late answer, and progress continues, or the peer has restarted, and progress stops.
  */
-export function toldOfSnapshot(
+export function onSnapshotProgress(
   progress: Progress,
-  told: Index,
+  reportedCommit: Index,
   isGap: boolean,
   now: number,
-  patienceMs: number,
+  timeoutMs: number,
 ): void {
-  const isNewGap = isGap && told >= progress.told && told !== progress.resentFrom;
-  const isStuck = told <= progress.told && now - progress.toldAt >= patienceMs;
+  const isNewGap =
+    isGap && reportedCommit >= progress.reportedCommit && reportedCommit !== progress.resentFrom;
+  const isStuck = reportedCommit <= progress.reportedCommit && now - progress.advancedAt >= timeoutMs;
   if (isNewGap || isStuck || progress.paused) {
-    progress.resentFrom = told;
-    resumeSnapshot(progress, told, now);
+    progress.resentFrom = reportedCommit;
+    resumeSnapshot(progress, reportedCommit, now);
     return;
   }
-  if (told <= progress.told) return;
-  progress.toldAt = now;
-  progress.told = told;
-  progress.nextIndex = toIndex(Math.max(progress.nextIndex, told + 1));
-  progress.inflight = progress.inflight.filter((lastIndex) => lastIndex > told);
+  if (reportedCommit <= progress.reportedCommit) return;
+  progress.advancedAt = now;
+  progress.reportedCommit = reportedCommit;
+  progress.nextIndex = toIndex(Math.max(progress.nextIndex, reportedCommit + 1));
+  progress.inflight = progress.inflight.filter((lastIndex) => lastIndex > reportedCommit);
 }
 
 /**
@@ -63,8 +76,9 @@ export function sendChunk(state: State, to: NodeId, progress: Progress, countMax
   if (progress.paused || nextIndex > snapshot.index || inflight.length >= options.inflightMax) return;
   const entries = log.rows(nextIndex, snapshot.index, options.appendBytesMax, countMax);
   const { index: lastIndex, term: lastTerm } = entries.at(-1) ?? snapshot;
-  // If this node got only a part of a snapshot and the rest as entries, its rows lack what was obsolete at a
-  // later snapshot index.
+  // This node may itself have received part of a snapshot, and the rest as entries from the next leader. It
+  // then lacks rows that were obsolete at `readableIndex`, so its peer must not serve reads before that
+  // either.
   const snapshotIndex = toIndex(Math.max(snapshot.index, snapshot.readableIndex));
   const chunk = {
     type: "InstallSnapshot",
@@ -102,8 +116,9 @@ export function onInstallSnapshot(state: State, message: InstallSnapshot): void 
 }
 
 /**
- * The whole chunk is committed. A log that has the chunk's last entry has the earlier entries too, and stays
- * as it is. Any other log is replaced from the commit index on, in one write.
+ * Commits a chunk. If the log already has the chunk's last entry, it has all earlier ones too (Log Matching),
+ * and stays as it is: truncating it could drop later entries that this node has acknowledged. Otherwise, the
+ * chunk replaces everything after the commit index, in one write.
  */
 function install(state: State, message: InstallSnapshot): void {
   const { lastIndex: index, lastTerm: term, entries } = message;
@@ -127,7 +142,7 @@ function install(state: State, message: InstallSnapshot): void {
   state.lastTerm = term;
 }
 
-/** Compacts the log up to `index`, which is committed (paper §7). Never goes back. */
+/** Compacts the log up to `index`, which must be committed (paper §7). An older index is ignored. */
 export function compact(state: State, index: Index): void {
   if (index <= state.snapshot.index) return;
   const term = termAt(state, index);

@@ -1,3 +1,13 @@
+/**
+ * The state of a Raft node (paper figure 2), and the basic transitions that all roles share.
+ *
+ * - `snapshot.index <= commitIndex <= lastIndex`.
+ * - `currentTerm` never decreases, and a vote never changes within a term.
+ * - Terms never decrease along the log.
+ * - Every change that must survive a restart is recorded in `effects`, for the host to write.
+ *
+ * Times are in milliseconds on the host's clock.
+ */
 import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
@@ -21,7 +31,7 @@ export interface State {
   readonly id: NodeId;
   readonly options: Options;
   readonly log: LogReader;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   /** The configuration that precedes the log, and its index: 0 at a bootstrap. */
   readonly base: IndexedConfiguration;
@@ -40,11 +50,11 @@ export interface State {
   role: Role;
   /** The leader of `currentTerm`, if known. */
   leader: NodeId | null;
-  /** When `leader` was last heard, ms. */
+  /** When this node last heard from `leader`. */
   leaderHeardAt: number;
-  /** Up to here, this follower may count the copy of the leader of `currentTerm`: see `delegateCommit`. */
+  /** How far the current leader has reported its own log as durable. See `follower-commit.ts`. */
   leaderDurableIndex: Index;
-  /** When this node campaigns, unless it hears a leader first, ms. */
+  /** When this node will campaign, unless it hears from a leader first. */
   electionDeadline: number;
   /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
   isRemoved: boolean;
@@ -53,13 +63,13 @@ export interface State {
    * absent peers.
    */
   sleepState: SleepState | null;
-  /** Readers wait here for commits. Set by the host. */
+  /** Whether readers are waiting for commits on this node. Set by the host. */
   hasReaders: boolean;
-  /** The size of the storage here, bytes. Set by the host. */
+  /** The size of this node's storage. Set by the host. */
   storageBytes: number;
 
   effects: Effects;
-  /** Receives the events of the trace; null: it is off. */
+  /** Receives trace events. Null if tracing is off. */
   readonly trace: RaftTrace | null;
 }
 
@@ -101,11 +111,11 @@ export interface Leader {
   readonly reads: PendingReads;
   readonly proposals: Proposals;
   transfer: Transfer | null;
-  /** The time of the last work, ms. */
+  /** When the leader last had work. */
   workedAt: number;
-  /** The last work followed the work before it so quickly that more is likely. */
+  /** Whether the last two pieces of work came so close together that more is likely. */
   isBusy: boolean;
-  /** The read round in which the shard falls asleep. Null: it is not falling asleep. */
+  /** The round of the current attempt to fall asleep, or null if there is no attempt. */
   sleepRound: number | null;
 }
 
@@ -113,35 +123,24 @@ export interface Leader {
 export interface CatchUp {
   /** The round ends when the learner holds the log up to here. */
   roundEnd: Index;
-  /** ms */
   roundBeganAt: number;
   /** The last round took no longer than an election timeout. */
   isDone: boolean;
 }
 
 /**
- * A leader is handing over (thesis §3.10). It takes no proposals meanwhile, so that the target can catch up.
+ * A leadership transfer (thesis §3.10). The leader refuses proposals during it, so that the target can catch
+ * up.
  */
 export interface Transfer {
   readonly to: NodeId;
-  /** When the leader aborts the transfer and continues to lead, ms. */
+  /** When the leader aborts the transfer and continues to lead. */
   readonly deadline: number;
   /** The target holds the whole log, and was told to campaign. */
-  isTold: boolean;
+  sentTimeoutNow: boolean;
 }
 
-/**
- * Linearizable reads without writes (ReadIndex, thesis §6.4). A read is confirmed once a read quorum has
- * answered an AppendEntries sent after the read came in, and the leader has committed an entry of its own
- * term.
- *
- * The thesis needs only a majority. But on this platform one answer may come from an old instance of a node,
- * whose new instance has voted in a later term (decision 21). An old instance can't write. So a read is also
- * confirmed by the commit of an entry that was appended after the read began.
- *
- * A round is one such AppendEntries to each peer. While a round is in progress, new reads wait for the next
- * one and share it. So there is one round at a time, however many reads there are.
- */
+/** The reads that wait for the leader to confirm its leadership. `reads.ts` explains the rounds. */
 export interface PendingReads {
   /** The latest round that was sent. Never reused within a term, even if the leader restarts and resumes. */
   round: number;
@@ -149,7 +148,7 @@ export interface PendingReads {
   confirmedRound: number;
   /** By round, oldest first. */
   waiting: PendingRead[];
-  /** How many contexts were assigned. */
+  /** How many reads have begun. Each gets the next number as its context. */
   contexts: number;
 }
 
@@ -161,9 +160,9 @@ export interface PendingRead {
   readonly follower: NodeId | null;
   /** The end of the log when the read began. */
   readonly lastIndex: Index;
-  /** Whether the leader appends a no-op for it at once, so that it need not wait for the farthest voter. */
+  /** Whether the leader may append a no-op right away, so that the read needn't wait for a distant voter. */
   readonly mayWrite: boolean;
-  /** When a majority had answered its round, ms. Null: not yet. */
+  /** When a majority had answered the read's round, or null until then. */
   majorityAt: number | null;
 }
 
@@ -206,7 +205,10 @@ export function lastIndexWithTermAtMost(state: State, from: Index, term: Term): 
   return low as Index;
 }
 
-/** Brings into force the newest configuration at or before `upTo`. */
+/**
+ * Switches to the newest configuration at or before `upTo`. A configuration applies before it is committed,
+ * so a node must fall back to the previous one when its entry is truncated (thesis §4.1).
+ */
 export function adoptConfiguration(state: State, upTo: Index): void {
   const { configuration, index } = configurationAt(state, upTo);
   state.configuration = configuration;
@@ -227,8 +229,10 @@ export function committedConfiguration(state: State): Configuration {
 }
 
 /**
- * The lowest index that the configuration in force, or any that replaces it, can have. The index of an
- * uncommitted one proves nothing: another leader may have committed several newer ones at lower indexes.
+ * The lowest index that the current configuration, or any that replaces it, can have.
+ *
+ * The index of an uncommitted configuration proves nothing. Suppose that a partitioned leader appends many
+ * entries, and then a configuration at index 100. Meanwhile the others commit a newer one at index 20.
  */
 export function lowestConfigurationIndex(state: State): Index {
   const { configurationIndex, commitIndex, base } = state;
@@ -244,7 +248,7 @@ function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguratio
 }
 
 /** Whether only a part of a snapshot has arrived, so that committed entries are missing here. */
-export const hasHalfSnapshot = ({ lastIndex, snapshot }: State): boolean =>
+export const hasPartialSnapshot = ({ lastIndex, snapshot }: State): boolean =>
   lastIndex < snapshot.readableIndex;
 
 /** Adds entries to the end of the log; a configuration among them is in force at once. */
@@ -259,7 +263,7 @@ export function appendToLog(state: State, entries: readonly Entry[]): void {
   }
 }
 
-/** If a new entry of the log is a configuration, brings it into force. */
+/** Switches to the configuration in a new entry, if it holds one. */
 export function adoptFrom(state: State, { kind, index, data }: Entry): void {
   if (kind !== "configuration" || index <= state.base.index) return;
   state.configuration = decodeConfiguration(data);
@@ -267,7 +271,9 @@ export function adoptFrom(state: State, { kind, index, data }: Entry): void {
   assertReadable(state.configuration);
 }
 
-/** A new randomized election timeout (paper §5.2), from this node's part of the range. */
+/**
+ * Draws a new random election timeout (paper §5.2) from this node's part of the range: see `Options.rank`.
+ */
 export function resetElectionDeadline(state: State, now: number): void {
   const { electionTimeoutMs, rank, ranks } = state.options;
   state.electionDeadline = now + electionTimeoutMs * (1 + (rank + state.random()) / ranks);
@@ -282,7 +288,7 @@ export function enterTerm(state: State, term: Term, votedFor: NodeId | null, why
   state.effects.hardStateChanged = true;
 }
 
-/** Gives the one vote that a node has in a term. */
+/** Casts this node's only vote of the term. */
 export function voteFor(state: State, candidate: NodeId): void {
   invariant(state.votedFor === null, "a vote is never taken back");
   state.votedFor = candidate;

@@ -1,3 +1,7 @@
+/**
+ * Trace events, which explain why a node voted, changed its term or role, or truncated its log. Tracing never
+ * affects what the node does.
+ */
 import type { Index, NodeId, Term } from "./types.ts";
 
 /** Why a node refuses its vote or pre-vote (paper §5.2, §5.4.1; thesis §4.2.3, §9.6). */
@@ -17,7 +21,7 @@ export type VoteRefusal =
 /** Why a node enters a term. */
 export type TermReason = "newer-term-seen" | "candidacy";
 
-/** Why a node takes another role. */
+/** Why a node changes its role. */
 export type RoleReason =
   | "election-timeout"
   | "leader-suspected"
@@ -42,7 +46,7 @@ export type RaftEvent =
       /** The term of the request. */
       readonly term: Term;
       readonly isPreVote: boolean;
-      /** Null: the vote was granted. */
+      /** Null if the vote was granted. */
       readonly refusedFor: VoteRefusal | null;
     }
   | { readonly kind: "term"; readonly from: Term; readonly to: Term; readonly why: TermReason }

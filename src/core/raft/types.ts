@@ -1,21 +1,22 @@
+/** The basic types of consensus, its options, and the interface through which it reads the log. */
 /** A term: the logical clock of Raft (paper §5.1). Starts at 0, never goes back. */
 export type Term = number;
 
 declare const indexBrand: unique symbol;
 
 /**
- * The position of an entry in the Raft log. The first entry has index 1; 0 stands before it.
- * Counts no-ops, so it is never a record's sequence number.
+ * The position of an entry in the Raft log. The first entry has index 1, and 0 means "before the log". Don't
+ * confuse it with a record's sequence number: an entry can hold many records, or none.
  */
 export type Index = number & { readonly [indexBrand]: true };
 
-/** Names `value` as a Raft index. */
+/** Brands `value` as a Raft index. */
 export const toIndex = (value: number): Index => value as Index;
 
 /** The number of a node in its shard: 1, 2, 3 … Never reused. */
 export type NodeId = number;
 
-/** Why a member takes no part any more: it has found a bad checksum in its storage, or it has no storage. */
+/** Why a member has stopped participating: it found a bad checksum in its storage, or lost the storage. */
 export type Fault = "damaged" | "storage-lost";
 
 /** The kind of an entry: the no-op that opens a term, a command of the state machine, or a configuration. */
@@ -47,13 +48,16 @@ export interface HardState {
  * Their obsolete rows are removed. The rows that remain are the snapshot.
  */
 export interface SnapshotMetadata {
-  /** The last compacted entry; 0 if the log is whole. */
+  /** The last compacted entry, or 0 if the log was never compacted. */
   readonly index: Index;
   /** The term of that entry. */
   readonly term: Term;
   /**
-   * The end of the sender's snapshot, which may have arrived only in part. Rows that were obsolete at the
-   * sender are missing here. So nothing may be read before this index is committed.
+   * Nothing may be read until this index is committed. It is the end of the last snapshot that this node
+   * began to receive.
+   *
+   * Suppose that entry 90 replaced the state in entry 10, so the sender has removed row 10. A node that has
+   * received the chunks up to 50 has neither row, and would show a state that never existed.
    */
   readonly readableIndex: Index;
 }
@@ -62,9 +66,9 @@ export interface SnapshotMetadata {
 export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, readableIndex: toIndex(0) };
 
 /**
- * What a node writes when it falls asleep. It is in force on disk exactly while the node sleeps: a node that
- * wakes clears or voids it before it sends anything. So if a leader restarts and finds its own sleep state,
- * it has sent nothing new since it fell asleep, and resumes its term.
+ * What a node writes when it falls asleep. The stored copy is only valid while the node sleeps: a node that
+ * wakes clears it, or appends an entry, before it sends anything. So a leader that restarts and finds a valid
+ * sleep state has sent nothing new since, and can resume its term.
  */
 export interface SleepState {
   readonly term: Term;
@@ -80,7 +84,7 @@ export interface SleepState {
 }
 
 export interface Options {
-  /** The shortest election timeout, ms. Each actual timeout is drawn from [1, 2) times this. */
+  /** The shortest election timeout. Each actual timeout is between one and two times as long. */
   readonly electionTimeoutMs: number;
   /**
    * The range of election timeouts is cut into `ranks` equal parts, and a node draws from part `rank`: the
@@ -88,32 +92,32 @@ export interface Options {
    */
   readonly rank: number;
   readonly ranks: number;
-  /** The longest time between two messages of a leader to a peer, ms. */
+  /** The longest time between two messages from a leader to a peer. */
   readonly heartbeatMs: number;
   /** Whether a leader that hears from no majority for an election timeout steps down (thesis §6.2). */
   readonly checkQuorum: boolean;
   /**
-   * How long a busy leader waits for more work before its shard falls asleep, ms. 0: it never sleeps. A
-   * leader is busy if its last two pieces of work were at most this far apart.
+   * How long a busy leader waits for more work before its shard falls asleep. A leader is busy if its last
+   * two pieces of work were at most this far apart. 0 disables sleep.
    */
   readonly sleepAfterMs: number;
-  /** The most unanswered messages to one peer. Only snapshot chunks and AppendEntries with entries count. */
+  /** The limit on unanswered messages to one peer. Heartbeats don't count. */
   readonly inflightMax: number;
-  /** The most bytes of entries in one message. One entry always fits. */
+  /** The size limit for the entries in one message. A single entry always fits. */
   readonly appendBytesMax: number;
-  /** The most bytes of entries that are proposed and not yet committed. Further proposals are refused. */
+  /** The size limit for all uncommitted proposals. Further proposals are refused. */
   readonly uncommittedBytesMax: number;
 }
 
-/** The synchronous reader through which consensus sees its own durable log. It keeps no copy. */
+/** Synchronous access to the node's stored log. The core keeps no copy of its entries. */
 export interface LogReader {
-  /** The term of the entry at `index`, 0 at index 0. Null if there is no such entry, or none any more. */
+  /** The term of the entry at `index`, or 0 at index 0. Null if the entry doesn't exist or was removed. */
   term(index: Index): Term | null;
   /** Entries from `from` to `to`, both included: at most `bytesMax` bytes of data, but at least one entry. */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
   /** Like `entries`, but compaction may have left gaps. At most `countMax` entries. */
   rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
-  /** The newest configuration entry at or before `upTo`; null if there is none. */
+  /** The newest configuration entry at or before `upTo`, or null if there is none. */
   configuration(upTo: Index): Entry | null;
 }
 

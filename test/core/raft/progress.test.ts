@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
 import { acceptedUpTo, createProgress, type Progress, probeFrom } from "../../../src/core/raft/progress.ts";
-import { beginSnapshot, toldOfSnapshot } from "../../../src/core/raft/snapshot.ts";
+import { beginSnapshot, onSnapshotProgress } from "../../../src/core/raft/snapshot.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 
 const indexes = (...values: readonly number[]) => values.map(toIndex);
@@ -25,8 +25,8 @@ test("an unknown peer is probed at once", () => {
     nextIndex: 8,
     paused: false,
     inflight: [],
-    told: 0,
-    toldAt: 500,
+    reportedCommit: 0,
+    advancedAt: 500,
     resentFrom: null,
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,
@@ -73,15 +73,15 @@ test.each([true, false])(
 );
 
 describe("a snapshot whose chunks arrive out of order", () => {
-  const patienceMs = 100;
+  const timeoutMs = 100;
   /** A peer that has all up to entry 4, and to which chunks up to entry 8 are in flight. */
   const sending = (): Progress => {
     const peer = createProgress(toIndex(1), 0);
     beginSnapshot(peer, toIndex(4), 0);
     return Object.assign(peer, { nextIndex: toIndex(9), inflight: indexes(5, 6, 7, 8) });
   };
-  const tell = (peer: Progress, told: number, isGap: boolean, now = 1) =>
-    toldOfSnapshot(peer, toIndex(told), isGap, now, patienceMs);
+  const tell = (peer: Progress, reportedCommit: number, isGap: boolean, now = 1) =>
+    onSnapshotProgress(peer, toIndex(reportedCommit), isGap, now, timeoutMs);
 
   test("is sent again once from the gap, however many of them report it", () => {
     const peer = sending();
@@ -101,7 +101,7 @@ describe("a snapshot whose chunks arrive out of order", () => {
     tell(peer, 6, true);
     expect(peer.nextIndex).toBe(7);
     peer.nextIndex = toIndex(9);
-    tell(peer, 6, true, 1 + patienceMs);
+    tell(peer, 6, true, 1 + timeoutMs);
     expect(peer.nextIndex).toBe(7);
   });
 });

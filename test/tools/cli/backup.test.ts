@@ -173,7 +173,7 @@ describe("a backup", () => {
     for (const wrong of [files.slice(1), [files[0], files[2]], files.toReversed()])
       expect(await program.run("restore", ...wrong.map(String), "--verify")).toMatchObject({
         code: 1,
-        stderr: expect.stringMatching(/can't be used\. .* ends at the index \d+/),
+        stderr: expect.stringMatching(/can't be used\. .* ends at index \d+/),
       });
     const foreign = await another();
     expect(
