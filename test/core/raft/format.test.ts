@@ -12,7 +12,7 @@ import { between } from "./harness/messages.ts";
 import { TestNode } from "./harness/node.ts";
 
 // The program of these tests is a later one, which has added a format.
-vi.mock("../../../src/core/raft/format.ts", () => ({ firstFormat: 1, newestFormat: 2 }));
+vi.mock("../../../src/core/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
 
 const refused = ["upgrade-in-progress"];
 
