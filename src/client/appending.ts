@@ -1,27 +1,27 @@
+// Appends over HTTP, exactly once.
+//
+// Every batch carries a producer id, an epoch and a sequence number. The log recognizes a retry by these three, without comparing the records. Hence the invariant: a batch number that has been sent is never used for different records.
+
 import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import type { Signalled } from "./options.ts";
 
-/** The conditions of an append, and what else it does. */
+/** The options of `Log.append`. */
 export interface AppendOptions extends Signalled {
   /**
-   * Append only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the
-   * actual one.
+   * Append only if this is the log's next sequence number. Otherwise the append throws `sequence-mismatch`, whose `tail` is the actual number.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
   /**
-   * Append only if this is the log's fencing token. Otherwise the problem `fenced` has the actual one.
+   * Append only if this is the log's fencing token. Otherwise the append throws `fenced`, which includes the actual token.
    * @default no condition
    */
   readonly fencingToken?: string | undefined;
   /** Closes the log with this batch. That can't be undone. @default false */
   readonly close?: boolean | undefined;
   /**
-   * A name for this batch: visible ASCII without commas. If the log has a batch of this name, nothing is
-   * stored, and the answer is that batch's position (`duplicate`). Give an id if your program may repeat the
-   * call, for example after a crash. The log knows the name as long as it has the records, archived ones too,
-   * and for at least seven days.
+   * An idempotency key for this batch, in visible ASCII without commas. If the log already has a batch with this id, nothing is stored, and you get that batch's position with `duplicate: true`. Use it if your program may repeat the call, for example after a crash. The log remembers the id for as long as it has the records, even in the archive, and for at least seven days.
    * @default only the client's own retries are recognized
    */
   readonly id?: string | undefined;
@@ -37,14 +37,14 @@ const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
   close: "close",
 };
 
-/** These options under the names of the API: for the query of a request, and for a message of a session. */
+/** Renames the options for the API, for use in a query string or a session message. */
 export function apiTerms(terms: AppendTerms): QueryParameters {
   return Object.fromEntries(
     Object.entries(apiNames).map(([name, api]) => [api, terms[name as keyof AppendTerms]]),
   );
 }
 
-/** Where the records of an append are. */
+/** The result of an append. */
 export interface Appended {
   /** The first record's sequence number. */
   readonly start: number;
@@ -52,32 +52,26 @@ export interface Appended {
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /**
-   * The append's position among all changes of its log's shard. Another client that reads with this
-   * `min_index` sees the records.
-   */
+  /** The append's index in the Raft log of its shard. Another client that reads with this `min_index` is guaranteed to see the records. */
   readonly index: number;
-  /** The term of the leader that stored it. */
+  /** The Raft term in which the batch was stored. */
   readonly term: number;
-  /** The leader's clock, ms since the epoch. */
+  /** When the batch was stored, by the leader's clock, in milliseconds since the epoch. */
   readonly timestamp: number;
-  /** The batch was already there: an earlier attempt had stored it. */
+  /** True if an earlier attempt had already stored the batch. */
   readonly duplicate: boolean;
-  /** The log is closed now. */
+  /** Whether the log is now closed. */
   readonly closed: boolean;
-  /** This append has created the log. A `duplicate` does not say so. */
+  /** Set if this append created the log. It is never set on a `duplicate`. */
   readonly created?: true | undefined;
 }
 
 interface Sending extends AppendTerms, Pick<ApiCall, "history" | "signal"> {
-  /** Later batches may have other forms of records than this one, so a new log gets no media type. */
+  /** Set if later batches may mix JSON, text and bytes. A new log then gets no content type. */
   readonly isMixed?: boolean | undefined;
 }
 
-/**
- * Appends a batch as a whole, exactly once. Each record is a JSON text. Creates the log if no log ever had
- * this name. A deleted log stays deleted, because this may be the retry of an append to it.
- */
+/** Appends a batch atomically and exactly once. Each record is given as JSON text. This creates the log only if the name has never been used, because a late retry must not bring a deleted log back. */
 export async function appendBatch(
   connection: Connection,
   log: string,
@@ -104,7 +98,7 @@ export async function appendBatch(
   const send = (): Promise<Appended> =>
     connection.request(call, ({ text }) => {
       const appended = JSON.parse(text) as Appended;
-      // The address may lead to another program, which answers with some JSON but has stored nothing.
+      // A wrong URL may lead to another server, which responds with some JSON but has stored nothing.
       if (!Number.isSafeInteger(appended.end)) throw new TypeError("It says nothing of an append.");
       connection.saw(appended.index);
       return appended;
@@ -118,18 +112,14 @@ export async function appendBatch(
   }
 }
 
-/** A batch's number among its producer's batches. A log recognizes a retry by it. */
+/** Identifies a batch, so that the log can recognize a retry. */
 export interface BatchNumber {
   readonly id: string;
   readonly epoch: number;
   readonly seq: number;
 }
 
-/**
- * The producers that make single appends to one log happen exactly once. Each append uses one producer alone,
- * and returns it to the pool afterwards. So the pool grows to the highest number of appends that were in
- * flight at the same time.
- */
+/** Provides batch numbers for the single appends to one log. A producer's batches must arrive in order, and concurrent HTTP requests may not. So each append borrows a producer for itself, and the pool grows to the largest number of concurrent appends. */
 export class ProducerPool {
   /** The producers without an append in flight, each with the number of its next batch. */
   #free: BatchNumber[] = [];
@@ -142,8 +132,7 @@ export class ProducerPool {
       return result;
     } catch (error) {
       if (batch.seq > 0 && isProblem(error, "producer-sequence-gap", "log-not-found")) {
-        // The log was deleted and created again, or the cluster was wiped. No attempt is in doubt, or the
-        // error would say so. Only a producer's first batch creates a log, and never one that was deleted.
+        // The log does not know our producers: it was deleted and recreated, or the cluster was wiped. No attempt is in doubt, or this would be an `OutcomeUnknownError`. So start again with a new producer. Its first batch can create the log in a wiped cluster, but can't bring a deleted log back.
         this.#free = [];
         return this.run(append);
       }
@@ -156,7 +145,7 @@ export class ProducerPool {
   }
 }
 
-/** 96 random bits in hexadecimal. Pages without https have no `randomUUID`. */
+/** Returns 96 random bits in hexadecimal. `crypto.randomUUID` is missing on pages without HTTPS. */
 export function randomId(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(3)), (word) =>
     word.toString(16).padStart(8, "0"),

@@ -1,3 +1,7 @@
+// The state of a producer, without any I/O. `Backlog` groups records into batches, and `Sequencer` numbers the batches. delivery.ts sends them.
+//
+// Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record could join it later, the log might acknowledge the retry as a duplicate without storing that record.
+
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
 import type { LogRecord } from "./codec.ts";
@@ -5,41 +9,35 @@ import type { LogRecord } from "./codec.ts";
 /** How a producer gathers records into batches. */
 export interface BatchingOptions {
   /**
-   * How long a record waits for others to share its batch, ms. A longer wait gives fewer batches, which cost
-   * less, but delays each record. Choose the delay that your readers can accept.
+   * How long a record waits for others to join its batch, in milliseconds. A longer wait means fewer batches and a lower cost, but delays each record. Choose the delay that your readers can accept.
    * @default 5
    */
   readonly lingerMs?: number;
   /**
-   * The most bytes of a batch's JSON, up to 1,048,576. A larger record goes alone. Readers get whole batches,
-   * so lower it for readers on slow connections.
+   * The maximum size of a batch's JSON in bytes, up to 1,048,576. A larger record gets a batch of its own. Readers receive whole batches, so lower this if they have slow connections.
    * @default 262_144
    */
   readonly batchBytes?: number;
   /**
-   * The most records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record makes no
-   * other record fail, but each record costs a write.
+   * The maximum number of records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record never takes others with it, but each record costs a write.
    * @default 1_000
    */
   readonly batchRecords?: number;
 }
 
-/** The largest batch that the server takes. */
+/** The largest batch that the server accepts. */
 const BYTES_MAX = 1_048_576;
 const RECORDS_MAX = 1_000;
 
-/** The memory that a record takes in addition to its text, roughly, bytes. */
+/** The approximate memory overhead of a record, in bytes. */
 const RECORD_COST = 200;
-/** The memory at which the backlog is full, bytes. It is more than a session can have in flight. */
+/** The backlog is full at this many bytes, which is more than a session can have in flight. */
 const MEMORY_MAX = 6_000_000;
 
 const notAscii = /[^\0-\x7f]/;
 const utf8 = new TextEncoder();
 
-/**
- * The batches of a producer that have no outcome yet, in their order. The last batch takes records until it
- * is sent.
- */
+/** The queue of batches that have no outcome yet. The last one accepts records until it is sent. */
 export class Backlog {
   readonly batches: PendingBatch[] = [];
   #memory = 0;
@@ -110,7 +108,7 @@ export class Backlog {
   }
 }
 
-/** Where a record is. */
+/** The sequence number and the timestamp of an appended record. */
 export type RecordPosition = Pick<LogRecord, "seq" | "timestamp">;
 
 /** Records of a producer that are appended together. */
@@ -121,7 +119,7 @@ export class PendingBatch {
   isReady = false;
   /** An attempt got no answer, so the batch may be stored. */
   isUncertain = false;
-  /** The log is closed together with this batch. */
+  /** Whether this batch also closes the log. */
   closesLog = false;
   #records: string[] = [];
   #sealed: string | null = null;
@@ -151,16 +149,14 @@ export class PendingBatch {
     return position;
   }
 
-  /**
-   * Returns the JSON of all records, with commas between them. After this the batch takes no more records.
-   */
+  /** Returns the records as comma-separated JSON. From now on the batch accepts no more records. */
   seal(): string {
     this.#sealed ??= this.#records.join(",");
     this.#records = [];
     return this.#sealed;
   }
 
-  /** Rejects the positions of all records. Nobody needs to handle these rejections. */
+  /** Rejects the promises of all records. They are marked as handled, since `flush` reports the failure. */
   fail(error: unknown): void {
     for (const position of this.#positions) position.catch(() => {});
     this.#reject(error);
@@ -172,42 +168,32 @@ export class PendingBatch {
   }
 }
 
-/** Which producer appends, and on which conditions. */
+/** A producer's identity, and the conditions for its appends. */
 export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   /**
-   * The producer's name: at most 255 visible ASCII characters, without a comma. A new producer ends the
-   * earlier one of the same name in this log. Give a name to stop the writes of an earlier program that seems
-   * dead but may still run.
+   * The producer's name: up to 255 visible ASCII characters, without commas. A new producer fences off any earlier one with the same name in this log. Use a name to stop the writes of an old process that seems dead but may still be running.
    * @default a random name
    */
   readonly name?: string | undefined;
   /**
-   * Counts the producers of this name: it must be higher than the previous producer's epoch. Give an epoch if
-   * you count your runs, or don't trust the clocks.
+   * Orders the producers that share a name, and must be higher than the previous producer's epoch. Set it if you number your runs, or don't trust your clocks.
    * @default Date.now()
    */
   readonly epoch?: number | undefined;
   /**
-   * Begin only if this is the log's next sequence number. Otherwise the problem `sequence-mismatch` has the
-   * actual one.
+   * Start only if this is the log's next sequence number. Otherwise the producer fails with `sequence-mismatch`, whose `tail` is the actual number.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
 }
 
-/**
- * The log sees 1,000 epochs for each epoch of `ProducerIdentity`. So two producers that start together rarely
- * collide, and each can still raise its epoch.
- */
+/** Each epoch of the public API maps to this many epochs on the wire, and a producer starts at a random one. So two producers that start in the same millisecond rarely collide, and there is room to `renew`. */
 const EPOCHS_EACH = 1_000;
 
-/** How many epochs a producer chooses from when it takes over: as many as a second has. */
+/** The range from which `takeOver` picks an epoch: one second's worth. */
 const TAKE_OVER_EPOCHS = 1_000 * EPOCHS_EACH;
 
-/**
- * Numbers a producer's batches that have no outcome yet. In the methods, `at` 0 means the first of these
- * batches.
- */
+/** Numbers the batches of a backlog. The parameter `at` is an index into that backlog. */
 export class Sequencer {
   readonly #identity: ProducerIdentity;
   readonly #id: string;
@@ -229,10 +215,7 @@ export class Sequencer {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
-  /**
-   * The append options of a batch. `expectedSeq` applies only until a batch is stored: the other batches
-   * follow that one.
-   */
+  /** The append options of a batch. Only the producer's first batch carries `expectedSeq`. The others can't be stored without it, because the log accepts a producer's batches only in order. */
   terms(at: number, { closesLog }: PendingBatch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
     const isFirst = at === 0 && !this.#hasStored;
@@ -245,25 +228,19 @@ export class Sequencer {
     this.#hasStored = true;
   }
 
-  /** Numbers all batches again, in the next epoch. */
+  /** Moves to the next epoch, and renumbers the pending batches from 0. */
   renew(): void {
     this.#epoch += 1;
     this.#seq = 0;
   }
 
-  /**
-   * Goes on in a random epoch after a predecessor's. Suppose that two producers take over at once, and both
-   * choose the next epoch. The log would take the batches of the second for retries of the first.
-   */
+  /** Continues in a random epoch above a predecessor's. If two producers took over at once and both chose the very next epoch, the log would mistake the batches of one for retries of the other. */
   takeOver(epoch: number): void {
     this.#epoch = epoch + Math.floor(Math.random() * TAKE_OVER_EPOCHS);
     this.renew();
   }
 
-  /**
-   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead. This is the case
-   * if even a producer that begins now would get a lower epoch.
-   */
+  /** Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead, rather than to a successor. We assume so if even a producer that started right now would get a lower epoch. */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * EPOCHS_EACH;
     return this.#identity.epoch === undefined && !this.#hasStored && epoch > newest;

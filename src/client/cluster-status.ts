@@ -1,39 +1,38 @@
+// The types that `Cluster.status` returns. They mirror `GET /v1/cluster`, with names in camel case.
+
 import type { HandlerSummary } from "./handler-state.ts";
 
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {
   /** The cluster's name: the variable `TIMBERLINE_CLUSTER` of its Worker. */
   readonly name: string;
-  /** Only if it has one: its Durable Objects run and store their data only there. */
+  /** The jurisdiction in which the cluster's Durable Objects run and store their data, if it has one. */
   readonly jurisdiction?: "eu" | "us" | undefined;
-  /** Only with several shards: the shard whose nodes this status shows. */
+  /** The id of the shard that this status describes. Present only if there are several shards. */
   readonly shard?: string | undefined;
-  /** The node that leads in the newest term, if one reports that. */
+  /** The id of the leader in the newest term, or null if no node reports being that leader. */
   readonly leader: number | null;
   /** The newest term that a member knows. */
   readonly term: number;
   /** The highest commit index that a member knows. */
   readonly commitIndex: number;
-  /** All members sleep: nothing is sent, written or due. */
+  /** Whether all members are asleep, so that they send and write nothing. */
   readonly asleep: boolean;
-  /** The leader refuses records and logs, because a member has no room for them. */
+  /** Whether the leader refuses new records and logs because a member has no room for them. */
   readonly storageFull: boolean;
-  /** Only if all nodes have lost their storage. The shard never serves again. */
+  /** Set if all nodes have lost their storage. The shard will never serve again. */
   readonly storageLost?: true | undefined;
-  /** Only while a split is in progress. */
+  /** The split that is in progress, if any. */
   readonly split?: ShardSplit | undefined;
-  /** Only if the shard has been over a threshold for minutes, and does not split by itself. */
+  /** Set if the shard has been over a threshold for minutes, but does not split automatically. */
   readonly overload?: ShardOverload | undefined;
-  /** The limit that keeps nodes from answering. */
+  /** The Cloudflare account limit that keeps nodes from answering, if any. */
   readonly accountLimit?: AccountLimit | undefined;
   /** The newest known configuration; null if no node can be reached. */
   readonly configuration: ClusterConfiguration | null;
   /** Whether leadership moves to the region where most appends enter. */
   readonly followsWriters: boolean;
-  /**
-   * The last transfer of leadership. It began at `at`, ms since the epoch, and may have failed. Its cause is
-   * `writers` if most appends entered near that node, and `request` if someone asked for it.
-   */
+  /** The last leadership transfer, which may have failed. `at` is when it began, in milliseconds since the epoch. `cause` is `writers` if most appends arrived near that node, or `request` if someone asked for it. */
   readonly lastTransfer: {
     readonly to: number;
     readonly cause: "writers" | "request";
@@ -41,9 +40,9 @@ export interface ClusterStatus {
   } | null;
   /** The state of each member. */
   readonly members: readonly ClusterMember[];
-  /** Only with several shards, and if no shard was named: a summary of each shard. */
+  /** A summary of each shard. Present if there are several, and you did not ask for a particular one. */
   readonly shards?: readonly ShardSummary[] | undefined;
-  /** Only if there are handlers: how far each is, in the shards that this status covers. */
+  /** The progress of each handler in the shards that this status covers. Absent without handlers. */
   readonly handlers?: readonly HandlerSummary[] | undefined;
 }
 
@@ -63,28 +62,28 @@ export interface ShardSummary
   > {
   /** The shard's id: one to four hexadecimal digits, such as `8` or `c`. The first shard is `0`. */
   readonly id: string;
-  /** Its members, with only the facts that can show trouble. */
+  /** The shard's members, with only the fields that can indicate a problem. */
   readonly members: readonly ClusterMember[];
 }
 
 /** A split that is in progress. */
 export interface ShardSplit {
-  /** The id of the new shard. That shard shows its own `clearing` too. */
+  /** The id of the new shard. During `clearing`, the new shard reports the split too. */
   readonly into: string;
   /**
    * `copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have
    * started. `clearing`: the shard deletes its copies of the other shard's logs.
    */
   readonly step: "copying" | "bootstrapping" | "clearing";
-  /** The time since the split's last step, ms. */
+  /** Milliseconds since the split's last step. */
   readonly stepMs: number;
   /** The nodes of the new shard that the leader waits for. */
   readonly waitsFor: readonly { readonly id: number; readonly region: string }[];
 }
 
-/** Why a shard does not split by itself, although it needs relief. */
+/** Why an overloaded shard does not split automatically. */
 export interface ShardOverload {
-  /** `load`: more than 300 writes a second. `storage`: half of it is used. */
+  /** `load` means more than 300 writes a second, and `storage` that half of the storage is used. */
   readonly threshold: "load" | "storage";
   /**
    * `uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard
@@ -93,105 +92,93 @@ export interface ShardOverload {
   readonly reason: "uneven" | "shards-max";
 }
 
-/** A member, as it and the leader report it. What is not known is left out. */
+/** The state of a member, as reported by itself and by the leader. Unknown fields are omitted. */
 export interface ClusterMember {
-  /** The member's number. It is never used again. */
+  /** The member's id, which is never reused within its shard. */
   readonly id: number;
-  /** Its location hint. */
+  /** The member's location hint. */
   readonly region: string;
-  /**
-   * `learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is
-   * complete.
-   */
+  /** A `learner` receives the log but does not vote yet. An `outgoing` member votes until the membership change is complete. */
   readonly suffrage: "voter" | "learner" | "outgoing";
-  /**
-   * `prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split
-   * will never start it. `damaged`: it has found a bad checksum, and takes no part. The leader replaces an
-   * `absent` or `damaged` member.
-   */
+  /** A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` one has no storage, or belongs to a split that will never start it. A `damaged` one has found a bad checksum, and takes no further part. The leader replaces `absent` and `damaged` members. */
   readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
-  /** Why it is `unreachable`, with the platform's message. */
+  /** The platform's error message, if the member is `unreachable`. */
   readonly error?: string | undefined;
-  /** Its role in Raft. */
+  /** The member's role in Raft. */
   readonly role?: "follower" | "pre-candidate" | "candidate" | "leader" | undefined;
-  /** Whether it sleeps until it is needed. */
+  /** Whether the member is asleep until it is needed. */
   readonly asleep?: boolean | undefined;
-  /** Its term. */
+  /** The member's current term. */
   readonly term?: number | undefined;
-  /** The last entry that it knows to be committed. */
+  /** The index of the last entry that the member knows to be committed. */
   readonly commitIndex?: number | undefined;
-  /** Its last entry. */
+  /** The index of the member's last entry. */
   readonly lastIndex?: number | undefined;
-  /**
-   * The term of its last entry. The newest log has the highest last term, and then the highest last index.
-   */
+  /** The term of the member's last entry. Raft compares logs by this term first, and then by last index. */
   readonly lastTerm?: number | undefined;
-  /** Its log is compacted up to this entry. */
+  /** The member's Raft log is compacted up to this index. */
   readonly snapshotIndex?: number | undefined;
-  /** The newest format of entries that it understands. An older version has a lower one. */
+  /** The newest entry format that the member understands. Older versions report a lower number. */
   readonly format?: number | undefined;
-  /**
-   * Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's
-   * clock.
-   */
+  /** The member's clock when it answered, in milliseconds since the epoch. Timestamps, leases and expiry follow the leader's clock. */
   readonly clock?: number | undefined;
-  /** Alarms fired, calls to peers made and rows written since its object started. */
+  /** The alarms fired, calls made to peers, and rows written since the Durable Object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
-  /** Requests in flight in it. */
+  /** The number of requests in flight at the member. */
   readonly requests?: number | undefined;
-  /** Reads that wait in it: for a majority, a commit, or the next record. */
+  /** The number of reads that are waiting for a majority, a commit, or the next record. */
   readonly waitingReaders?: number | undefined;
-  /** Bytes of its unanswered commands. */
+  /** The total size of the commands that the member has not answered yet. */
   readonly queuedBytes?: number | undefined;
-  /** Bytes that it has proposed as the leader, and not committed yet. */
+  /** The total size of the entries that the member has proposed as the leader, but not yet committed. */
   readonly uncommittedBytes?: number | undefined;
-  /** The size of its database. */
+  /** The size of the member's database. */
   readonly storageBytes?: number | undefined;
-  /** At this size of its database, its leader takes no more records and logs. */
+  /** The database size at which the leader stops accepting new records and logs. */
   readonly storageLimitBytes?: number | undefined;
-  /** About how many of its bytes are trimmed or deleted, and will be removed soon. */
+  /** The approximate size of trimmed or deleted data that is waiting for garbage collection. */
   readonly storageObsoleteBytes?: number | undefined;
-  /** Whether the platform has no more room for it, even below its limit. */
+  /** Whether the platform has run out of room for the member, which can happen below its limit. */
   readonly storageExhausted?: boolean | undefined;
-  /** Why it is `damaged`. */
+  /** What is wrong, if the member is `damaged`. */
   readonly damage?: string | undefined;
-  /** Entries that arrived damaged and were dropped, since its object started. */
+  /** The number of entries that arrived damaged and were dropped since the Durable Object started. */
   readonly corruptEntries?: number | undefined;
-  /** Whether one of its calls to the archive failed within the last minute. */
+  /** Whether one of the member's calls to the archive failed within the last minute. */
   readonly archiveFailing?: boolean | undefined;
-  /** Its log matches the leader's up to this entry. */
+  /** The member's log matches the leader's up to this index. */
   readonly matchIndex?: number | undefined;
-  /** Entries that it lacks, as the leader sees it. */
+  /** How many entries the member is behind, according to the leader. */
   readonly lag?: number | undefined;
-  /** Only for a learner: whether it keeps up with new entries. */
+  /** Whether a learner keeps up with new entries. Absent for voters. */
   readonly caughtUp?: boolean | undefined;
-  /** How the leader sends to it: probes, entries, or a snapshot. Null for the leader. */
+  /** Whether the leader is sending the member probes, entries or a snapshot. Null for the leader itself. */
   readonly mode?: "probe" | "replicate" | "snapshot" | null | undefined;
-  /** The time since its last answer to the leader. Null for the leader. */
+  /** Milliseconds since the member last answered the leader. Null for the leader itself. */
   readonly silentMs?: number | null | undefined;
-  /** The shortest of the leader's last 16 calls to it. Missing if the last call got no answer. */
+  /** The fastest of the leader's last 16 calls to the member. Absent if the last call got no answer. */
   readonly roundTripMs?: number | undefined;
-  /** The share of the recent appends that entered near it. */
+  /** The fraction of recent appends that arrived near this member. */
   readonly appendShare?: number | undefined;
 }
 
-/** The members of a shard, as its Raft log names them. */
+/** The membership of a shard, as recorded in its Raft log. */
 export interface ClusterConfiguration {
-  /** The `expectedIndex` of the next change. */
+  /** Pass this as `expectedIndex` with the next membership change. */
   readonly index: number;
-  /** `learning`: new members receive the log; `joint`: the old and the new voters decide together. */
+  /** During `learning`, new members catch up. During `joint`, the old and new voters decide together. */
   readonly state: "stable" | "learning" | "joint";
   /** Voters elect the leader, and a majority of them stores each record. */
   readonly voters: readonly number[];
-  /** While `joint`: the old voters. */
+  /** The old voters, while the state is `joint`. */
   readonly outgoing: readonly number[];
-  /** Learners become voters by themselves once they have caught up. */
+  /** Learners become voters automatically once they have caught up. */
   readonly learners: readonly number[];
   /** Voters that leave when the learners become voters. */
   readonly leaving: readonly number[];
   /** How many voters may fail while the others continue to serve. */
   readonly faultTolerance: number;
-  /** Only if a leader has ever replaced a member by itself: the last such replacement. */
+  /** The last automatic replacement of a member, if there has been one. */
   readonly lastReplacement?: MemberReplacement | undefined;
 }
 
@@ -199,27 +186,27 @@ export interface ClusterConfiguration {
 export interface MemberReplacement {
   /** The faulty member. */
   readonly node: number;
-  /** What that member said. */
+  /** The fault that the member reported. */
   readonly fault: "damaged" | "storage-lost";
   /** The new node, in the same region. */
   readonly by: number;
   /** After `failed`, the leader tries again. */
   readonly state: "running" | "done" | "failed";
-  /** When it began, ms since the epoch. */
+  /** When it began, in milliseconds since the epoch. */
   readonly at: number;
 }
 
 /** A limit that the Cloudflare account has reached. */
 export interface AccountLimit {
-  /** `spending`, or a daily limit of the free plan. */
+  /** The spending limit, or one of the free plan's daily limits. */
   readonly name: "requests" | "duration" | "rows-read" | "rows-written" | "spending";
-  /** Its end, ms since the epoch; null: not known. */
+  /** When the limit resets, in milliseconds since the epoch, or null if that is unknown. */
   readonly until: number | null;
-  /** The limit in words. */
+  /** A human-readable description of the limit. */
   readonly detail: string;
 }
 
-/** Where a node can live: a location hint of the platform. */
+/** A Durable Object location hint, which says where a node should live. */
 export type Region =
   | "wnam"
   | "enam"

@@ -1,17 +1,17 @@
+// The client's API for operators: status, membership, splits and tenants.
+
 import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
 import type { Connection } from "./connection.ts";
 import type { Signalled } from "./options.ts";
 
-/** New nodes and members to remove. Both together replace members in one step. */
+/** The nodes to add and the members to remove. Pass both to replace members in one change. */
 export interface MembersChange {
   /** Where the new nodes live. @default [] */
   readonly add?: readonly { readonly region: Region }[];
-  /** The numbers of the members to remove. @default [] */
+  /** The ids of the members to remove. @default [] */
   readonly remove?: readonly number[];
   /**
-   * Change only if this is the status's `configuration.index`. Otherwise the problem `stale-configuration`
-   * has the current one. Give it if you can: without it, the client does not send the change again after a
-   * lost answer.
+   * Make the change only if this is still the `configuration.index` from the status. Otherwise the call throws `stale-configuration`, which includes the current configuration. Pass it if you can, because the client can't safely retry a change without it.
    * @default no condition
    */
   readonly expectedIndex?: number;
@@ -19,17 +19,17 @@ export interface MembersChange {
 
 /** The members after the first step of a change. */
 export interface MembersChanged {
-  /** While its state is not `stable`, the next steps follow automatically. The status shows them. */
+  /** The new configuration. Until it is `stable`, the remaining steps follow automatically. */
   readonly configuration: ClusterConfiguration;
-  /** The numbers of the new nodes. */
+  /** The ids of the new nodes. */
   readonly added: readonly number[];
 }
 
 /** Which member leads, in which term. */
 export interface Leadership {
-  /** The leader's number. */
+  /** The leader's id. */
   readonly leader: number;
-  /** Counts the elections of the shard. */
+  /** The Raft term, which grows with each election in the shard. */
   readonly term: number;
 }
 
@@ -39,7 +39,7 @@ export interface SplitPlanned {
   readonly into: string;
 }
 
-/** What a purge has erased. After a failed attempt, it is only the rest. */
+/** What a purge has erased, not counting anything that a failed attempt erased before. */
 export interface Purged {
   /** The ids of the shards that had nodes. */
   readonly shards: readonly string[];
@@ -51,16 +51,11 @@ export interface Purged {
 
 /** The options of a request about the nodes of one shard. */
 export interface InShard extends Signalled {
-  /**
-   * Only for a cluster with several shards: the shard's id, as the status lists it. @default the first shard
-   */
+  /** The shard's id as listed in the status, if the cluster has several. @default the first shard */
   readonly shard?: string | undefined;
 }
 
-/**
- * The nodes and tenants of the cluster. Every method throws `TimberlineError`. A change that may have
- * happened throws `OutcomeUnknownError`.
- */
+/** Manages the nodes and tenants of a cluster. Every method throws a `TimberlineError` on failure, which is an `OutcomeUnknownError` if a change may have taken effect. */
 export class Cluster {
   readonly #connection: Connection;
 
@@ -69,10 +64,8 @@ export class Cluster {
   }
 
   /**
-   * The state of the cluster and of each member. It does not wake the cluster.
-   * @param options `timeoutMs`: a member that takes longer to answer is `unreachable`, ms; by default 10,000.
-   *   `shard`: only this shard is asked. Without it, a cluster with several shards shows its first shard, and
-   *   a summary of each in `shards`.
+   * Returns the state of the cluster and of each member, without waking the cluster.
+   * @param options A member that does not answer within `timeoutMs` (10,000 by default) is reported as `unreachable`. Pass `shard` to ask only that shard. Otherwise you get the first shard's status, and if there are several shards, a summary of each in `shards`.
    * @example const { leader, members } = await cluster.status();
    */
   status({
@@ -84,7 +77,7 @@ export class Cluster {
   }
 
   /**
-   * The cluster's metrics, in the text format of Prometheus. It does not wake the cluster.
+   * Returns the cluster's metrics in the Prometheus text format, without waking the cluster.
    * @example console.log(await cluster.metrics());
    */
   metrics({ signal }: Signalled = {}): Promise<string> {
@@ -92,7 +85,7 @@ export class Cluster {
   }
 
   /**
-   * The tenants that have stored limits, and the busiest tenants of each node, sorted by prefix.
+   * Lists the tenants that have stored limits, and the busiest tenants of each node, sorted by prefix.
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
@@ -100,7 +93,7 @@ export class Cluster {
   }
 
   /**
-   * What the logs with a prefix hold, and their stored limits. A tenant may ask about itself.
+   * Returns the usage and the stored limits of the logs with a prefix. A tenant may ask about itself.
    * @example const { bytes, limits } = await cluster.tenant("acme/");
    */
   tenant(prefix: string, { signal }: Signalled = {}): Promise<Tenant> {
@@ -117,7 +110,7 @@ export class Cluster {
   }
 
   /**
-   * Adds, removes or replaces members while the cluster serves. New members first receive the log.
+   * Adds, removes or replaces members without downtime. New members catch up before they vote, so the change may still be running when this returns. Throws `members-change-in-progress` if another change is in the way, and `cluster-size` if the shard would have too many members.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
   changeMembers(change: MembersChange, { shard, signal }: InShard = {}): Promise<MembersChanged> {
@@ -132,7 +125,7 @@ export class Cluster {
   }
 
   /**
-   * Makes a member the leader. Nothing is lost; appends wait for a moment.
+   * Transfers leadership to a member. Appends wait for a moment, but none are lost. Throws `node-not-found` if there is no such member.
    * @example await cluster.transfer(2);
    */
   transfer(node: number, { shard, signal }: InShard = {}): Promise<Leadership> {
@@ -145,9 +138,7 @@ export class Cluster {
   }
 
   /**
-   * Begins to move about half of a shard's logs to a new shard, while the cluster serves. The split goes on
-   * by itself, and the status shows it as `split`. **Shards never join again.** The problem `split-refused`
-   * says what is in the way.
+   * Starts moving about half of a shard's logs to a new shard, without downtime. The split continues in the background, and appears in the status as `split`. **Shards can't be merged again.** Throws `split-refused`, with the reason, if the shard can't split now.
    * @example const { into } = await cluster.split();
    */
   split({ shard = "0", signal }: InShard = {}): Promise<SplitPlanned> {
@@ -155,9 +146,9 @@ export class Cluster {
   }
 
   /**
-   * Cancels a split while its step is `copying`. Later it throws the problem `split-refused`.
+   * Cancels a split that is still `copying`. Throws `split-refused` if it is too late.
    * @param into the id of the new shard
-   * @param options `shard`: the shard that splits.
+   * @param options `shard` is the id of the shard that is being split
    * @example await cluster.cancelSplit("8");
    */
   async cancelSplit(into: string, { shard = "0", signal }: InShard = {}): Promise<void> {
@@ -166,9 +157,7 @@ export class Cluster {
   }
 
   /**
-   * Erases a cluster that the Worker served before its variable `TIMBERLINE_CLUSTER` was changed, and its
-   * archive. **That can't be undone.** Backups stay. The name that is in use gets the problem
-   * `cluster-in-use`. After a failure, call it again.
+   * Erases an old cluster and its archive, after you have changed `TIMBERLINE_CLUSTER` to a new name. **This can't be undone.** Backups are kept. Throws `cluster-in-use` for the Worker's current cluster. If a purge fails halfway, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */
   purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
@@ -181,46 +170,43 @@ export class Cluster {
   }
 }
 
-/** What a tenant may use. Null: no such limit. See docs/guides/tenants.md. */
+/** A tenant's limits, where null means unlimited. See docs/guides/tenants.md. */
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /**
-   * Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and
-   * snapshot.
-   */
+  /** The maximum storage in bytes. It counts readable records, snapshots and remembered producers, plus 1 KiB for each log, consumer and snapshot. */
   readonly bytes: number | null;
-  /** Logs that exist. */
+  /** The maximum number of logs. */
   readonly logs: number | null;
 }
 
-/** What the tokens with one prefix use of a cluster. */
+/** The usage of a tenant, which consists of all tokens with the same prefix. */
 export interface Tenant {
-  /** Empty: the tokens for all logs. */
+  /** The prefix of the tenant's log names. It is empty for tokens that cover all logs. */
   readonly prefix: string;
   /**
    * The stored limits of exactly this prefix. The limits of a shorter prefix and the limits in a token also
    * apply.
    */
   readonly limits: Limits;
-  /** Logs whose names begin with the prefix. */
+  /** The number of logs whose names begin with the prefix. */
   readonly logs: number;
-  /** What these logs hold, as `limits.bytes` counts it. */
+  /** The size of these logs, counted in the same way as `limits.bytes`. */
   readonly bytes: number;
-  /** False: the tenant has more logs than were counted. */
+  /** False if the tenant has more logs than were counted. */
   readonly complete: boolean;
   /**
    * The tenant's activity on all nodes. Null if it is not among the 20 busiest tenants of any node, or if the
    * token is not for all logs.
    */
   readonly activity: {
-    /** The estimated processor time of its work since the nodes last started. */
+    /** The estimated CPU time of the tenant's work since the nodes last started, in milliseconds. */
     readonly workMs: number;
-    /** Its requests in flight. */
+    /** The number of requests in flight. */
     readonly requests: number;
-    /** Its work that waits because the tenant has used up its quota of a node's time. */
+    /** How much work is queued because the tenant has used up its quota of a node's time. */
     readonly waiting: number;
-    /** Its WebSockets and event streams. */
+    /** The number of open WebSockets and event streams. */
     readonly sockets: number;
   } | null;
 }

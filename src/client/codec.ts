@@ -1,41 +1,34 @@
+// Converts records and snapshots between the client's types and the API's JSON, and validates values against the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
 
-/**
- * A record as it is read. It has the form in which it was appended: exactly one of `json`, `data` and
- * `bytes`.
- */
+/** A record that was read from a log. Its content is in exactly one of `json`, `data` and `bytes`, depending on how it was appended. */
 export interface LogRecord<Json = unknown> {
-  /** Its position in the log: counts from 0 without gaps. */
+  /** The record's position in the log. Sequence numbers count from 0 without gaps. */
   readonly seq: number;
-  /** The leader's clock when it was appended, ms since the epoch; never decreases within a log. */
+  /** When the record was appended, by the leader's clock, in milliseconds since the epoch. Timestamps never decrease within a log. */
   readonly timestamp: number;
   /** The headers as they were appended; `{}` if there were none. */
   readonly headers: Readonly<Record<string, string>>;
-  /** The value; `undefined` if the record is a text or bytes. */
+  /** The JSON value, or `undefined` if the record holds text or bytes. */
   readonly json: Json;
-  /**
-   * The value as it was written, if the record is JSON. It keeps numbers that are too large for `json`. It is
-   * not enumerable, so `{ ...record }` leaves it out.
-   */
+  /** The original text of a JSON record, which preserves numbers that are too large for `json`. This property is not enumerable, so `{ ...record }` leaves it out. */
   readonly jsonText?: string;
-  /** The text, if the record is one. */
+  /** The content of a text record. */
   readonly data?: string;
-  /** The bytes, if the record is neither a JSON value nor a text. */
+  /** The content of a binary record. */
   readonly bytes?: Uint8Array<ArrayBuffer>;
 }
 
 interface WithHeaders {
-  /** Up to 64 texts, which come back with the record. @default {} */
+  /** Up to 64 strings that are stored and returned with the record. @default {} */
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/**
- * A record to append: a JSON value, a text or bytes. A log with a schema takes only JSON values. `jsonText`
- * is a JSON value that is stored as it is written, such as `'{"id":674342688083283970}'`.
- */
+/** A record to append: a JSON value, text or bytes. A log with a schema accepts only JSON. Use `jsonText` to store JSON exactly as written, such as `'{"id":674342688083283970}'`. */
 export type RecordInput<Json = unknown> = WithHeaders &
   (
     | { readonly json: Json }
@@ -43,14 +36,14 @@ export type RecordInput<Json = unknown> = WithHeaders &
     | (unknown extends Json ? { readonly data: string } | { readonly bytes: Uint8Array } : never)
   );
 
-/** A record as the API gives it. */
+/** A record as the API returns it. */
 export interface WireRecord extends Omit<LogRecord, "bytes" | "jsonText"> {
   readonly base64?: string;
   /** Finds the text of `json` in the answer that the record came in. */
   findText?: () => string | undefined;
 }
 
-/** Parses an answer that may have `records`. Its text is scanned only if somebody asks for a `jsonText`. */
+/** Parses a response that may contain `records`. Their original text is extracted only on demand. */
 export function parseWithRecords<Answer>(text: string): Answer {
   const answer = JSON.parse(text);
   const records: readonly WireRecord[] = Array.isArray(answer?.records) ? answer.records : [];
@@ -71,26 +64,23 @@ export function parseRecord(text: string): WireRecord {
   return record;
 }
 
-/**
- * The state of an application at a position in its log. It has the form in which it was saved: one of `json`,
- * `data` and `bytes`.
- */
+/** An application's state at a position in its log. Its content is in one of `json`, `data` and `bytes`, depending on how it was saved. */
 export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
-  /** A record does not have this field. */
+  /** Distinguishes a snapshot from a record. */
   readonly isSnapshot: true;
-  /** The value is the state that the records before this one result in. */
+  /** The snapshot covers all records before this sequence number. */
   readonly before: number;
-  /** When it was saved, ms since the epoch. */
+  /** When it was saved, in milliseconds since the epoch. */
   readonly timestamp: number;
 }
 
-/** The value of a snapshot: JSON, a text or bytes. The log's schema does not check it. */
+/** The content of a snapshot: JSON, text or bytes. The log's schema does not apply to it. */
 export type SnapshotInput =
   | { readonly json: unknown }
   | { readonly data: string }
   | { readonly bytes: Uint8Array };
 
-/** A snapshot as the API gives it. */
+/** A snapshot as the API returns it. */
 export interface WireSnapshot extends Omit<Snapshot, "isSnapshot" | "bytes"> {
   readonly base64?: string;
 }
@@ -111,13 +101,10 @@ export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Sn
   };
 }
 
-/** The schema of a log, if it has one. It checks each value in both directions. */
+/** The optional schema of a log, which validates values both when they are appended and when they are read. */
 export type Schema<In, Out = unknown> = StandardSchemaV1<In, Out> | undefined;
 
-/**
- * The JSON text of each record of a batch. A value is stored as it was given, not as the schema transforms
- * it. Throws the problem `invalid-value`.
- */
+/** Validates a batch, and returns the JSON text of each record. Throws the problem `invalid-value`. */
 export async function encodeBatch<In>(
   schema: Schema<In>,
   records: readonly RecordInput<In>[],
@@ -126,10 +113,7 @@ export async function encodeBatch<In>(
   return records.map((record) => encoded(record as Partial<LogRecord>));
 }
 
-/**
- * The JSON text of one record, at once. Throws `invalid-value`, and a `TypeError` if the schema is
- * asynchronous.
- */
+/** Validates and encodes one record synchronously, so that a producer keeps the order of its calls. Throws `invalid-value`, or a `TypeError` if the schema is asynchronous. */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
   const result = schema?.["~standard"].validate(asRead(record));
   if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
@@ -137,13 +121,13 @@ export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): s
   return encoded(record as Partial<LogRecord>);
 }
 
-/** A value as its readers will get it. A `Date` would pass `z.date()` here, and fail there as a string. */
+/** Returns a value as readers will see it, after a round trip through JSON. Without this, a `Date` would pass `z.date()` at the writer, and then fail at every reader as a string. */
 function asRead(record: Parameters<typeof jsonOf>[0]): unknown {
   const text: string | undefined = JSON.stringify(jsonOf(record));
   return text && JSON.parse(text);
 }
 
-/** Throws a `TypeError` unless a `jsonText` is one value. Otherwise it could add records to a batch. */
+/** Returns a record's JSON value. Throws a `TypeError` unless `jsonText` is exactly one value: the text is spliced into the request, so `1},{"json":2` would inject a second record. */
 function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers">): unknown {
   if (record.json !== undefined || record.jsonText === undefined) return record.json;
   const rule = "jsonText must be the text of one JSON value, in well-formed Unicode.";
@@ -178,16 +162,13 @@ export async function* decodePages<Out>(
   for await (const { records, snapshot } of pages) {
     if (snapshot) yield [decodeSnapshot(snapshot)];
     const page = await decode(schema, records).catch(() => null);
-    // One by one, the first record that does not fit throws in its turn.
+    // Some record is invalid. Decode them one by one, so that the error comes at the right position.
     if (page === null) for (const record of records) yield decode(schema, [record]);
     else if (page.length > 0) yield page;
   }
 }
 
-/**
- * The JSON text of a record. Other fields are left out, so a record that was read can be appended again.
- * Throws a `TypeError` here, because the API's refusal would use other field names.
- */
+/** Encodes a record as JSON. Fields such as `seq` are dropped, so a record that was read can be appended again. A malformed record throws a `TypeError` here, because the API's error would use other field names. */
 function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
@@ -228,7 +209,7 @@ function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null):
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
 }
 
-/** The most arguments in one call of `String.fromCharCode`. All runtimes allow this many. */
+/** How many arguments to pass to `String.fromCharCode` at a time. All runtimes allow this many. */
 const PIECE_LENGTH = 8_192;
 
 /** Base64 (RFC 4648 §4). */
@@ -243,7 +224,7 @@ export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
 }
 
-/** Base64 for addresses, without padding (RFC 4648 §5). */
+/** URL-safe Base64 without padding (RFC 4648 §5). */
 export function toBase64Url(bytes: Uint8Array): string {
   return toBase64(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 }

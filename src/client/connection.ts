@@ -1,3 +1,9 @@
+// The client's HTTP layer: tokens, time limits and retries. failure.ts classifies each failed attempt.
+//
+// Invariants:
+// - A write that may have taken effect is retried only if it is marked `isRepeatable`.
+// - After such an attempt, a failure becomes an `OutcomeUnknownError`, unless it also settles that attempt. Suppose that an append is stored but its response is lost, and the retry is refused because the token has expired. Reporting `unauthorized` would tell the caller that nothing was stored.
+
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
@@ -11,15 +17,12 @@ import {
 import type { TimberlineOptions } from "./options.ts";
 import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
-/** How long an attempt waits for an answer to begin, ms: longer than the server tries to find a leader. */
+/** How long an attempt waits for a response to begin. This is longer than the server looks for a leader. */
 const ATTEMPT_MS = 15_000;
-/**
- * The slowest upload that an attempt waits for, bytes per ms. The server allows the same rate for its largest
- * body.
- */
+/** The slowest upload that an attempt allows for, in bytes per millisecond. The server allows the same rate for its largest body. */
 const UPLOAD_RATE = 32;
 const RETRY_FOR_MS = 60_000;
-/** The most items in one page of a list. */
+/** The page size for lists. */
 const LISTED_MAX = 1_000;
 
 /**
@@ -39,35 +42,32 @@ export interface AttemptHistory {
 export interface ApiCall {
   /** The default is `GET`. */
   readonly method?: string;
-  /** The path below `/v1/`, such as `logs/orders`. With a leading slash it is below the address itself. */
+  /** A path relative to `/v1/`, such as `logs/orders`, or with a leading slash, to the base URL. */
   readonly path: string;
   readonly query?: QueryParameters;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | Uint8Array<ArrayBuffer>;
   readonly signal?: AbortSignal | undefined;
-  /**
-   * Whether sending the request twice has the same effect as sending it once. Then it can be sent again after
-   * a lost answer.
-   */
+  /** Whether the request is idempotent, so that it can be retried after a lost response. */
   readonly isRepeatable?: boolean;
   /** Whether an earlier attempt of this write may have happened. The connection keeps it up to date. */
   readonly history?: AttemptHistory | undefined;
-  /** How long the server may wait before it answers, ms. */
+  /** How long the server may wait before it answers, in milliseconds. */
   readonly waitMs?: number;
-  /** Replaces the client's option of this name. */
+  /** Overrides the client's `retryForMs`. */
   readonly retryForMs?: number | undefined;
 }
 
 /** A request whose body and answer are JSON. */
 interface JsonCall extends Omit<ApiCall, "method" | "path" | "body"> {
-  /** The body, in the names of the API. */
+  /** The body, with the API's field names. */
   readonly json?: object | undefined;
 }
 
 /** Sends requests to the cluster, and repeats them as long as that is safe and may help. */
 export class Connection {
   readonly options: TimberlineOptions;
-  /** The absolute address of the API. Null: it is a path, and there is no page. */
+  /** The absolute base URL, or null if the client was given a relative URL outside a browser. */
   readonly #root: string | null;
   /** The newest committed index that this client has seen. */
   #index = 0;
@@ -82,7 +82,7 @@ export class Connection {
     this.#root = rootOf(String(options.url));
   }
 
-  /** Only a request fails for lack of a page, because server rendering also loads a page's modules. */
+  /** Throws if the URL is relative and there is no page to resolve it against. The constructor must not throw for that, because server-side rendering also runs the module that creates a page's client. */
   #requireRoot(): string {
     if (this.#root !== null) return this.#root;
     throw new TypeError(`Outside of a page, "${this.options.url}" must begin with http:// or https://.`);
@@ -105,12 +105,12 @@ export class Connection {
     return this.#requireRoot() + (path.startsWith("/") ? path : `/v1/${path}`) + (search && `?${search}`);
   }
 
-  /** The JSON of the answer; undefined: the body is empty. Throws as `request` does. */
+  /** Sends a `request`, and returns its parsed JSON, or undefined if the body is empty. */
   json<T>(call: ApiCall): Promise<T> {
     return this.request(call, ({ text }) => (text === "" ? undefined : JSON.parse(text)) as T);
   }
 
-  /** The JSON of the answer, with its names in camel case. Throws as `request` does. */
+  /** Sends a `request` with an optional JSON body, and returns the response's JSON with camel-case names. */
   async ask<T>(method: string, path: string, { json, ...call }: JsonCall = {}): Promise<T> {
     const body = json && {
       headers: { ...call.headers, "Content-Type": "application/json" },
@@ -119,7 +119,7 @@ export class Connection {
     return camelCased<T>(await this.json({ method, path, ...call, ...body }));
   }
 
-  /** All items of a list that the API gives in pages. `name` is the field that holds them. */
+  /** Yields all items of a paginated list. `name` is the field of each page that holds them. */
   async *list<Item>(
     name: string,
     path: string,
@@ -149,7 +149,7 @@ export class Connection {
     }
   }
 
-  /** The request with this bearer token. Throws a `TypeError` if a header can't be sent. */
+  /** Builds the options for `fetch`. Throws a `TypeError` if a header is invalid. */
   requestOf({ method = "GET", headers, body }: ApiCall, token: string | undefined): RequestInit {
     return {
       method,
@@ -170,7 +170,7 @@ export class Connection {
     return unlessAborted(Promise.resolve(send(this.url(path, query), { ...request, signal })), signal);
   }
 
-  /** The bearer token; undefined: there is none. */
+  /** Returns the bearer token, if any. `refused` is a token that the server has just rejected. */
   async token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
     const { token } = this.options;
     return typeof token === "function" ? unlessAborted(Promise.resolve(token(refused)), signal) : token;
@@ -216,8 +216,8 @@ export class Connection {
     let answer: BufferedResponse | null = null;
     let result: { readonly value: T } | AttemptFailure;
     try {
-      const patienceMs = ATTEMPT_MS + waitMs + body.length / UPLOAD_RATE;
-      answer = await fetchBuffered((ended) => this.send(call, request, ended), patienceMs, signal);
+      const timeoutMs = ATTEMPT_MS + waitMs + body.length / UPLOAD_RATE;
+      answer = await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {
@@ -239,7 +239,7 @@ export class Connection {
   }
 }
 
-/** An absolute address without a final slash; null for a path outside of a page. Throws a `TypeError`. */
+/** Returns the absolute base URL without a trailing slash, or null for a relative URL outside a browser. Throws a `TypeError` if the URL is unusable. */
 function rootOf(url: string): string | null {
   const isPath = /^\.{0,2}\//.test(url);
   if (!isPath && !/^https?:/.test(url))
@@ -247,7 +247,7 @@ function rootOf(url: string): string | null {
   const page = isPath ? (globalThis as { location?: { href: string } }).location?.href : url;
   if (page === undefined) return null;
   const { username, password, origin, pathname, search, hash } = new URL(url, page);
-  // A path inherits the login in its page's address, which `origin` leaves out.
+  // A relative URL inherits any credentials in the page's own URL. That is harmless, as `origin` drops them.
   if (!isPath && username + password !== "")
     throw new TypeError("The address has a user name or a password, but Timberline takes a token.");
   if (search + hash !== "")

@@ -6,24 +6,21 @@ export interface ConsumerState {
   readonly name: string;
   /** The consumer's next record. All records before it are done. */
   readonly position: number;
-  /** Grows with each write, also when a lease is taken. */
+  /** Increases with every write, including one that only acquires the lease. */
   readonly version: number;
-  /**
-   * The worker that has the lease, and when the lease ends by the leader's clock, ms since the epoch. An
-   * expired lease may still be shown.
-   */
+  /** The worker that holds the lease, and when the lease ends by the leader's clock, in milliseconds since the epoch. An expired lease may still be shown. */
   readonly lease: { readonly holder: string; readonly until: number } | null;
 }
 
-/** A change, in the names of the API. */
+/** A change to a consumer, with the HTTP API's field names. */
 export interface ConsumerChange {
   /** The consumer's next record. @default unchanged */
   readonly position?: number | undefined;
-  /** Takes or prolongs the lease, or gives it back with `ttl_ms: 0`. @default unchanged */
+  /** Acquires or renews the lease, or releases it with `ttl_ms: 0`. @default unchanged */
   readonly lease?: { readonly holder: string; readonly ttl_ms: number };
 }
 
-/** One of a log's consumers. `Log.consume` does the work; these methods show and change the position. */
+/** Inspects and changes a consumer's stored position. To process records, use `Log.consume`. Every method throws a `TimberlineError` on failure. */
 export class Consumer {
   readonly name: string;
   readonly #connection: Connection;
@@ -37,7 +34,7 @@ export class Consumer {
   }
 
   /**
-   * The consumer's position, and the worker that has the lease.
+   * Returns the consumer's position, and the worker that holds the lease.
    * @example const { position, lease } = await consumer.get();
    */
   get(options: Signalled = {}): Promise<ConsumerState> {
@@ -45,8 +42,7 @@ export class Consumer {
   }
 
   /**
-   * Moves the consumer forward or back to this record. Creates the consumer if it does not exist. Refused
-   * while a worker has the lease (`lease-held`).
+   * Moves the consumer forward or back to a sequence number, and creates the consumer if necessary. Throws `lease-held` while a worker holds the lease.
    * @example await consumer.move(0);
    */
   move(position: number, options: Signalled = {}): Promise<ConsumerState> {
@@ -54,7 +50,7 @@ export class Consumer {
   }
 
   /**
-   * Deletes the stored position. Refused while a worker has the lease (`lease-held`).
+   * Deletes the stored position. Throws `lease-held` while a worker holds the lease.
    * @example await consumer.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
@@ -62,8 +58,7 @@ export class Consumer {
   }
 
   /**
-   * Changes the consumer if it has this `version` (0: it does not exist yet). Without a version the request
-   * is not repeated, because another worker may write between two attempts.
+   * Changes the consumer if it still has this `version`, and throws `version-mismatch` otherwise. Version 0 means that it must not exist yet. Without a version, the request is not retried after a lost response, because another worker may have written in between.
    * @example
    * const { position, version } = await consumer.get();
    * await consumer.write({ position: position + 1 }, version);

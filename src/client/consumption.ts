@@ -1,3 +1,10 @@
+// Implements `Log.consume`: at-least-once processing by one worker at a time.
+//
+// Invariants:
+// - A record is handed to the loop only while the worker's lease is valid.
+// - The stored position never passes a record that is not done.
+// - Each write expects the version that the previous write returned. So if a worker stalls and another takes over, the first one's late write is refused, and can't move the position back.
+
 import { advanced } from "../core/soft-invariant.ts";
 import { randomId } from "./appending.ts";
 import type { LogRecord } from "./codec.ts";
@@ -6,15 +13,13 @@ import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { type Duration, toMs } from "./options.ts";
 import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
-/** The shortest lease, ms. A shorter lease could end before the server's answer arrives. */
+/** A shorter lease than this could expire before the server's response arrives. */
 const LEASE_MS_MIN = 1_000;
 
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
   /**
-   * How long other workers wait after this worker has died. It must be at least a second. The lease is
-   * prolonged while this worker lives, however long a record takes. Prolonging needs about three writes in
-   * this time, so choose minutes if records are rare.
+   * How long other workers wait before they take over from this one if it dies. The minimum is one second. The lease is renewed while this worker is alive, however long a record takes. That costs about three writes per lease period, so choose minutes if records are rare.
    * @default "30s"
    */
   readonly lease?: Duration;
@@ -38,10 +43,7 @@ type Follow<Json> = (options: {
   readonly signal: AbortSignal;
 }) => AsyncIterable<LogRecord<Json>>;
 
-/**
- * The records that a consumer has not done yet, for one `for await`. Only one worker of a consumer gets
- * records, and the others wait to take over.
- */
+/** Iterates over the records that a consumer has not processed yet. Use it in a single `for await`. Only one worker per consumer receives records, while the others wait to take over. */
 export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #consumer: Consumer;
   readonly #follow: Follow<Json>;
@@ -72,8 +74,7 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   /**
-   * Stores that the current record and all earlier ones are done. False: another worker has taken over, and
-   * gets the records after the last stored position.
+   * Marks the current record and all earlier ones as done, and waits until that is stored. Returns false if another worker has taken over, which then continues from the last stored position.
    * @example
    * const records = log.consume("export", { commit: "manual" });
    * for await (const { seq } of records) if (seq % 100 === 99) await records.commit();
@@ -95,16 +96,13 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
 const SAVE_MS = 1_000;
 const UNSAVED_MAX = 1_000;
 
-/** How long the end of the work may wait for an answer, ms. */
+/** How long a finishing worker waits for its last write. */
 const END_MS = 5_000;
 
 /** The abort reason of a lease that has ended without a fault. */
 const takenOver = new Error("Another worker has taken the lease.");
 
-/**
- * A worker's lease on a consumer, and how far its work is. Each write expects the version that the previous
- * write returned. So no write takes effect after another worker's write, however late it arrives.
- */
+/** A worker's lease on a consumer, and its progress under that lease. */
 class Lease {
   /**
    * Aborted when the work must stop: with the reason of the worker's own signal, with `takenOver`, or with a
@@ -117,14 +115,11 @@ class Lease {
   readonly #ended = new AbortController();
   #timer: ReturnType<typeof setInterval> | undefined;
   #version = 0;
-  /**
-   * When the lease ends unless it is prolonged, by a clock that goes on while the machine sleeps. The server
-   * counts from the arrival of the request, so on the server the lease ends later.
-   */
+  /** When the lease expires unless it is renewed. We count from sending the request and the server from receiving it, so we stop first. This uses `Date.now`, which keeps running while the machine is suspended. */
   #until = 0;
   /** One after the current record. */
   #next = 0;
-  /** All records before this one are done. Not known until the lease is taken. */
+  /** All records before this one are done. It is undefined until the lease is acquired. */
   #position: number | undefined;
   #saved = 0;
   #saving: Promise<void> | null = null;
@@ -136,19 +131,16 @@ class Lease {
     this.#ms = ms;
   }
 
-  /**
-   * Waits until no other worker has the lease, and takes it. Returns the first record that is not done. If
-   * the server does not answer, this throws. But if it has answered before (`isKnown`), this keeps trying.
-   */
+  /** Waits for the lease, acquires it, and returns the stored position. If the very first request gets no answer, this throws. Once the server has answered (`isKnown`), it keeps trying through outages. */
   async take(isKnown: boolean): Promise<number> {
     for (let mayWait = isKnown; ; mayWait = true) {
       try {
         const position = await this.#write(this.#ms, this.signal);
         this.#next = this.#position = this.#saved = position;
-        this.#timer = setInterval(() => this.#keep(), Math.min(SAVE_MS, this.#ms / 6));
+        this.#timer = setInterval(() => this.#saveIfDue(), Math.min(SAVE_MS, this.#ms / 6));
         return position;
       } catch (error) {
-        // The write may have taken the lease despite the error. So `end` must give it back.
+        // The write may have acquired the lease despite the error, so make sure that `end` releases it.
         if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
@@ -161,10 +153,7 @@ class Lease {
     }
   }
 
-  /**
-   * Gives this record to the worker, once the lease is certain to hold. Throws the reason if the lease has
-   * ended.
-   */
+  /** Called before a record is handed to the loop. If the lease may have expired, for example while the process was suspended, this renews it first. Throws the abort reason if the lease is lost. */
   async deliver(seq: number): Promise<void> {
     while (Date.now() >= this.#until) await unlessAborted(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
@@ -177,13 +166,9 @@ class Lease {
     if (this.#unsaved >= UNSAVED_MAX) void this.#save(this.#ms);
   }
 
-  /**
-   * Calls `done`, and waits until that is stored. False: another worker has taken over. Throws if the work
-   * has ended otherwise.
-   */
+  /** Calls `done`, and waits until the position is stored. Returns false if another worker has taken over, and throws if the work has ended for any other reason. */
   async commit(): Promise<boolean> {
-    // A worker that still waits for the lease has no position. To store one would move the consumer back to
-    // 0.
+    // A worker that is still waiting for the lease has no position, and would move the consumer back to 0.
     if (this.#position === undefined) return false;
     this.done();
     try {
@@ -195,7 +180,7 @@ class Lease {
     }
   }
 
-  /** Stores the position and gives the lease back, unless the lease has ended. */
+  /** Stores the position and releases the lease, unless it has already expired. */
   async end(): Promise<void> {
     clearInterval(this.#timer ?? 0);
     const leftMs = Math.min(this.#until - Date.now(), END_MS);
@@ -210,11 +195,12 @@ class Lease {
     return (this.#position ?? 0) - this.#saved;
   }
 
-  #keep(): void {
-    if (this.#unsaved > 0 || Date.now() > this.#until - (this.#ms * 2) / 3) void this.#save(this.#ms);
+  #saveIfDue(): void {
+    const isRenewalDue = Date.now() > this.#until - (this.#ms * 2) / 3;
+if (this.#unsaved > 0 || isRenewalDue) void this.#save(this.#ms);
   }
 
-  /** Stores the position, and prolongs the lease to `ms` from now. Never rejects. */
+  /** Stores the position and renews the lease for `ms`, or joins a write in flight. Never rejects. */
   #save(ms: number): Promise<void> {
     this.#saving ??= this.#store(ms).finally(() => {
       this.#saving = null;

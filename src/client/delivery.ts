@@ -1,3 +1,9 @@
+// Sends a producer's batches in order, each exactly once.
+//
+// The fast path is a session: a WebSocket with many batches in flight. If anything goes wrong, the session is dropped, and the oldest batch is sent alone over HTTP until its outcome is known. The next session then resends the others under the same numbers, so the log recognizes any that it already has.
+//
+// The log accepts the batches of an epoch only without gaps. So if batch 5 is refused for good, batch 6 can't have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old epoch that arrives late.
+
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
 import {
@@ -12,7 +18,7 @@ import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./er
 import { isUnfit, leavesOpen } from "./failure.ts";
 import { Heartbeat, PING, Socket, webSocketOf } from "./socket.ts";
 
-/** If no session can be opened, at most this share of the time goes into new attempts. */
+/** While sessions fail to open, about this fraction of the time is spent on trying again. */
 const SHARE_FOR_ATTEMPTS = 0.1;
 
 interface Welcome {
@@ -35,40 +41,29 @@ interface Session extends Welcome {
   sent: number;
 }
 
-/** The most bytes in flight. More is not faster, and other clients of the cluster need room too. */
+/** The limit on bytes in flight. More would not be faster, and other clients need room too. */
 const WINDOW_BYTES = 2_097_152;
 
-/** Room for the parts of a message other than its records, characters. */
+/** The characters reserved for the parts of a message other than its records. */
 const ENVELOPE_LENGTH = 4_096;
 
-/** How long a session may take to begin, ms: meanwhile nothing is appended. */
+/** How long a session may take to open. Nothing is appended in the meantime. */
 const OPENING_MS = 5_000;
 
-/** How long a session may leave a batch without an answer, ms. The server gives up sooner. */
-const PATIENCE_MS = 30_000;
+/** How long a batch may go unanswered in a session. A healthy server reports a failure before that. */
+const BATCH_TIMEOUT_MS = 30_000;
 
-/**
- * The time between two pings of an idle session, ms. Proxies end silent connections, often after a minute.
- */
+/** The ping interval of an idle session. Proxies close silent connections, often after a minute. */
 const IDLE_PING_MS = 20_000;
 
-/** How often a session is checked, and how long it may be silent while a batch waits, ms. */
+/** How often a session is checked, and how long it may be silent while a batch is waiting. */
 const CHECK_MS = 500;
 const SILENCE_MS = 2_000;
 
-/** The slowest connection that is expected, bytes a ms. A ping arrives only after the batches before it. */
+/** The slowest expected upload. A ping queues behind the batches, so its timeout must allow for them. */
 const BYTES_PER_MS_MIN = 20;
 
-/**
- * Appends the batches of a backlog in their order, each exactly once.
- *
- * A session has many batches in flight, and ends if anything goes wrong. Then the first batch goes alone,
- * over HTTP, until its outcome is known. The next session sends all others again, under the same numbers.
- *
- * The log takes the batches of one epoch without a gap. So after a final refusal no later batch is stored,
- * and the later batches get numbers of a new epoch. The log then refuses any batch of the old epoch that
- * arrives late.
- */
+/** Drains the backlog of one producer. */
 export class Delivery {
   readonly backlog: Backlog;
   readonly #connection: Connection;
@@ -102,7 +97,7 @@ export class Delivery {
     return this.#end !== null;
   }
 
-  /** Notes that records are not stored, or may not be. */
+  /** Records a failure for `throwIfFailed` to report. */
   note(error: unknown): void {
     this.#failure ??= { error };
   }
@@ -148,7 +143,7 @@ export class Delivery {
     this.#signal.throwIfAborted();
   }
 
-  /** Opens a session. Null: it has not begun in time. */
+  /** Opens a session, or returns null if the server does not welcome it in time. */
   async #open(): Promise<Session | null> {
     const socket = await Socket.to<SessionAnswer>(
       this.#connection,
@@ -213,16 +208,13 @@ export class Delivery {
     if (next?.isReady !== true) return undefined;
     const bytes = batches.slice(0, sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
     const isTooLong = next.bytes + ENVELOPE_LENGTH > message_characters_max;
-    // No session takes this batch, so it must go over HTTP.
+    // This batch is too large for any session, so close the session and let it go over HTTP.
     if (isTooLong && sent === 0) socket.close();
     const hasRoom = sent < requests_max && bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }
 
-  /**
-   * Throws if a batch is a duplicate although it was sent only once: then another producer wrote it. Only a
-   * session can detect this, because over HTTP the server may have tried twice.
-   */
+  /** Throws if the log reports a duplicate for a batch that we sent only once. Another producer must then be using our name and epoch, and our records were not stored. Only a session can detect this, because over HTTP the Worker itself may have sent the batch twice. */
   #assertOwn({ duplicate }: Appended): void {
     if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
     const detail = "Another producer of this name has the same epoch.";
@@ -237,14 +229,18 @@ export class Delivery {
   #watch(session: Session): ReturnType<typeof setInterval> {
     const { socket } = session;
     let oldest: PendingBatch | undefined;
-    let [heard, waitedMs, silentMs] = [0, 0, 0];
+    let received = 0;
+let waitedMs = 0;
+let silentMs = 0;
     return setInterval(() => {
       const sent = this.backlog.batches.slice(0, session.sent);
       waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + CHECK_MS : 0;
-      silentMs = waitedMs > 0 && socket.heard === heard ? silentMs + CHECK_MS : 0;
-      [oldest, heard] = [sent[0], socket.heard];
+      silentMs = waitedMs > 0 && socket.received === received ? silentMs + CHECK_MS : 0;
+      oldest = sent[0];
+received = socket.received;
       const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / BYTES_PER_MS_MIN;
-      if (waitedMs >= PATIENCE_MS || silentMs + CHECK_MS > SILENCE_MS + uploadMs) socket.close();
+      const isPongOverdue = silentMs + CHECK_MS > SILENCE_MS + uploadMs;
+if (waitedMs >= BATCH_TIMEOUT_MS || isPongOverdue) socket.close();
       else if (silentMs === CHECK_MS) socket.send(PING);
     }, CHECK_MS);
   }
@@ -278,6 +274,7 @@ export class Delivery {
       this.backlog.shift()?.fail(error);
       return;
     }
+    // The first batch was not stored, and the log allows no gaps, so no later batch was stored either.
     for (const batch of this.backlog.batches) batch.isUncertain = false;
     if (isUnfit(error)) {
       this.#fail(error);
@@ -286,7 +283,7 @@ export class Delivery {
       // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
       sequencer.renew();
     } else if (isProblem(error, "log-not-found") && sequencer.batch(0).seq > 0) {
-      // The cluster may have been wiped. Only a first batch creates a log, and never one that was deleted.
+      // The cluster may have been wiped. Only batch 0 can create a log, so start a new epoch. If the log was deleted instead, that batch is refused too, and the producer ends.
       sequencer.renew();
     } else if (isProblem(error, "stale-producer-epoch") && sequencer.isOfPredecessor(error.problem.epoch)) {
       sequencer.takeOver(error.problem.epoch);

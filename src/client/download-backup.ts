@@ -1,3 +1,7 @@
+// Downloads a backup, and resumes after lost connections.
+//
+// A backup is a sequence of sections, shard by shard. A section is written only if it continues what the destination already has, and the position advances only after the write. So an interrupted download can be resumed, and is refused if the existing data belongs to another backup.
+
 import { BackupError, framesOf } from "../core/backup/frames.ts";
 import {
   type BackupPosition,
@@ -12,17 +16,14 @@ import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { failureIn, unreachable } from "./failure.ts";
 import { backoffMs, pause } from "./pause.ts";
 
-/**
- * How long an answer may be silent before it counts as cut off, ms. A salvage first waits for a leader, and
- * then for silent nodes.
- */
+/** How long a response may be silent before it counts as cut off. A salvage gets longer, because it first waits for a leader and then for silent nodes. */
 const silenceMs = { backup: 30_000, salvage: 60_000 };
-/** The most attempts in a row that bring nothing. */
+/** The download gives up after this many consecutive attempts without progress. */
 const ATTEMPTS_MAX = 10;
 
 /** Where a backup is written. */
 export interface Destination {
-  /** How far the backup is written. The download moves it. */
+  /** How much of the backup has been written. The download advances it. */
   readonly position: BackupPosition;
   /** Adds the next section. `payload` is the payload of its frame. */
   append(payload: Uint8Array): Promise<void>;
@@ -30,11 +31,11 @@ export interface Destination {
 
 /** What to download, and who follows the progress. */
 interface DownloadOptions {
-  /** Read shards without a leader too, from a surviving node. */
+  /** Also reads shards that have no leader, from a surviving node. */
   readonly salvage?: boolean;
   /** `done` of about `total` entries are downloaded. Shards that have not begun are not counted. */
   onProgress?(done: number, total: number): void;
-  /** Called when the answer broke off, before the cluster is asked again. */
+  /** Called when the response was cut off, before the download resumes. */
   onLost?(error: unknown): Promise<void>;
 }
 
@@ -87,10 +88,7 @@ async function downloadShard(
   }
 }
 
-/**
- * The next sections, until the answer ends or breaks off. Throws only if it makes no sense to ask again.
- * `isKnown`: the cluster has answered an earlier attempt.
- */
+/** Yields the sections that continue `position`, until the response ends or is cut off. Throws only if a retry would be pointless, and passes other errors to `onLost`. `isKnown` says that this is not the first attempt. */
 async function* received(
   sections: AsyncIterable<Received>,
   position: BackupPosition,
@@ -102,13 +100,13 @@ async function* received(
       const { section } = next;
       if (section.kind === "head" && position.head !== null && continues(section, position.head)) continue;
       if (!position.isNext(section) || (section.kind === "head" && !position.continuesEarlier(section)))
-        throw beganAsAnother();
+        throw otherBackupError();
       yield next;
     }
   } catch (error) {
-    // The cluster was asked to continue beyond its end.
+    // Our position is beyond the end of the shard's log, so the existing data can't have come from there.
     const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
-    if (isBeyond || isProblem(error, "shard-not-found")) throw beganAsAnother();
+    if (isBeyond || isProblem(error, "shard-not-found")) throw otherBackupError();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
     const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);
@@ -117,7 +115,7 @@ async function* received(
   }
 }
 
-const beganAsAnother = (): BackupError =>
+const otherBackupError = (): BackupError =>
   new BackupError("other", "The existing data belongs to another backup.");
 
 /** Whether the cluster has answered that it can't serve this now. */
@@ -127,7 +125,7 @@ const isTemporary = (error: unknown): boolean =>
   error.problem.kind !== "misconfigured" &&
   error.problem.kind !== "unexpected-answer";
 
-/** The sections of one answer. */
+/** Requests the backup from a position, and yields the sections of that one response. */
 async function* answered(
   connection: Connection,
   { after, slot }: BackupPosition,

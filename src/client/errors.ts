@@ -1,9 +1,12 @@
+// The client's errors. A failed request throws a `TimberlineError` with a typed problem. The subclass `OutcomeUnknownError` separates "it may have happened" from "it did not happen".
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
 /**
- * A request failed. `problem.kind` says why. In a `switch` over it, TypeScript knows the fields of each kind.
+ * Thrown when a request fails. `problem.kind` says why, and a `switch` on it narrows `problem` to the fields of that kind.
+ * @example if (isProblem(error, "trimmed")) console.log(error.problem.status, error.problem.earliest);
  */
 export class TimberlineError extends Error {
   override readonly name: string = "TimberlineError";
@@ -16,10 +19,7 @@ export class TimberlineError extends Error {
   }
 }
 
-/**
- * A write may have happened, or may still happen. `cause` is the last answer, or the reason why no answer
- * came. The client has already tried again as long as that was safe.
- */
+/** Thrown when a write may have happened, or may still happen. The client has already retried for as long as it safely could. `cause` is the last error. */
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
 
@@ -30,8 +30,8 @@ export class OutcomeUnknownError extends TimberlineError {
 }
 
 /**
- * Whether an error is one of these problems. TypeScript then knows the problem's fields.
- * @example if (isProblem(error, "sequence-mismatch")) console.log("the log goes on at", error.problem.tail);
+ * Checks whether an error is one of the given problems, and narrows its type accordingly.
+ * @example if (isProblem(error, "sequence-mismatch")) console.log("The tail is", error.problem.tail);
  */
 export function isProblem<Kind extends Problem["kind"]>(
   error: unknown,
@@ -40,18 +40,15 @@ export function isProblem<Kind extends Problem["kind"]>(
   return error instanceof TimberlineError && kinds.some((kind) => kind === error.problem.kind);
 }
 
-/**
- * Whether the server itself refused. An error of a proxy, such as the login page of a hotel's network, may go
- * away.
- */
+/** Whether Timberline itself has refused a request, so that a retry won't help. A 4xx from a proxy, such as a hotel's login page, does not count, because it may go away. */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
-  // 429: too much is in flight, so a later attempt may succeed.
+  // A 429 only means that the server is busy, so a later attempt may succeed.
   return status >= 400 && status < 500 && status !== 429;
 }
 
-/** The problem in a JSON text or value; null: there is none. */
+/** Returns the problem in a parsed response body, or null if the body is not one. */
 export function problemIn(body: unknown, status: number): Problem | null {
   const { type, detail, ...rest } = Object(body) as Readonly<Record<string, unknown>>;
   const kind = /^(?:.*\/)?problems\/([\w-]+)$/.exec(String(type))?.[1];
@@ -66,13 +63,10 @@ interface Configured {
 
 /** The fields that a problem has in addition to `status` and `detail`. */
 interface Facts {
-  /** `deleted`: a log had this name before. Only answers to writes have this field. */
+  /** `deleted` is set if a log with this name used to exist. Only writes report it. */
   "log-not-found": { readonly deleted?: true };
   "account-limit": { readonly accountLimit: AccountLimit };
-  /**
-   * `accountLimit`: the limit that cut the write off. An `OutcomeUnknownError` has this problem in its
-   * `cause`.
-   */
+  /** `accountLimit` is set if that limit interrupted the write. Look for it in the `cause` of the `OutcomeUnknownError`. */
   "outcome-unknown": { readonly accountLimit?: AccountLimit };
   "sequence-mismatch": {
     readonly expectedSeq: number;
@@ -95,16 +89,13 @@ interface Facts {
     readonly closed: boolean;
     readonly producerSeq: number;
   };
-  /**
-   * One of `bytesMax` and `recordsMax` is the limit. `record`: the position of a record that is too large by
-   * itself.
-   */
+  /** The exceeded limit is in `bytesMax` or `recordsMax`. If a single record is too large, `record` is its position in the batch. */
   "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
   "fork-too-deep": { readonly depthMax: number };
   "members-change-in-progress": Configured;
   "stale-configuration": Configured;
   "cluster-size": { readonly membersMax: number };
-  /** `seq` is the position of the record that was read; null: the value was given to an append. */
+  /** `seq` is the sequence number of the invalid record, or null if the value was being appended. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
 }
 
@@ -124,11 +115,7 @@ interface ProblemBase<Kind> {
   readonly detail: string;
 }
 
-/**
- * Why a request failed (RFC 9457): `kind` is the last part of the problem's `type`. `GET /problems/KIND` of
- * any cluster explains it. The union is closed: these are all problems of this version of the server, and of
- * the client.
- */
+/** Why a request failed (RFC 9457). `kind` is the last segment of the problem's `type`, and any cluster explains it at `GET /problems/KIND`. The union covers every problem of this version's server and client. */
 export type Problem = {
   [Kind in ProblemName | OwnProblemName]: ProblemBase<Kind> &
     (Kind extends keyof Facts ? Facts[Kind] : unknown);
@@ -136,10 +123,7 @@ export type Problem = {
 
 export type ProblemKind = Problem["kind"];
 
-/**
- * A value of the API with its field names as in JavaScript: `fencing_token` is `fencingToken`. Don't use it
- * for records, whose names belong to the user.
- */
+/** Recursively renames the API's fields, so that `fencing_token` becomes `fencingToken`. Don't use this on records, whose field names belong to the user. */
 export const camelCased = <T>(value: unknown): T =>
   withNames(value, (name) => name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()));
 

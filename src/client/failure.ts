@@ -1,10 +1,15 @@
+// Reads the response to one HTTP attempt, and classifies a failure: can the request have taken effect, and can a retry help? connection.ts acts on the result.
+
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
 import { unlessAborted, whenAborted } from "./pause.ts";
 
 /**
- * A failed attempt. `refused`: nothing happened. `later`: nothing happened, try again. `unknown`: it may have
- * happened.
+ * A failed attempt. Its `fate` is one of:
+ *
+ * - `refused`: nothing happened, and a retry won't help.
+ * - `later`: nothing happened, and a retry may succeed.
+ * - `unknown`: the request may have taken effect.
  */
 export interface AttemptFailure {
   readonly fate: "refused" | "later" | "unknown";
@@ -12,16 +17,10 @@ export interface AttemptFailure {
   readonly retryAfterMs: number;
 }
 
-/**
- * The pause after a limit of the account, ms. Such a limit lasts for hours. With the default `retryForMs`, no
- * retry follows.
- */
+/** The delay before a retry when the Cloudflare account has reached a limit. Such limits last for hours, so the delay is long enough that the default `retryForMs` allows no retry. */
 const LIMIT_PAUSE_MS = 60_000;
 
-/**
- * The failure in an error answer. A problem with `Retry-After` says that nothing happened. A proxy's error
- * does not.
- */
+/** Classifies an error response. Timberline's own problems say whether the request may have happened. A proxy's 5xx does not, even with `Retry-After`, because the proxy may have forwarded the request first. */
 export function failureIn(answer: BufferedResponse): AttemptFailure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
@@ -48,19 +47,13 @@ export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" 
   return { kind: "account-limit", status, detail, accountLimit: { name: "requests", until, detail } };
 }
 
-/**
- * The failure for a successful answer that does not have the API's form. `isKnown`: Timberline has answered
- * at this address before. Otherwise the address is probably wrong, and no attempt follows.
- */
+/** Classifies a 2xx response that can't be parsed. It is retried only if Timberline is known to be at this URL (`isKnown`), because otherwise the URL is probably wrong. */
 export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolean): AttemptFailure {
   const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
   return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
 
-/**
- * The failure if no answer came. If nothing could be sent, another attempt follows only if `isKnown` (see
- * `unread`).
- */
+/** Classifies an attempt that got no response. A failure to connect is retried only if Timberline is known to be at this URL (`isKnown`), so that a mistyped URL fails at once. */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
@@ -112,7 +105,7 @@ function wasNotSent(error: unknown): boolean {
   return isEarly || (cause !== undefined && wasNotSent(cause));
 }
 
-/** An answer that has arrived as a whole. */
+/** A response whose body has been read completely. */
 export interface BufferedResponse {
   readonly ok: boolean;
   readonly status: number;
@@ -120,22 +113,19 @@ export interface BufferedResponse {
   readonly text: string;
 }
 
-/** The longest pause in the body of an answer, ms. */
+/** The longest allowed pause within a response body. */
 const SILENCE_MS = 15_000;
 
-/**
- * Sends a request and reads the whole answer, even a slow one. The answer must begin within `patienceMs`.
- * Rejects if no answer comes, or with the signal's reason.
- */
+/** Sends a request and reads the whole response. It must begin within `timeoutMs`, but may then take any time as long as data keeps arriving. Rejects on a timeout or a network error, or with the signal's reason. */
 export async function fetchBuffered(
   send: (signal: AbortSignal) => Promise<Response>,
-  patienceMs: number,
+  timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<BufferedResponse> {
   const late = new AbortController();
   const timeOut = (): void => late.abort(new Error("no answer in time"));
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
-  let timer = setTimeout(timeOut, patienceMs);
+  let timer = setTimeout(timeOut, timeoutMs);
   try {
     const { ok, status, headers, body } = await send(late.signal);
     let text = "";
@@ -180,7 +170,7 @@ export function isConclusive(error: unknown): boolean {
   return error instanceof TimberlineError && settlesEarlierAttempts(error.problem.kind, error.problem);
 }
 
-/** Whether the records are at fault: no attempt to append them succeeds. */
+/** Whether the records themselves are the problem, so that no attempt to append them can succeed. */
 export function isUnfit(error: unknown): boolean {
   return isProblem(error, "invalid-body", "too-large", "content-type-mismatch");
 }

@@ -1,10 +1,10 @@
-/** A handler's numbers, over all its logs. */
+/** A handler's progress across all its logs. */
 export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "lastError"> {
-  /** The name in its declaration. */
+  /** The name under which the handler is declared. */
   readonly name: string;
-  /** The names of its logs. Null: it is removed. */
+  /** The pattern that selects the handler's logs, or null if the handler has been removed. */
   readonly pattern: string | null;
-  /** `removed`: it is no longer in the code. Otherwise `paused`, or the status of its worst log. */
+  /** `removed` if the handler is no longer in the code, `paused`, or else the status of its worst log. */
   readonly status: HandlerLog["status"] | "paused" | "removed";
   /** How many dead letters are open. */
   readonly deadLetters: number;
@@ -12,44 +12,44 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly failingLogs: number;
   /** How many logs wait for an operator. */
   readonly stoppedLogs: number;
-  /** False: the numbers may be too low. A shard has no leader, or has not counted all its logs. */
+  /** False if the numbers may be too low, because a shard has no leader or has not counted all its logs. */
   readonly complete: boolean;
 }
 
-/** A function that the Worker has declared with `handle` or `handleBatch`, and how far it is. */
+/** The state of a handler that the Worker has declared with `handle` or `handleBatch`. */
 export interface HandlerState extends HandlerSummary {
-  /** Up to 20 of the logs that have work, the worst first. */
+  /** Up to 20 logs with pending work, worst first. */
   readonly logs: readonly HandlerLog[];
 }
 
-/** How far a handler is in one log. */
+/** A handler's progress in one log. */
 export interface HandlerLog {
   /** The log's name. */
   readonly name: string;
   /** A `failing` log is tried again. A `stopped` one waits for `resume` or `replay`. */
   readonly status: "active" | "failing" | "stopped";
-  /** The next record that the handler gets. */
+  /** The sequence number of the next record to handle. */
   readonly position: number;
   /** How many records are not handled yet. */
   readonly lag: number;
-  /** How long the oldest unhandled record or undelivered output has waited, ms. 0: nothing waits. */
+  /** The age of the oldest unhandled record or undelivered output in milliseconds, or 0 if there is none. */
   readonly lagAgeMs: number;
   /** The newest failure that still holds up a log. */
   readonly lastError: HandlerError | null;
 }
 
-/** Why a handler does not get on in a log. */
+/** The failure that blocks a handler in a log. */
 export interface HandlerError {
   /** The log's name. */
   readonly log: string;
-  /** The record at which it waits. */
+  /** The sequence number of the record at which the handler is blocked. */
   readonly seq: number;
-  /** Its first line is a summary, and the stack follows. */
+  /** A one-line summary of the error, followed by the stack trace. */
   readonly message: string;
-  /** When it happened, ms since the epoch. */
+  /** When it happened, in milliseconds since the epoch. */
   readonly at: number;
-  /** The failures that count against the record. */
+  /** The number of failed attempts that count against the record. */
   readonly attempts: number;
-  /** The next attempt, ms since the epoch. Null: the log has stopped. */
+  /** The time of the next attempt in milliseconds since the epoch, or null if the log has stopped. */
   readonly retryAt: number | null;
 }

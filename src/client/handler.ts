@@ -1,3 +1,5 @@
+// The client's API for operating handlers. The server does large operations one page at a time, so several methods here send more than one request, and are not atomic.
+
 import { decode, type LogRecord, parseRecord } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { camelCased } from "./errors.ts";
@@ -5,31 +7,34 @@ import type { HandlerState } from "./handler-state.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import type { Signalled } from "./options.ts";
 
-/** A record that a handler has given up. It stays open until a retry succeeds, or it is dismissed. */
+/** A record that a handler has given up on. It stays open until a retry succeeds or you dismiss it. */
 export interface DeadLetter<Json = unknown> {
   /** The record's log. */
   readonly log: string;
-  /** Its sequence number. */
+  /** The record's sequence number. */
   readonly seq: number;
-  /** More than 1 only for records that were trimmed or expired before they were handled. */
+  /** How many records this covers. It is 1 unless they were trimmed or expired before being handled. */
   readonly count: number;
-  /** The last error. Its first line is a summary, and the stack follows. */
+  /** A one-line summary of the last error, followed by the stack trace. */
   readonly error: string;
-  /** How often the record has failed. */
+  /** How many times the record has failed. */
   readonly attempts: number;
-  /** The last failure, ms since the epoch. */
+  /** When the record last failed, in milliseconds since the epoch. */
   readonly failedAt: number;
-  /** A copy of the record. Null: it was gone, or is over 8 KiB. */
+  /** A copy of the record, or null if it was already gone or is larger than 8 KiB. */
   readonly record: LogRecord<Json> | null;
 }
 
-/** Which records a handler gets again. */
+/** Selects the records to replay. */
 export interface ReplayOptions extends Signalled {
-  /** Only this log. It may also move forward, to skip records. @default all logs, which only move back */
+  /**
+   * Replays only this log. A single log can also be moved forward, to skip records.
+   * @default all logs, which only move back
+   */
   readonly log?: string | undefined;
-  /** A time, or with `log` a sequence number. @default "earliest" */
+  /** Where to start. A sequence number is only allowed together with `log`. @default "earliest" */
   readonly from?: "earliest" | Date | number | undefined;
-  /** Whether the repeated records emit again. @default false */
+  /** Whether replayed records emit their outputs again. @default false */
   readonly emit?: boolean | undefined;
   /** Only count the records, and change nothing. @default false */
   readonly dryRun?: boolean | undefined;
@@ -39,31 +44,27 @@ export interface ReplayOptions extends Signalled {
 export interface ReplayCount {
   /** How many records the handler gets a second time, counted just before the replay. */
   readonly records: number;
-  /** False: the count ended after about 100,000 logs. The replay covers all logs anyway. */
+  /** False if counting stopped after about 100,000 logs. The replay still covers all logs. */
   readonly complete: boolean;
 }
 
-/** Which dead letters are meant. */
+/** Selects dead letters. */
 export interface DeadLetterOptions extends Signalled {
-  /** Only the letters of this log. @default all logs */
+  /** Selects only the dead letters of this log. @default all logs */
   readonly log?: string | undefined;
-  /** Only with `log`: only the letter of this record. @default all records */
+  /** Selects only the dead letter of this record. Requires `log`. @default all records */
   readonly seq?: number | undefined;
 }
 
 /** A page of an answer, with the cursor of the next one. */
 type Page<Fields> = Fields & { readonly cursor: string | null };
 
-/** The most requests for the count of one replay. */
+/** The maximum number of requests spent on counting the records of a replay. */
 const COUNT_PAGES_MAX = 10;
 
-/**
- * Shows and controls a handler. It needs a token for all logs: `read` to look, and `admin` to change. The
- * methods throw `handler-not-found` for an unknown name, and `log-not-found` for a `log` that the handler
- * does not have. After an `OutcomeUnknownError`, a change may have reached only some logs.
- */
+/** Inspects and controls a handler. The token must cover all logs, with `read` to inspect and `admin` to make changes. The methods throw `handler-not-found` for an unknown name, and `log-not-found` if `log` is not one of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs. */
 export class Handler {
-  /** The name in its declaration. */
+  /** The name under which the handler is declared. */
   readonly name: string;
   readonly #connection: Connection;
   readonly #path: string;
@@ -75,7 +76,7 @@ export class Handler {
   }
 
   /**
-   * How far the handler is.
+   * Returns the handler's status and progress.
    * @example const { status, lag, deadLetters } = await client.handler("invoicing").get();
    */
   get({ signal }: Signalled = {}): Promise<HandlerState> {
@@ -83,7 +84,7 @@ export class Handler {
   }
 
   /**
-   * Gives the handler no more records. Calls in flight finish.
+   * Stops delivering records to the handler. Calls that are already running will finish.
    * @example await client.handler("invoicing").pause();
    */
   pause({ signal }: Signalled = {}): Promise<void> {
@@ -91,7 +92,7 @@ export class Handler {
   }
 
   /**
-   * Ends a pause, and tries failing and stopped logs again at once.
+   * Resumes a paused handler, and immediately retries its failing and stopped logs.
    * @example await client.handler("invoicing").resume();
    */
   resume({ signal }: Signalled = {}): Promise<void> {
@@ -99,8 +100,7 @@ export class Handler {
   }
 
   /**
-   * Gives records to the handler again, with the same ids. A paused handler stays paused. If the answer is
-   * lost, it throws `OutcomeUnknownError`: a second request would repeat the records once more.
+   * Delivers records to the handler again, with the same ids. A paused handler stays paused. If the response is lost, this throws an `OutcomeUnknownError` instead of retrying, which could replay the records twice.
    * @example const { records } = await client.handler("invoicing").replay({ from: new Date("2026-01-31") });
    */
   async replay({ log, from = "earliest", emit, dryRun, signal }: ReplayOptions = {}): Promise<ReplayCount> {
@@ -120,7 +120,7 @@ export class Handler {
   }
 
   /**
-   * The open dead letters, by log and sequence number.
+   * Lists the open dead letters, sorted by log and sequence number.
    * @example for await (const letter of client.handler("invoicing").deadLetters()) console.log(letter);
    */
   async *deadLetters(
@@ -145,10 +145,8 @@ export class Handler {
   }
 
   /**
-   * Calls the handler once for each letter's record, in the background. A success closes the letter.
-   * A failure leaves it open, with the new error. Throws `dead-letter-not-found` for a `seq` without a
-   * letter.
-   * @returns how many letters will be retried
+   * Retries each selected dead letter once, in the background. A success closes it, and a failure leaves it open with the new error. Throws `dead-letter-not-found` if `seq` has no dead letter.
+   * @returns how many dead letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */
   retryDeadLetters(options: DeadLetterOptions = {}): Promise<{ readonly count: number }> {
@@ -156,8 +154,8 @@ export class Handler {
   }
 
   /**
-   * Closes letters without calling the handler. Throws `dead-letter-not-found` for a `seq` without a letter.
-   * @returns how many letters were closed
+   * Closes dead letters without calling the handler. Throws `dead-letter-not-found` if `seq` has none.
+   * @returns how many dead letters were closed
    * @example await client.handler("invoicing").dismissDeadLetters({ log: "orders" });
    */
   dismissDeadLetters(options: DeadLetterOptions = {}): Promise<{ readonly count: number }> {
@@ -181,7 +179,7 @@ export class Handler {
     let count = 0;
     let cursor: string | undefined;
     do {
-      // The refusal of a later page must not say that nothing has happened.
+      // Once a page has changed something, a later refusal must not suggest that nothing happened.
       const call = { json: { log, seq, cursor }, signal, history: { isUncertain: count > 0 } };
       const page = await this.#connection.ask<Page<{ count: number }>>("POST", path, call);
       count += page.count;

@@ -1,9 +1,7 @@
-/**
- * JSON as it was written. `JSON.parse` rounds a number such as 674342688083283970, so a record also has the
- * text of its value, and is passed on by that text.
- */
+// Preserves JSON exactly as it was written. `JSON.parse` rounds a number such as 674342688083283970, so reading a record and appending it elsewhere would corrupt it. Each record therefore also carries its original text, which is what gets appended.
 
-/** Makes a subclass add its private fields to an existing object. */
+
+/** A base class whose constructor returns `target`, so that a subclass adds its private fields to that. */
 class Existing {
   constructor(target: object) {
     // biome-ignore lint/correctness/noConstructorReturn: the returned object is the subclass's `this`
@@ -11,10 +9,7 @@ class Existing {
   }
 }
 
-/**
- * Lets all records share one getter, and still be plain objects, as Workers RPC needs. A getter for each
- * record, or a `WeakMap`, would slow down every reader.
- */
+/** Attaches the text to a record in a private field. All records can then share one getter and still be plain objects, which Workers RPC requires. A getter per record, or a `WeakMap`, would slow down every reader. */
 class LazyText extends Existing {
   readonly #text: () => string | undefined;
 
@@ -23,7 +18,7 @@ class LazyText extends Existing {
     this.#text = text;
   }
 
-  /** A proxy of a record has no private fields. */
+  /** Returns undefined for a `Proxy` of a record, because private fields don't pass through proxies. */
   static get(this: object): string | undefined {
     // biome-ignore lint/complexity/noThisInStatic: `this` is the record
     return #text in this ? this.#text() : undefined;
@@ -32,13 +27,13 @@ class LazyText extends Existing {
 
 const lazyText = { get: LazyText.get };
 
-/** Gives a record its `jsonText`. It is not enumerable, so it shows in no log line and no comparison. */
+/** Adds `jsonText` to a record. It is not enumerable, so logging and deep comparisons ignore it. */
 export function withJsonText<R extends object>(record: R, text: () => string | undefined): R {
   Object.defineProperty(new LazyText(record, text), "jsonText", lazyText);
   return record;
 }
 
-/** The texts of an array's items, or of an object's names and values in turn. `json` must be valid. */
+/** Splits valid JSON into the texts of an array's items, or of an object's alternating keys and values. */
 export function partsOf(json: string): string[] {
   const parts: string[] = [];
   let depth = 0;
@@ -79,7 +74,7 @@ export function jsonTextOf(record: {
   return jsonText !== undefined && isEqual(JSON.parse(jsonText), json) ? jsonText : JSON.stringify(json);
 }
 
-/** The order of fields does not count, because a schema may change it. */
+/** Deep equality that ignores the order of fields, because a schema may reorder them. */
 function isEqual(parsed: unknown, value: unknown): boolean {
   if (typeof parsed !== "object" || parsed === null || typeof value !== "object" || value === null)
     return parsed === value;

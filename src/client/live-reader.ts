@@ -1,3 +1,9 @@
+// Implements `Log.tail`, over a WebSocket, server-sent events or long polls.
+//
+// Invariant: every connection starts at the first record that has not been delivered, so the caller gets each record once and in order, however often the reader reconnects.
+//
+// The reader begins with an ordinary request for a page, and sends another after each lost connection. That request returns the next records, or a proper error. So the reader never needs to know why a connection ended or failed to open, which a browser's WebSocket would not reveal anyway.
+
 import { advanced } from "../core/soft-invariant.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
@@ -17,14 +23,13 @@ import {
 } from "./reading.ts";
 import { Heartbeat, Socket, webSocketOf } from "./socket.ts";
 
-/** Where a live reader begins, and by which connection. */
+/** The options of `Log.tail`. */
 export interface TailOptions<From = Position>
   extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
-   * Called once, when the loop has handled everything that the log had when the live reader began. That
-   * happens in an empty log too.
+   * Called once, when your loop has handled all records that existed when it started. It is also called for an empty log.
    * @default none
    */
   readonly onCaughtUp?: () => void;
@@ -34,43 +39,29 @@ export interface TailOptions<From = Position>
    */
   readonly onStatus?: (status: "connecting" | "live") => void;
   /**
-   * Forces one kind of connection, without a fallback. Use it if you know that a proxy breaks the other
-   * kinds.
-   * @default the first that works of "websocket", "events" and "poll"; "poll" if the log is crowded, or is
-   *   read `cached`
+   * Forces one transport, with no fallback. Use it if you know that a proxy breaks the others.
+   * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the log has very many readers
    */
   readonly via?: Transport;
 }
 
-/**
- * How a log is followed: over a WebSocket, by server-sent events, or by requests that wait for records (long
- * polls).
- */
+/** A WebSocket, server-sent events, or long polls. */
 type Transport = "websocket" | "events" | "poll";
 
 type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, undefined>;
 
-/** The stored bytes of a page. It is small, so that it also arrives over a slow or unreliable connection. */
+/** Pages are kept small, so that they get through even on a slow or unreliable connection. */
 const PAGE_BYTES = 65_536;
-/** The longest wait of a long poll, ms. */
+/** The longest wait of a long poll, in milliseconds. */
 const POLL_MS = 30_000;
-/**
- * A connection or a long poll counts as failed if it ends within this time, ms. The server always waits
- * longer, even for a log that lives only for a second.
- */
+/** A connection or an empty long poll that ends sooner than this counts as a failure. The server always waits longer, even if the log's time to live is only a second. */
 const SHORT_MS = 400;
-/** The time after which a better transport is tried again, ms. The network may have changed. */
+/** How long to wait before trying a better transport again, in case the network has changed. */
 const RETRY_MS = 600_000;
-/** The time between two pings on a WebSocket, ms. The runtime answers them without waking the node. */
+/** The ping interval on a WebSocket. The runtime answers pings without waking the node. */
 const PING_MS = 1_000;
 
-/**
- * Follows a log until it is closed. Throws the problem that ends the live reader, or the signal's reason.
- *
- * A live reader begins with a request for a page, and sends another request after each lost connection. The
- * answer has the next records, or says why there are none. So it does not matter how a connection ends, or
- * whether it opens at all.
- */
+/** Follows a log until it is closed. Throws a problem that a retry can't fix, or the signal's reason. */
 export class LiveReader {
   readonly #connection: Connection;
   readonly #path: string;
@@ -82,7 +73,7 @@ export class LiveReader {
    * hold back event streams.
    */
   readonly #transports: readonly Transport[];
-  /** How many of the transports have failed although requests work, and when the last one did. */
+  /** How many transports have failed to open although plain requests work, and when the last one did. */
   #transportsFailed = 0;
   #transportFailedAt = 0;
   /** The first record that is not read yet. */
@@ -90,13 +81,10 @@ export class LiveReader {
   #failures = 0;
   /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
-  /** The log's tail in the first page since a connection was lost. Null: there is no such page yet. */
+  /** The position at which the status becomes `live`: the tail in the first page after connecting. It is null until that page has arrived. */
   #liveAt: number | null = null;
   #isLive = false;
-  /**
-   * When the server last said that the log is crowded. For `RETRY_MS` after that, the live reader polls
-   * through the cache.
-   */
+  /** When the server last said that the log is "crowded", which asks its readers to share cached pages instead of each holding a connection. The reader then polls through the cache for `RETRY_MS`. */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
@@ -117,7 +105,7 @@ export class LiveReader {
       this.#next = page.next;
       this.#liveAt ??= page.tail;
       yield page;
-      this.#taken();
+      this.#reportProgress();
       if (page.closed) return;
       if (performance.now() - this.#transportFailedAt > RETRY_MS) this.#transportsFailed = 0;
       if (page.isCrowded) this.#crowdedAt = performance.now();
@@ -129,17 +117,14 @@ export class LiveReader {
     }
   }
 
-  /**
-   * A live reader delivers the same records with any consistency. So the server's hint counts, unless the
-   * caller has chosen.
-   */
+  /** A live reader delivers the same records at any consistency, only sooner or later. So it follows the server's hint to use the cache, unless the caller has chosen a consistency. */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
     const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < RETRY_MS;
     return consistency ?? (isCrowded ? "cached" : undefined);
   }
 
-  /** A log that has had a record exists. Without the parameter, all its readers share cached pages. */
+  /** The parameter is dropped once the log is known to exist, so that all readers share cached pages. */
   get #allowMissing(): boolean {
     return this.#options.allowMissing === true && this.#next === 0;
   }
@@ -158,13 +143,13 @@ export class LiveReader {
         : followEvents(this.#connection, this.#path, query, this.#signal);
     for await (const update of live) {
       if (update === "closed") return update;
-      // Don't ask for a page: another log may have the name by now.
+      // Don't confirm this with a page request, which might read from a new log with the same name.
       if (update === "deleted")
         throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
       isOpen = true;
       this.#next = advanced(this.#next, (update.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
       yield { records: update };
-      this.#taken();
+      this.#reportProgress();
     }
     this.#lost();
     if (!isOpen) {
@@ -175,8 +160,8 @@ export class LiveReader {
     return "lost";
   }
 
-  /** The caller has handled the records so far, and asks for more. */
-  #taken(): void {
+  /** Called when the loop has handled all records so far. Runs the callbacks if it has caught up. */
+  #reportProgress(): void {
     if (!this.#isLive && this.#next >= (this.#liveAt ?? Infinity)) {
       this.#isLive = true;
       this.#options.onStatus?.("live");
@@ -199,7 +184,7 @@ export class LiveReader {
     return page;
   }
 
-  /** Retries of a long poll would hide an outage, and its end too. So a request without a wait follows. */
+  /** A long poll that keeps `onStatus` accurate. Automatic retries would hide an outage, so there are none. After a failure we ask without waiting, because a long poll would hide the recovery for up to `POLL_MS`. */
   async #pollOnce(): Promise<WirePage> {
     try {
       return await this.#page({ from: this.#next, waitMs: POLL_MS, retryForMs: 0 });
@@ -235,7 +220,7 @@ export class LiveReader {
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
-      // A node that lags may not know a new log, or a record that was read elsewhere.
+      // A lagging node may not have a new log yet, or the record that we last got from another node. So confirm its refusal with a linearizable read.
       if (consistency === "local" && isRefusal(error))
         return pageOfLoop(this.#connection, this.#path, from, all);
       throw error;
@@ -243,14 +228,10 @@ export class LiveReader {
   }
 }
 
-/** What a connection brings: records, maybe none, or the end of the log. */
+/** What a connection delivers: a possibly empty list of records, or the end of the log. */
 type Update = readonly WireRecord[] | "closed" | "deleted";
 
-/**
- * A connection that follows a log. The first item, which may be empty, shows that the connection is open. It
- * finishes when the connection is lost, and never throws: the request for the next page then tells the
- * reason.
- */
+/** A connection that follows a log. Its first item, which may be empty, shows that it has opened. When the connection is lost, the generator returns instead of throwing, and the next page request finds out why. */
 type Live = AsyncGenerator<Update, void, undefined>;
 
 /**
@@ -261,7 +242,7 @@ function isLogEnd(kind: string): kind is "closed" | "deleted" {
   return kind === "closed" || kind === "deleted";
 }
 
-/** How much the server may send before the caller has taken it, in bytes. */
+/** The flow-control window: how far the server may send ahead of the caller. */
 const WINDOW_BYTES = 524_288;
 
 interface Message {
@@ -273,10 +254,7 @@ interface Message {
   readonly bytes?: number;
 }
 
-/**
- * Follows a log over a WebSocket (docs/reference/sessions.md). It gives the server new credit as the caller
- * takes pages.
- */
+/** Follows a log over a WebSocket (docs/reference/sessions.md). The server gets new credit only as the caller consumes records, so a slow loop does not fill up memory. */
 async function* followSocket(
   connection: Connection,
   path: string,
@@ -287,7 +265,7 @@ async function* followSocket(
 ): Live {
   const stopRenewing = ttlS === undefined ? undefined : keepRenewing(connection, path, ttlS, signal);
   let socket: Socket<Message> | undefined;
-  /** Credit to give, bytes. */
+  /** The bytes of credit that we owe the server. */
   let due = 0;
   try {
     socket = await Socket.to<Message>(connection, path, query, heartbeat, signal);
@@ -309,13 +287,10 @@ async function* followSocket(
   }
 }
 
-/** The longest time between two renewals, ms. Timers overflow at 2^31. */
+/** Caps the interval between renewals, because timers overflow at 2^31 ms. */
 const RENEWAL_MS_MAX = 86_400_000;
 
-/**
- * Renews a log's time to live by empty reads, until the returned function is called. Polls and event streams
- * renew it by themselves. A socket can't, because its node sleeps while it is idle.
- */
+/** Renews a log's time to live with empty reads until the returned function is called. Polls and event streams renew it automatically, but an idle socket does not, because its node is asleep. */
 function keepRenewing(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
   const over = new AbortController();
   const release = whenAborted(signal, () => over.abort());
@@ -325,7 +300,7 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
         await pause(Math.min(ttlS * 500, RENEWAL_MS_MAX), over.signal);
         await wirePage(connection, path, { from: "tail", signal: over.signal });
       } catch {
-        // The socket says so if the log is gone.
+        // Ignore the failure. If the log is gone, the socket reports that.
       }
     }
     release();
@@ -334,14 +309,9 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
   return () => over.abort();
 }
 
-/**
- * How often the server shows that it is alive while there are no new records, ms. It may take twice as long.
- */
+/** The keep-alive interval that we request for an idle event stream. A gap may be twice as long. */
 const BEAT_MS = 10_000;
-/**
- * The longest silence of an event stream, ms. A longer silence means that the stream is lost, or that a proxy
- * holds it back.
- */
+/** An event stream that is silent for this long has been lost, or is being buffered by a proxy. */
 const SILENCE_MS = 25_000;
 
 /** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
@@ -355,7 +325,7 @@ async function* followEvents(
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
   const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
-  // The server says something at once.
+  // The server sends its first bytes at once, so the first timeout can be shorter.
   let timer = setTimeout(lose, BEAT_MS);
   try {
     const request = connection.requestOf(call, await connection.token(lost.signal));
@@ -379,10 +349,7 @@ async function* followEvents(
   }
 }
 
-/**
- * Parses whole events into records and, if it has come, the end of the log. Each event has a name, and its
- * data in one line.
- */
+/** Parses complete events into records, followed by the end of the log if it has come. This relies on our server giving each event a name and a single data line. */
 function updatesOf(events: string): readonly Update[] {
   const records: WireRecord[] = [];
   let name = "";

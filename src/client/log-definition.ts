@@ -1,3 +1,5 @@
+// A definition pairs a log's name with its schema, so that writers, readers and handlers share their types.
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 
 /** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
@@ -8,12 +10,11 @@ export interface LogDefinition<In = unknown, Out = In> {
 
 /** Logs that share a schema, and whose names differ in the parameters `Param`. */
 export interface LogFamily<Param extends string = string, In = unknown, Out = In> {
-  /** As it was defined, such as `users/:id/feed`. */
+  /** The pattern that was passed to `defineLog`, such as `users/:id/feed`. */
   readonly pattern: string;
   readonly schema: StandardSchemaV1<In, Out>;
   /**
-   * One log of the family. Throws a `TypeError` unless each value begins with a letter or a digit, and has
-   * only letters, digits and `._~:-`. So no value can lead to a log outside the family.
+   * Returns one log of the family. Each value must begin with a letter or a digit, and contain only letters, digits and `._~:-`, or this throws a `TypeError`. So user input can't select a log outside the family.
    * @example const mine = defineLog("users/:id/feed", z.string()).of({ id: "ada" });
    */
   of(params: Readonly<Record<Param, string | number>>): LogDefinition<In, Out>;
@@ -33,9 +34,8 @@ const NAME_PART_RULE = "must begin with a letter or a digit, and have only lette
 export const paramIn = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
 
 /**
- * Defines a log, or a family of logs, for `client.log`, `handle`, `emit` and `useLog`. They take their types
- * from the schema, and check each value with it. No request is sent. Throws a `TypeError` for a bad name.
- * @param name a log's name. With parameters between its slashes, as in `users/:id/feed`, it defines a family
+ * Defines a log, or a family of logs, for use with `client.log`, `handle`, `emit` and `useLog`. These infer their types from the schema, and validate each value with it. No request is sent. Throws a `TypeError` if the name is invalid.
+ * @param name a log's name, or a pattern such as `users/:id/feed` to define a family
  * @param schema a Standard Schema, such as Zod's, for each record's `json`
  * @example
  * const feed = defineLog("users/:id/feed", z.object({ text: z.string() }));
@@ -69,7 +69,7 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
   };
 }
 
-/** A plain name as a definition. Throws a `TypeError` for a family, which only untyped code can pass. */
+/** Normalizes a name to a definition. Throws a `TypeError` for a family, which only untyped code can pass. */
 export function definitionOf<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
   if (typeof log === "string") return { name: log, schema: undefined };
   if ("pattern" in log) throw new TypeError(`"${log.pattern}" is a family of logs. Choose one with of().`);

@@ -8,32 +8,29 @@ export interface LogDescription extends Settings {
   readonly tail: number;
   /** The first record that is not trimmed. */
   readonly earliest: number;
-  /** The stored size of its records, in whole batches. A fork's source is not counted. */
+  /** The stored size of the log's records, in whole batches. A fork's inherited records don't count. */
   readonly bytes: number;
-  /** Whether the log is closed. It never takes records again. */
+  /** Whether the log is closed. A closed log never accepts records again. */
   readonly closed: boolean;
-  /** An append with another token is refused; null: there is none. */
+  /** The current fencing token, or null if there is none. An append with a different token is refused. */
   readonly fencingToken: string | null;
   /** The log's own records before this sequence number are in the archive, unless they were trimmed. */
   readonly archived: number;
-  /** The log that it was forked from. The records before `until` are the source's. */
+  /** For a fork, the source log from which it inherits the records before `until`. Otherwise null. */
   readonly fork: { readonly source: string; readonly until: number } | null;
-  /** When the log was created, ms since the epoch. */
+  /** When the log was created, in milliseconds since the epoch. */
   readonly createdAt: number;
-  /** The time of its last append or change, ms since the epoch. */
+  /** The time of its last append or change, in milliseconds since the epoch. */
   readonly timestamp: number;
-  /**
-   * The backup or the file that the log was restored from, if any. The log takes no appends until it is
-   * `whole`.
-   */
+  /** The backup or file that the log was restored from, if any. Appends are refused until it is `whole`. */
   readonly restored?: { readonly from: string; readonly whole: boolean } | undefined;
 }
 
-/** The answer to `create` and `fork`. */
+/** The result of `create` and `fork`. */
 export interface LogCreated extends LogDescription {
-  /** False: the log existed already. */
+  /** False if the log already existed. */
   readonly created: boolean;
 }
 
-/** The settings that `create` takes. Each is optional. */
+/** The settings that `create` accepts, all of them optional. */
 export type LogSettings = { readonly [Key in keyof Settings]?: Partial<NonNullable<Settings[Key]>> };

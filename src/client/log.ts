@@ -1,3 +1,5 @@
+// The public API of one log. The work is done in appending.ts and producer.ts for writes, in reading.ts and live-reader.ts for reads, and in consumption.ts for consumers.
+
 import {
   type Appended,
   type AppendOptions,
@@ -42,10 +44,7 @@ import {
 /** The state of a log after a change. */
 export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "fencingToken">;
 
-/**
- * One log. `In` is the type of the JSON values that are appended, and `Out` the type of the values that are
- * read. Every method throws `TimberlineError`. A write that may have happened throws `OutcomeUnknownError`.
- */
+/** A handle to one log. `In` is the type of the JSON values that you append, and `Out` the type of those that you read. A failed request throws a `TimberlineError`, which is an `OutcomeUnknownError` if a write may have taken effect. */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
   /** Checks each value that is appended or read. */
@@ -61,9 +60,11 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Appends a record, or a batch as a whole, exactly once: it is sent again until its outcome is known. The
-   * first append creates the log. If it has only JSON values, the log has the type `application/json`, and
-   * takes no texts or bytes.
+   * Appends a record, or a batch of records atomically. The client retries after failures, and the records are never stored twice. They get the sequence numbers from `start` up to, but not including, `end`.
+   *
+   * The first append creates the log. If that append contains only JSON, the log gets the type `application/json`, and refuses text and bytes.
+   *
+   * Throws `sequence-mismatch` or `fenced` if a condition fails, `invalid-value` if the schema rejects a value, and `log-closed` or `too-large` if the log can't accept the batch.
    * @example
    * const { end } = await log.append({ json: { id: 1 } });
    * await log.append([{ json: { id: 2 } }, { json: { id: 3 } }], { expectedSeq: end });
@@ -80,7 +81,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Makes a producer, which appends many records fast and each exactly once.
+   * Creates a producer, which appends many records at high throughput, in order and each exactly once. Throws a `TypeError` if its name is invalid.
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
@@ -88,7 +89,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * One page of records, from `from` up to a limit. The page's `next` is where the next page begins.
+   * Reads one page of records. Pass its `next` as `from` to get the following page. Throws `log-not-found` if there is no such log, and `trimmed` or `beyond-tail` if the sequence number `from` is outside it.
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
   async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
@@ -103,16 +104,17 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Reads the records from `from` up to `until`, but none that are appended after the reading has begun.
+   * Reads the records from `from` up to, but not including, `until`. Records that are appended after the loop has started are left out. The loop throws the same problems as `page`.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
   read(options?: ReadOptions): Records<Out>;
   /**
-   * Reads the log's snapshot, if it has one, and then the records after it. If a trim passes the loop, the
-   * newer snapshot comes next. Throws `trimmed` if no snapshot covers the trimmed records.
+   * Reads the log's snapshot, if it has one, and then the records after it. If the next records are trimmed during the loop, you get the newer snapshot instead. Throws `trimmed` if no snapshot covers them.
    * @example
    * let count = 0;
-   * for await (const item of log.read<number>({ from: "snapshot" })) count = item.isSnapshot ? item.json : count + 1;
+   * for await (const item of log.read<number>({ from: "snapshot" })) {
+   *   count = item.isSnapshot ? item.json : count + 1;
+   * }
    */
   read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
@@ -123,16 +125,16 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Follows the log: gives its records from `from` on, and then each new one. It reconnects as often as
-   * needed, and ends when the log is closed. Throws if the log is deleted (`log-not-found`), if its next
-   * records are `trimmed`, or if the token may not read the log. It leaves a node that hangs within three
-   * seconds, or later if the connection has been slow.
+   * Follows the log: yields the records from `from` on, and then each new one, until the log is closed. It reconnects as often as needed, and leaves an unresponsive node within three seconds (longer on a slow connection).
+   *
+   * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It also throws if the token may not read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;
   /**
-   * Follows the log from its snapshot on. It gives snapshots and records as `read` does.
-   * @example for await (const item of log.tail({ from: "snapshot" })) console.log(item.isSnapshot, item.json);
+   * Follows the log, starting with its snapshot. Like `read`, it yields both snapshots and records.
+   * @example
+   * for await (const item of log.tail({ from: "snapshot" })) console.log(item.isSnapshot, item.json);
    */
   tail<State = unknown>(options: FromSnapshot<TailOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
@@ -142,9 +144,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Saves the state that the records before `before` result in: at most 1 MiB. If the log has a snapshot at
-   * that position or a later one, it keeps it. Throws `beyond-tail`, and `trimmed` if the records from
-   * `before` on are not all there.
+   * Saves a snapshot of at most 1 MiB, which covers all records before the sequence number `before`. An existing snapshot at the same or a later position is kept instead. Throws `beyond-tail` if `before` is past the end of the log, and `trimmed` if records after the snapshot would be missing.
    * @example await log.saveSnapshot(1_000, { json: { count: 1_000 } }, { trim: true });
    */
   async saveSnapshot(
@@ -157,7 +157,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * The log's snapshot; null if it has none.
+   * Returns the log's snapshot, or null if it has none.
    * @example const count = (await log.snapshot<number>())?.json;
    */
   async snapshot<State = unknown>(
@@ -170,8 +170,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log's snapshot. The request is not repeated after a lost answer: there may be a new snapshot
-   * by then.
+   * Deletes the log's snapshot. This is not retried after a lost response, because the retry could delete a newer snapshot.
    * @example await log.deleteSnapshot();
    */
   deleteSnapshot(options: Signalled = {}): Promise<void> {
@@ -179,8 +178,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log. An existing log keeps its records and settings, but takes `retention`, `archive` and
-   * `public` if they are given.
+   * Creates the log. If it already exists, it keeps its records, and only `retention`, `archive` and `public` are updated, if you pass them. Throws `log-exists` if the other settings conflict.
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
@@ -190,7 +188,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * The settings of the log, and where it begins and ends.
+   * Returns the log's settings and its range of sequence numbers. Throws `log-not-found` if there is no such log.
    * @example const { earliest, tail } = await log.describe();
    */
   describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
@@ -200,7 +198,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Makes the log `name`, which begins with this log's records. They are not copied.
+   * Creates the log `name` as a fork, which starts with this log's records without copying them. Throws `source-not-found` if this log does not exist.
    * @example await log.fork("orders-trial", { until: 100 });
    */
   fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
@@ -209,7 +207,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Drops the records before this sequence number. That can't be undone.
+   * Deletes all records before this sequence number. This can't be undone.
    * @example await log.trim(1_000);
    */
   trim(before: number, { signal }: Signalled = {}): Promise<LogChanged> {
@@ -217,7 +215,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Closes the log: it takes no more records, and its readers learn that it ends. That can't be undone.
+   * Closes the log, so that it accepts no more records and its live readers finish. This can't be undone.
    * @example const { tail } = await log.close();
    */
   close({ signal }: Signalled = {}): Promise<LogChanged> {
@@ -225,23 +223,21 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Sets the fencing token: appends with another one are refused from now on. The answer's `tail` is the
-   * position at which the token took effect, also if it was set already.
-   * @param token the new token; null: none
-   * @param options `expected`: only if this is the current token (null: none)
+   * Sets the fencing token. From now on, appends with a different token are refused. The returned `tail` is the position at which the token took effect, even if it was already set.
+   * @param token the new token, or null to remove it
+   * @param options With `expected`, the call throws `fenced` unless that is the current token. Pass null to expect no token.
    * @example await log.fence("writer-2", { expected: "writer-1" });
    */
   fence(
     token: string | null,
     { expected, signal }: Signalled & { readonly expected?: string | null } = {},
   ): Promise<LogChanged> {
-    const question = { json: { token, expected }, signal, isRepeatable: expected === undefined };
-    return this.#connection.ask("POST", this.#path("fence"), question);
+    const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };
+    return this.#connection.ask("POST", this.#path("fence"), call);
   }
 
   /**
-   * Deletes the log with its records. The request is not repeated after a lost answer: a new log may have the
-   * name by then.
+   * Deletes the log and its records. This is not retried after a lost response, because the retry could delete a new log with the same name.
    * @example await log.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
@@ -249,10 +245,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * The records that the consumer `name` has not done yet, for one `for await`. Only one worker of a consumer
-   * gets records. When that worker ends or dies, another one takes over. A record is done when the loop asks
-   * for the next one. If the loop ends before that, the record comes again. Throws the problem that ends the
-   * work, such as `trimmed`, or the signal's reason.
+   * Yields the records that the consumer `name` has not processed yet, each at least once. Only one worker per consumer receives records, and another takes over when it stops or dies.
+   *
+   * A record is done when your loop asks for the next one. If the loop ends before that, the record is delivered again. The loop throws any problem that a retry can't fix, such as `trimmed`, or the signal's reason.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
@@ -265,7 +260,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * A consumer, by its name. No request is sent.
+   * Returns a handle to a consumer, without sending a request.
    * @example const billing = log.consumer("billing");
    */
   consumer(name: string): Consumer {
@@ -273,7 +268,7 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * All consumers of the log, sorted by name.
+   * Lists the log's consumers, sorted by name.
    * @example for await (const { name, position } of log.consumers()) console.log(name, position);
    */
   consumers(
@@ -288,25 +283,22 @@ export class Log<In = unknown, Out = In> {
   }
 }
 
-/** What else happens when a snapshot is saved. */
+/** The options of `saveSnapshot`. */
 export interface SnapshotOptions extends Signalled {
-  /** Then drop the records before the snapshot. That can't be undone. @default false */
+  /** Also trims the records that the snapshot covers. This can't be undone. @default false */
   readonly trim?: boolean | undefined;
 }
 
-/** The answer to `saveSnapshot`. */
+/** The result of `saveSnapshot`. */
 export interface SnapshotSaved {
-  /** The position of the log's snapshot now. */
+  /** The position of the log's current snapshot. */
   readonly before: number;
-  /**
-   * False: the log had a snapshot at this position or a later one, maybe from an earlier attempt, and keeps
-   * it.
-   */
+  /** False if the log kept an existing snapshot at the same or a later position. That may be your own, from an earlier attempt. */
   readonly stored: boolean;
 }
 
 /** Which records a fork begins with. */
 export interface ForkOptions extends Signalled {
-  /** The fork has the records before this sequence number. By default it has all current records. */
+  /** The fork inherits the records before this sequence number, or by default all current records. */
   readonly until?: number;
 }

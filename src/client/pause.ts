@@ -1,4 +1,4 @@
-/** Waits; rejects with the signal's reason as soon as it is aborted. */
+/** Waits for `ms`, or rejects with the signal's reason as soon as it aborts. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const over = new Promise<void>((resolve) => {
@@ -10,14 +10,12 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 const BACKOFF_MS_MIN = 100;
 const BACKOFF_MS_MAX = 5_000;
 
-/**
- * How long to wait before attempt `attempt + 1`, ms: random, so that clients do not come back all at once.
- */
+/** Exponential backoff with full jitter, so that clients don't all come back at the same moment. */
 export function backoffMs(attempt: number): number {
   return Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** attempt);
 }
 
-/** The result of a promise. Rejects with the signal's reason as soon as it is aborted. */
+/** Awaits a promise, or rejects with the signal's reason as soon as it aborts. */
 export function unlessAborted<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
@@ -36,11 +34,9 @@ class Stops extends Set<() => void> {
 const stopsOf = new WeakMap<AbortSignal, Stops>();
 
 /**
- * Calls `stop` when the signal is aborted, or at once if it already is. Returns a function that ends the
- * wait.
+ * Calls `stop` when the signal aborts, or at once if it already has. Returns a function that unsubscribes.
  *
- * A signal may live for months, and serve many requests at once. It gets one listener for all of them: Node
- * warns of more than ten listeners, and Node 20 leaks memory with each `AbortSignal.any` of a signal.
+ * A signal may live for months and serve many requests at a time, so they all share one listener. Node warns about more than ten listeners, and Node 20 leaks memory with each `AbortSignal.any` on such a signal.
  */
 export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
   const stops = stopsOf.get(signal) ?? new Stops();

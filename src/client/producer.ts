@@ -5,7 +5,7 @@ import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
 
-/** Who a producer is, and how it gathers records into batches. */
+/** The options of `Log.producer`. */
 export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
   /**
    * Ends the producer at once. Records that were sent and have no answer yet fail with an
@@ -18,11 +18,9 @@ export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
 const room = Promise.resolve();
 
 /**
- * Appends many records fast, in the order of the calls, each exactly once. It gathers them into batches, and
- * has many batches in flight. Close it at the end.
+ * Appends many records at high throughput, in the order of your calls and each exactly once. It groups them into batches, and keeps many batches in flight. Close it when you are done.
  *
- * If the log can't take a value or its batch, only that value or batch fails. Any other failure ends the
- * producer, and no later record is stored.
+ * If a value or its batch is invalid or too large, only that value or batch fails. Any other failure ends the producer, and no later record is stored.
  * @example
  * await using producer = log.producer();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
@@ -44,11 +42,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Appends a record. The promise resolves with the record's position, or rejects with the reason. You may
-   * await it, or leave the failures to `flush` and `close`. The problem `batch-trimmed` is not a failure: the
-   * record was stored, and is trimmed by now. Throws if the producer is closed.
-   * @param options `close: true`: this is the last record. It closes the log, and the producer takes no more.
-   *   It does so even if an earlier record failed: call `flush` first to be sure of them.
+   * Queues a record, and returns a promise of its `seq` and `timestamp`. You can await the promise, or let `flush` and `close` report failures. If it rejects with `batch-trimmed`, the record was stored but has since been trimmed. Throws if the producer is closed.
+   * @param options With `close: true`, this record closes both the log and the producer. That happens even if an earlier record has failed, so call `flush` first if you need to be sure of them.
    * @example
    * producer.append({ json: { word: "Hello" } });
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
@@ -70,8 +65,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is room for more records. Call it between appends, so that memory stays bounded. Throws
-   * as `flush` does if the producer has ended.
+   * Waits until there is room for more records. Call it between appends to keep memory bounded. If a failure has ended the producer, this throws it, like `flush`.
    * @example
    * for (let id = 0; id < 1_000_000; id++) {
    *   producer.append({ json: { id } });
@@ -83,7 +77,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits for all records so far. Throws the first failure that was not thrown before.
+   * Waits until every queued record is stored or has failed. Throws the first failure since the last flush.
    * @example await producer.flush();
    */
   async flush(): Promise<void> {
@@ -94,7 +88,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits for all records as `flush` does, and ends the producer. The log stays open.
+   * Flushes and then closes the producer, and throws whatever `flush` throws. The log stays open.
    * @example await producer.close();
    */
   async close(): Promise<void> {

@@ -1,3 +1,5 @@
+// Reads a log page by page, and presents the pages as one sequence of records. The next page is requested only when the caller has consumed the current one.
+
 import {
   type LogRecord,
   parseWithRecords,
@@ -9,10 +11,7 @@ import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
 
-/**
- * A position in a log: a sequence number, an end of the log, the last N records, or a time (ms since the
- * epoch).
- */
+/** A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or milliseconds since the epoch). */
 export type Position =
   | number
   | "earliest"
@@ -23,10 +22,10 @@ export type Position =
 /** Where reading begins: at a position, or with the log's snapshot and the records after it. */
 export type Start = Position | "snapshot";
 
-/** These options, for a loop that begins with the log's snapshot. */
+/** The given options with `from: "snapshot"`. */
 export type FromSnapshot<Options> = Omit<Options, "from" | "until"> & { readonly from: "snapshot" };
 
-/** What a loop from the snapshot gets: a snapshot, which replaces the state so far, or the next record. */
+/** An item of a read from `"snapshot"`: a snapshot that replaces your state, or the next record. */
 export type SnapshotOrRecord<State, Json> =
   | Snapshot<State>
   | (LogRecord<Json> & { readonly isSnapshot?: undefined });
@@ -38,31 +37,32 @@ export interface ReadOptions<From = Position> {
   /** Where to end: no record at or after this sequence number is read. @default the log's tail */
   readonly until?: number;
   /**
-   * `linearizable` sees every append that was acknowledged before. `local` sees what the nearest node has,
-   * which saves a round trip between regions but may miss the newest appends. `local` always sees what this
-   * client has appended or read, except for records that the client got through a live reader. `cached` sees
-   * what was true at most two seconds ago, and reaches no node if other readers ask the same. A client that
-   * reads a public log without a token always reads `cached`.
+   * How fresh the records must be.
+   *
+   * A `linearizable` read sees every append that was acknowledged before it began.
+   *
+   * A `local` read sees what the nearest node has, which saves a round trip between regions but may miss the newest appends. It always sees what this client has appended or read, except through a live reader.
+   *
+   * A `cached` read is at most two seconds old, and reaches no node if other readers ask for the same page. Reads of a public log without a token are always `cached`.
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local" | "cached" | undefined;
-  /** Ends the reading, which then throws the signal's reason. @default none */
+  /** Aborts the read, which then throws the signal's reason. @default none */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** How long a page is, and how long it waits for its first record. */
 export interface PageOptions extends ReadOptions<Start> {
-  /** The most records in the page. @default 1_000 */
+  /** The maximum number of records in the page. @default 1_000 */
   readonly limit?: number;
   /**
-   * The most stored bytes in the page, in whole batches. The first batch always fits. Lower it for a slow
-   * connection.
+   * The maximum stored size of the page in bytes, counted in whole batches. The first batch is always included. Lower this for a slow connection.
    * @default 1_048_576
    */
   readonly maxBytes?: number;
   /**
-   * How long to wait if there is no record yet, ms; at most 30,000. A long wait costs less than many
-   * requests. @default 0
+   * How long to wait if there is no record yet, in milliseconds, up to 30,000. One long wait costs less than many requests.
+   * @default 0
    */
   readonly waitMs?: number;
   /**
@@ -76,33 +76,33 @@ export interface PageOptions extends ReadOptions<Start> {
 /** The request for a page. */
 export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs">;
 
-/** Records, and where the next ones are. */
+/** One page of records, and the position of the next. */
 export interface Page<Json = unknown, State = unknown> {
-  /** Only in a page from `"snapshot"`, if the log has one: the state before the records. */
+  /** The log's snapshot, if it has one and the page was read from `"snapshot"`. */
   readonly snapshot?: Snapshot<State>;
-  /** In the order of the log. */
+  /** The records, oldest first. */
   readonly records: readonly LogRecord<Json>[];
   /** Where the next page begins. */
   readonly next: number;
   /** The log's next sequence number. */
   readonly tail: number;
-  /** False if a limit cut the page. */
+  /** False if a limit cut the page short. */
   readonly complete: boolean;
-  /** The log is closed, and nothing follows `next`. */
+  /** True if the log is closed and has no records after this page. */
   readonly closed: boolean;
 }
 
-/** A page as the API gives it. */
+/** A page as the API returns it. */
 export interface WirePage extends Omit<Page, "records" | "snapshot"> {
   readonly snapshot?: WireSnapshot | null;
   readonly records: readonly WireRecord[];
-  /** The server asks the log's live readers for long polls through its cache. */
+  /** Set if the server wants the log's live readers to long-poll through its cache. */
   readonly isCrowded?: true;
-  /** The log's time to live, s, if it has one. */
+  /** The log's time to live in seconds, if it has one. */
   readonly ttlS?: number;
 }
 
-/** The parameters of a read's consistency. */
+/** The query parameters for a consistency. `min_index` lets a local read see this client's own writes. */
 export function consistencyParameters(
   connection: Connection,
   consistency: ReadOptions["consistency"],
@@ -110,10 +110,7 @@ export function consistencyParameters(
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
 }
 
-/**
- * As `consistencyParameters`, for records. A chosen `linearizable` is sent too, because it is not the default
- * of a public log.
- */
+/** The query parameters for reading records. An explicit `linearizable` is sent too, because it is not the default for a public log. */
 export const recordsQuery = (
   connection: Connection,
   consistency: ReadOptions["consistency"],
@@ -124,7 +121,7 @@ export const recordsQuery = (
   ...consistencyParameters(connection, consistency),
 });
 
-/** One page, with its records as they came. */
+/** Fetches one page without decoding its records. */
 export function wirePage(connection: Connection, path: string, options: PageRequest): Promise<WirePage> {
   const call = callOf(connection, path, "application/json", options);
   return connection.request(call, ({ text, headers }) => {
@@ -138,13 +135,10 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
 const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
   headers.has("Timberline-Crowded") ? { isCrowded: true } : {};
 
-/** How old a cached page may be, ms. */
+/** How old a cached page may be, in milliseconds. */
 const CACHED_MS = 2_000;
 
-/**
- * A page of a loop that began at `start`. If a loop from the snapshot finds its next records trimmed, it gets
- * the newer snapshot instead.
- */
+/** Fetches the next page for a loop that began at `start`. If the loop began at the snapshot and its next records have been trimmed, this returns the newer snapshot instead. */
 export async function pageOfLoop(
   connection: Connection,
   path: string,
@@ -159,20 +153,16 @@ export async function pageOfLoop(
     const { until: _, consistency: __, ...rest } = options;
     const read = () => wirePage(connection, path, { ...rest, from: start });
     let page = await read();
-    // Without a token it is cached anyway, and so it may be from before the trim.
+    // A read without a token is always cached, so the page may predate the trim. Wait for it to expire.
     if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
       page = await pause(CACHED_MS, options.signal).then(read);
-    // Without a snapshot, these are the records of a new log with the same name. They don't continue the
-    // loop's state.
+    // If there is no snapshot, these records belong to a new log with the same name, and must not be applied to the loop's state.
     if (!page.snapshot) throw error;
     return page;
   }
 }
 
-/**
- * A page whose records are lines of JSON, as the server writes them. So a value keeps the text that was
- * appended. A snapshot is the first line.
- */
+/** A page whose records are unparsed lines of JSON, so each value keeps its original text. If there is a snapshot, it is the first line. */
 export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
 }
@@ -181,7 +171,8 @@ export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snap
 export function linesPage(connection: Connection, path: string, options: PageOptions): Promise<LinesPage> {
   const call = callOf(connection, path, "application/x-ndjson", options);
   return connection.request(call, ({ text, headers }) => {
-    const [next, tail] = [headers.get("Timberline-Next"), headers.get("Timberline-Tail")];
+    const next = headers.get("Timberline-Next");
+const tail = headers.get("Timberline-Tail");
     if (next === null || tail === null) throw new TypeError("It is not a page.");
     return {
       records: text.split("\n").slice(0, -1),
@@ -222,10 +213,7 @@ function fromParameter(position: Start): string {
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
-/**
- * Pages up to `until`, but not beyond the tail that the log has when the reading begins. `pageAt` asks for
- * one page.
- */
+/** Yields pages up to `until`, but not beyond the tail reported by the first page. So the loop ends even if writers are faster than the reader. */
 export async function* readPages<
   Options extends ReadOptions<Start>,
   Found extends Pick<Page, "next" | "tail">,
@@ -239,10 +227,10 @@ export async function* readPages<
   }
 }
 
-/** Pages of records. An abort of the signal ends them at once, and closes their connections. */
+/** A source of pages. Aborting the signal ends it at once, and closes its connection. */
 type Pages<Item> = (signal: AbortSignal) => AsyncGenerator<readonly Item[], void, undefined>;
 
-/** Records for `for await`, or as a `ReadableStream`. Each use reads from the beginning again. */
+/** Records to iterate with `for await`, or to read as a `ReadableStream`. Each use starts a new read. */
 export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item> {
   readonly #iterate: () => PagedIterator<Item>;
 
@@ -256,7 +244,7 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
   }
 
   /**
-   * The records as a `ReadableStream`. It asks for a record only when its reader wants one.
+   * Returns the records as a `ReadableStream`, which pulls a record only when its reader asks for one.
    * @example const reader = log.tail().stream().getReader();
    */
   stream(): ReadableStream<Item> {
@@ -279,10 +267,7 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
 
 type Result<Item> = IteratorResult<Item, undefined>;
 
-/**
- * Gives the records of pages one by one. A generator would cost several times as much for each record, and
- * could not be stopped while it waits.
- */
+/** Flattens pages into records. An async generator would cost several times as much per record, and its `return` could not interrupt a pending `next`. */
 class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, undefined> {
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;
@@ -308,7 +293,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
     return Promise.resolve({ done: false, value: record });
   }
 
-  /** Also ends a `next` that waits. */
+  /** Stops reading, and resolves any pending `next` as done. */
   async return(): Promise<Result<Item>> {
     this.#stop.abort();
     await this.#pages.return();
@@ -325,7 +310,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
     return { done: true, value: undefined };
   }
 
-  /** Goes to the next page. False: there is none. */
+  /** Loads the next page. Returns false if there is none. */
   async #turn(): Promise<boolean> {
     try {
       const { done, value } = await this.#pages.next();

@@ -1,35 +1,32 @@
+// The WebSocket under producers and live readers. It queues incoming messages, and detects a dead connection with pings. It never reconnects: every kind of failure just ends the messages.
+
 import { parseWithRecords, toBase64Url } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
-/**
- * The sub-protocol of sessions and live readers, and the prefix of the sub-protocol with a token
- * (docs/guides/browsers.md).
- */
+/** The WebSocket sub-protocol. A browser can't set headers on a WebSocket, so the token travels in a second sub-protocol (docs/guides/browsers.md). */
 const PROTOCOL = "timberline.v1";
 const TOKEN_PROTOCOL = "timberline.bearer.";
 
-/** How long a connection may take to open, and the longest silence that an open one survives, ms. */
+/** How long a connection may take to open, and the longest silence that an open one survives. */
 const OPENING_MS_MAX = 20_000;
 const SILENCE_MS_MAX = 40_000;
-/** How long a silence is remembered, ms. */
+/** How long a past silence keeps the timeout raised. */
 const MEMORY_MS = 600_000;
 
 export const PING = '{"kind":"ping"}';
 const PONG = '{"kind":"pong"}';
 
-/** The WebSocket to use; null: there is none. */
+/** The WebSocket class to use, or null. A custom `fetch` disables the global one, which would bypass it. */
 export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null {
   const { fetch, WebSocket: given = fetch === undefined ? globalThis.WebSocket : null } = options;
   return given ?? null;
 }
 
 /**
- * Decides when a silent socket is lost. A region that hangs closes no socket, so only pings can tell. Silence
- * is counted in beats of a timer, so a blocked event loop or a throttled tab adds only one beat.
+ * Decides when a silent socket is dead. A region that hangs closes no socket, so only pings can tell. Silence is counted in timer ticks ("beats"), so a blocked event loop or a throttled tab adds only one.
  *
- * A WebSocket shows nothing of a message until all of it has come, so a slow link looks like a hang. That is
- * why the timeout is twice the longest recent silence, also of earlier sockets.
+ * A WebSocket delivers a message only when all of it has arrived, so a large message on a slow link looks like a hang. With a fixed timeout we would reconnect, get the same message, and time out for ever. So the timeout is twice the longest recent silence, including those of earlier sockets.
  */
 export class Heartbeat {
   readonly intervalMs: number;
@@ -44,7 +41,7 @@ export class Heartbeat {
     return silentBeats > 2 * this.#longestBeats || silentBeats * this.intervalMs >= SILENCE_MS_MAX;
   }
 
-  /** Notes a silence that has ended, with a message or with the socket. */
+  /** Records the length of a silence, whether a message or a timeout has ended it. */
   note(silentBeats: number): void {
     const now = performance.now();
     if (silentBeats < this.#longestBeats && now - this.#longestAt < MEMORY_MS) return;
@@ -61,7 +58,7 @@ export class Socket<Message> {
   readonly #timer: ReturnType<typeof setInterval>;
   #waiting: string[] = [];
   /** How many messages have arrived, pongs included. */
-  heard = 0;
+  received = 0;
   #silentBeats = 0;
   #isOver = false;
   #wake: () => void = () => {};
@@ -71,7 +68,7 @@ export class Socket<Message> {
     this.#signal = signal;
     this.#heartbeat = heartbeat;
     this.#timer = setInterval(() => this.#beat(), heartbeat.intervalMs);
-    socket.addEventListener("message", ({ data }) => this.#hear(data));
+    socket.addEventListener("message", ({ data }) => this.#receive(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);
   }
@@ -101,7 +98,7 @@ export class Socket<Message> {
     if (!this.#isOver) this.#socket.send(message);
   }
 
-  /** The next message; null: the connection is over, and all messages were taken. */
+  /** Returns the next message, or null once the connection has ended and the queue is empty. */
   async next(): Promise<Message | null> {
     while (this.#waiting.length === 0 && !this.#isOver)
       await new Promise<void>((resolve) => {
@@ -111,25 +108,25 @@ export class Socket<Message> {
     return text === undefined ? null : parseWithRecords<Message>(text);
   }
 
-  /** Closes the socket, also while it connects. Queued messages are dropped. */
+  /** Closes the socket, even if it is still connecting, and drops any queued messages. */
   readonly close = (): void => {
     this.#waiting = [];
     this.#end();
     this.#socket.close();
   };
 
-  #hear(data: string): void {
+  #receive(data: string): void {
     if (this.#isOver) return;
-    if (this.heard > 0) this.#heartbeat.note(this.#silentBeats);
+    if (this.received > 0) this.#heartbeat.note(this.#silentBeats);
     this.#silentBeats = 0;
-    this.heard += 1;
+    this.received += 1;
     if (data !== PONG) this.#waiting.push(data);
     this.#wake();
   }
 
   #beat(): void {
     this.#silentBeats += 1;
-    if (this.heard === 0) {
+    if (this.received === 0) {
       if (this.#silentBeats * this.#heartbeat.intervalMs >= OPENING_MS_MAX) this.close();
     } else if (this.#silentBeats === 1) {
       this.send(PING);

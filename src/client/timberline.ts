@@ -1,3 +1,5 @@
+// The client's main class. It owns what all handles share: the connection, the cached token, and the producer ids that make single appends safe to retry.
+
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { Cluster } from "./cluster.ts";
@@ -14,29 +16,27 @@ import { consistencyParameters, type ReadOptions } from "./reading.ts";
 export interface LogsOptions extends Signalled {
   /** Only logs whose names begin with this. @default all logs that the token allows */
   readonly prefix?: string;
-  /**
-   * Only logs whose names contain this, in upper or lower case. It is slower than `prefix`. @default any name
-   */
+  /** Only logs whose names contain this, ignoring case. This is slower than `prefix`. @default any name */
   readonly contains?: string;
-  /** Only the forks of the log with this name, and at most the newest 1,000. @default forks and other logs */
+  /** Only the forks of this log, up to the newest 1,000. @default forks and other logs */
   readonly forksOf?: string;
 }
 
 /** Which logs are listed, and how many at a time. */
 export interface LogsPageOptions extends LogsOptions, Pick<ReadOptions, "consistency"> {
-  /** The most logs in the page. @default 100 */
+  /** The maximum number of logs in the page. @default 100 */
   readonly limit?: number;
   /** The `cursor` of the previous page. @default the first page */
   readonly cursor?: string | undefined;
 }
 
-/** Logs, and where the next ones are. */
+/** One page of a list of logs. */
 export interface LogsPage {
-  /** Sorted by name. */
+  /** The logs, sorted by name. */
   readonly logs: readonly LogDescription[];
   /** The prefix that was used: the names of all listed logs begin with it. */
   readonly prefix: string;
-  /** Pass it to get the next page; null on the last page. Any page may have few logs, or none. */
+  /** The cursor for the next page, or null on the last one. Even an empty page may have a next one. */
   readonly cursor: string | null;
 }
 
@@ -46,15 +46,14 @@ const logsQuery = ({ prefix, contains, forksOf }: LogsOptions): QueryParameters 
   forks_of: forksOf,
 });
 
-/** The most logs whose producers the client keeps. Any other log begins with new producers. */
+/** How many logs keep their producer pool. An evicted log simply starts again with new producers. */
 const POOLS_MAX = 1_000;
 
-/** How long one request waits for idle handlers, ms. */
+/** How long one request waits for idle handlers, in milliseconds. */
 const IDLE_WAIT_MS = 20_000;
 
 /**
- * A client of one cluster. Make one client and keep it. It remembers its writes, so that its reads see them,
- * and it reuses the producers of its appends.
+ * A client for one cluster. Create it once and reuse it: it tracks its writes so that its reads see them, and it reuses producer ids between appends. The constructor sends no request, and throws a `TypeError` if the URL is invalid.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
@@ -68,8 +67,7 @@ export class Timberline {
   }
 
   /**
-   * A log, by its name or from `defineLog`. No request is sent. A schema types and checks its JSON values.
-   * `client.log<Order>("orders")` only types them.
+   * Returns a handle to a log, given its name or a `defineLog` definition, without sending a request. A schema both types and validates the JSON values, whereas `client.log<Order>("orders")` only types them.
    * @example const orders = client.log("orders", { schema: z.object({ id: z.int() }) });
    */
   log<In = unknown, Out = In>(log: string | LogDefinition<In, Out>): Log<In, Out>;
@@ -83,7 +81,7 @@ export class Timberline {
   }
 
   /**
-   * Lists logs by name. It asks for them page by page, as the loop goes on.
+   * Lists logs sorted by name, fetching more pages as the loop needs them.
    * @example for await (const { name, tail } of client.logs({ prefix: "orders/" })) console.log(name, tail);
    */
   logs({ signal, ...options }: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
@@ -91,7 +89,7 @@ export class Timberline {
   }
 
   /**
-   * One page of logs. Pass the page's `cursor` to get the next page.
+   * Returns one page of logs. Pass its `cursor` to get the next page.
    * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
   logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
@@ -100,7 +98,7 @@ export class Timberline {
   }
 
   /**
-   * All handlers, also removed ones whose state is left. It needs a token for all logs, and wakes no shard.
+   * Lists all handlers, including removed ones that still have state. This needs a token for all logs, and does not wake any shard.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
   async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
@@ -109,10 +107,9 @@ export class Timberline {
   }
 
   /**
-   * Resolves once the handlers have handled all records so far, and all that they have emitted in turn.
-   * Paused handlers and dead letters don't count. Throws the problem `handler-failed`, with the handler's
-   * error, if a log is failing or stopped. It needs a token for all logs. Use it in tests: while appends keep
-   * coming, only `signal` may end the wait.
+   * Waits until the handlers have processed all records so far, including any that they emit. Paused handlers and dead letters are ignored. Throws `handler-failed`, with the handler's error, if a log is failing or stopped. This needs a token for all logs.
+   *
+   * It is meant for tests. While appends keep coming, it may wait until you abort `signal`.
    * @example
    * await client.log("orders").append({ json: { price: 30 } });
    * await client.handlersIdle();
@@ -126,7 +123,7 @@ export class Timberline {
   }
 
   /**
-   * A handler, by its name. No request is sent.
+   * Returns an object that inspects and controls a handler, without sending a request.
    * @example const invoicing = client.handler("invoicing");
    */
   handler(name: string): Handler {
@@ -134,7 +131,7 @@ export class Timberline {
   }
 
   /**
-   * The cluster's status, members, splits and tenants. No request is sent.
+   * Returns a handle to the cluster's status, members, splits and tenants, without sending a request.
    * @example const { leader } = await client.cluster().status();
    */
   cluster(): Cluster {
@@ -143,7 +140,7 @@ export class Timberline {
 
   #poolOf(name: string): ProducerPool {
     const pool = this.#pools.get(name) ?? new ProducerPool();
-    // The map keeps its logs in the order of their last use.
+    // Re-insert the pool, so that the map's first key is always the least recently used.
     this.#pools.delete(name);
     this.#pools.set(name, pool);
     const [oldest] = this.#pools.keys();
@@ -152,15 +149,10 @@ export class Timberline {
   }
 }
 
-/**
- * A token that expires within this time is replaced before it is used, ms. The request takes time, and clocks
- * differ.
- */
+/** A token is replaced this long before it expires, because requests take time and clocks differ. */
 const SPARE_MS = 10_000;
 
-/**
- * Caches the tokens of a function: it is called again only if its last token was refused, or expires soon.
- */
+/** Wraps a token function so that it is called again only if its last token was refused or expires soon. */
 function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   if (typeof source !== "function") return source;
   let last: Promise<string> | null = null;
@@ -174,7 +166,7 @@ function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   };
 }
 
-/** When a signed token expires, ms since the epoch. Any other token is good until it is refused. */
+/** When a signed token expires, in milliseconds since the epoch. Any other token is good until it is refused. */
 function expiryOf(token: string): number {
   try {
     const [, claims = ""] = token.split(".");

@@ -1,3 +1,7 @@
+// The bookkeeping that the retry loops share: the time limit of each attempt, the backoff between attempts, and the problem to report in the end.
+//
+// Invariant: once an attempt may have taken effect, the only problem that `Attempts` reports is `outcome-unknown`. Any other problem would tell the client that nothing happened.
+
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { Command } from "../core/log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -6,28 +10,18 @@ import { type AccountLimit, describeLimit } from "../protocol/transport/account-
 import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { Call, World } from "./world.ts";
 
-/**
- * The pause between attempts grows by this much with each one, ms. It must stay short for as long as an
- * election takes.
- */
+/** The backoff grows linearly by this step, so that it stays short for the length of an election. */
 const BACKOFF_STEP_MS = 20;
 const BACKOFF_MS_MAX = 250;
-/**
- * The shortest time limit of an attempt, ms. Otherwise an attempt gets half of the remaining time, in case
- * its node hangs.
- */
+/** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
 
-/** The problem if it is not known whether a request happened. */
 function outcomeUnknown(cause?: unknown): ProblemError {
   const detail = "The answer was lost: this may have happened, or may still happen.";
   return new ProblemError("outcome-unknown", detail, { cause });
 }
 
-/**
- * The problem for a shard whose members have all lost their storage. Its cause tells it from a shard that
- * only has no leader now.
- */
+/** The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a shard that is only without a leader for the moment. */
 export function shardLost(shard: string): ProblemError {
   const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
   return new ProblemError("no-leader", detail, { cause: new ProblemError("node-lost", detail) });
@@ -37,7 +31,7 @@ export function shardLost(shard: string): ProblemError {
 export const isShardLost = (error: unknown): boolean =>
   error instanceof ProblemError && error.cause instanceof ProblemError && error.cause.kind === "node-lost";
 
-/** If a limit of the account caused a problem, adds that limit to the problem. */
+/** Adds the Cloudflare account limit that caused a problem, if any, to its message and its JSON fields. */
 export function withLimit(problem: ProblemError, limit: AccountLimit | undefined): ProblemError {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
@@ -46,7 +40,7 @@ export function withLimit(problem: ProblemError, limit: AccountLimit | undefined
   return new ProblemError(kind, `${message} ${described.detail}`, { ...options, members });
 }
 
-/** The problem if a limit of the account kept a request from being served. */
+/** The problem for a request that a limit of the Cloudflare account has blocked. */
 export const limitReached = (limit: AccountLimit | undefined): ProblemError =>
   withLimit(new ProblemError("account-limit", "This can't be served now."), limit);
 
@@ -83,7 +77,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
   return new ProblemError(...problems[reason]);
 }
 
-/** The attempts of one call. */
+/** Tracks the attempts to get one request served by one shard. */
 export class Attempts {
   readonly #world: World;
   readonly #call: Call;
@@ -110,7 +104,11 @@ export class Attempts {
     return this.#mayHaveHappened;
   }
 
-  /** How long the next attempt may take, ms. Throws when the time is over. */
+  /**
+   * Returns the time limit of the next attempt, and throws if the deadline has passed.
+   *
+   * A request that may be repeated gets half of the remaining time, so that another node can be tried if this one hangs. `waitMs`, the time that a long poll may wait for records, is not halved.
+   */
   attemptMs(mayRepeat: boolean, waitMs = 0): number {
     const leftMs = this.leftMs();
     if (leftMs <= 0) throw this.problem();
@@ -126,19 +124,14 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /**
-   * Whether to check the shard's status. True only once, when as many attempts have failed as it has members,
-   * and one of them was empty.
-   */
+  /** Whether to check the shard's status now. Returns true at most once: when as many attempts have failed as the shard has members, and at least one of them reached a node with empty storage. */
   takeStatusCheck(members: number): boolean {
     if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasChecked) return false;
     this.#hasChecked = true;
     return true;
   }
 
-  /**
-   * Whether to set up the nodes instead of the next pause. True only once, when they belong to no shard yet.
-   */
+  /** Whether to bootstrap the shard instead of backing off. Returns true at most once: when the last attempt reached a node that belongs to no shard yet. */
   takeBootstrap(): boolean {
     if (this.#last !== "no-such-cluster" || this.#hasBootstrapped) return false;
     this.#hasBootstrapped = true;
@@ -146,19 +139,16 @@ export class Attempts {
     return true;
   }
 
-  /**
-   * Waits between two attempts. If the first attempt's answer named another node (`isNamed`), there is no
-   * wait.
-   */
-  async pause(isNamed: boolean): Promise<void> {
+  /** Backs off, with jitter. If the first attempt was redirected to another node, it is retried at once. */
+  async pause(isRedirected: boolean): Promise<void> {
     this.#attempts++;
-    if (isNamed && this.#attempts === 1) return;
+    if (isRedirected && this.#attempts === 1) return;
     const backoffMs =
       Math.min(BACKOFF_MS_MAX, BACKOFF_STEP_MS * this.#attempts) * (0.5 + this.#world.random() / 2);
     await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
   }
 
-  /** The problem that all attempts result in. `known` replaces the problem of the last failure. */
+  /** The problem that sums up all attempts. If given, `known` is used in place of the last failure. */
   problem(known?: ProblemError): ProblemError {
     if (this.#mayHaveHappened) return failureProblem("outcome-unknown", this.#cluster, this.#limit);
     if (this.#limit !== undefined) return limitReached(this.#limit);
@@ -172,14 +162,13 @@ export class Attempts {
 }
 
 /**
- * Whether a command that may have happened can be sent again. Two attempts must have the same effect as
- * one, although other commands may come in between. A second delete would delete a log that was created
- * since. A second append without a producer would append twice. A second write with a condition would be
- * refused because of the first write, so it could only end as `outcome-unknown`.
+ * Whether a command that may have taken effect can be sent again. Two attempts must have the same effect as one, even if other commands run between them. That rules out:
  *
- * Creating, trimming, closing, fencing, leasing and restoring can be repeated: the caller has no answer
- * yet, and still wants this state. If its client has given up and something newer has happened, the leader
- * refuses the command (`isOvertaken`).
+ * - A delete. Somebody may have created the log again, and the second attempt would delete the new log.
+ * - An append without a producer, which would be stored twice.
+ * - A compare-and-set. The first attempt changes the value, so the second is refused, and the result would still be `outcome-unknown`.
+ *
+ * Creating, trimming, closing, fencing, leasing and restoring can be repeated, because the caller is still waiting and still wants that state. If the client has given up and something newer has happened to the log, the leader refuses the command (`isOvertaken`).
  */
 export function canRepeat(command: Command): boolean {
   switch (command.kind) {
@@ -203,7 +192,7 @@ export function canRepeat(command: Command): boolean {
   }
 }
 
-/** Whether another request would fail too: the node or its storage is full, or a limit is reached. */
+/** Whether a retry is pointless, because the node is overloaded, full, or at a limit. */
 export function isFinal({ reason, limit }: Failure): boolean {
   return limit !== undefined || finalReasons.has(reason);
 }

@@ -1,3 +1,13 @@
+// Turns empty Durable Objects into the members of a new shard.
+//
+// A node that has lost its storage looks just like a new one. If it were set up again, it would have forgotten its vote, and could vote twice in one term. So a bootstrap has three steps:
+//
+// 1. Prepare every node, which gives it its identity. A prepared node does not vote yet.
+// 2. Write the bootstrap record, in a separate object.
+// 3. Start every node.
+//
+// Once the record exists or any node has started, an empty member must have lost its storage, and it is never prepared again.
+
 import { clusterNameOf } from "../core/log/slot.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../core/raft/configuration.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -18,11 +28,12 @@ import {
 import type { Nodes } from "./world.ts";
 
 /**
- * Makes the nodes of a shard members, then lets them take part. No node takes part before all are prepared.
- * Node 1 is prepared first, so if two callers name different regions, one fails. It also fixes the number of
- * shards, so the other shards come after the first. Idempotent: after a failure a repeated call continues
- * where the failed one stopped. Throws the problems `node-lost` and `cluster-incomplete`. `onNew` is called
- * if a first shard has neither nodes nor a record.
+ * Bootstraps a shard. For a cluster's first shard, this also bootstraps the other initial shards. It is idempotent: after a failure, the next call continues where the last one stopped.
+ *
+ * Node 1 is prepared before the others, so if two callers race with different regions, one of them fails there. Node 1 of the first shard also fixes the number of shards, which is why the other shards come later.
+ *
+ * @param onNew called if the first shard turns out to have neither nodes nor a bootstrap record
+ * @throws the problems `node-lost` and `cluster-incomplete`
  */
 export async function bootstrap(
   nodes: Nodes,
@@ -35,18 +46,15 @@ export async function bootstrap(
 }
 
 async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
-  // A shard that was split off is initialized only by its split. Empty nodes under its name would serve its
-  // slots without its logs.
+  // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its slots without having their logs.
   if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
   const shards = await setUp(nodes, shard, timeoutMs, onNew);
-  // A later shard is set up alone if an earlier bootstrap did not come to it.
+  // We are called for another shard than the first only if an earlier bootstrap did not get that far.
   const others = clusterNameOf(shard.name) === shard.name ? shardsOf(shard, shards).slice(1) : [];
   await Promise.all(others.map((other) => setUp(nodes, other, timeoutMs)));
 }
 
-/**
- * The result of `work`, or the problem `cluster-incomplete` if a node can't be reached or the time is over.
- */
+/** Awaits `work`. Throws the problem `cluster-incomplete` if it times out or can't reach a node. */
 export async function reachingAll<T>(timeoutMs: number, work: Promise<T>, incomplete: string): Promise<T> {
   const late = (): TransportError => new TransportError("the nodes took too long");
   try {
@@ -66,20 +74,20 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   const [error] = present.flatMap(({ id }) => seen.errors.get(id) ?? []);
   if (error !== undefined) throw error;
   const isOther = seen.statuses.some(({ identity }) => String(identity.regions) !== String(shard.regions));
-  if (isOther) throw begunOtherwise(shard);
+  if (isOther) throw settingsChanged(shard);
   const empty = present.filter(({ id }) => seen.found.get(id) === "absent");
   const hasStarted = seen.statuses.some(({ phase }) => phase === "started");
   if (empty.length > 0 && (hasStarted || (await nodes.bootstrapRecord(recordAddressOf(shard), null)))) {
-    // The others may still wait for their start, and they can serve without the lost ones.
+    // The surviving nodes may not have been started yet, and they can serve without the lost ones.
     await Promise.all(
       present.filter(({ id }) => phaseOf(seen, id) === "prepared").map((member) => nodes.start(member)),
     );
     await assertNoneLost(nodes, shard, empty);
   } else if (empty.length === present.length && clusterNameOf(shard.name) === shard.name) onNew?.();
-  // If the members have changed, the bootstrap is over. The first members may no longer exist.
+  // A membership change proves that the bootstrap finished. The original members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;
-  // A node that is not empty may have voted. If it lost its storage now, another call would set it up again.
+  // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its storage, our call would bring it back without its vote.
   const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
@@ -88,7 +96,7 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   return shards;
 }
 
-/** How many shards the cluster has, as its nodes say. Null: none has an identity. */
+/** The cluster's initial number of shards according to its nodes, or null if no node has an identity. */
 const shardsSeen = ({ statuses: [status] }: ShardStatus): number | null =>
   status === undefined ? null : (status.identity.shards ?? 1);
 
@@ -97,11 +105,7 @@ function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
   return typeof answer === "object" ? answer.phase : null;
 }
 
-/**
- * Throws the problem `node-lost` for members that were `empty`, although all nodes of their shard have been
- * prepared. Such a node has lost its votes. It is asked again, because another caller may have set it up
- * meanwhile.
- */
+/** Throws the problem `node-lost` if members are still empty although the whole shard has been prepared. They are asked a second time because of a race: we find a node empty, another caller completes the bootstrap, and then we see its record. That node is not lost. */
 async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly NodeAddress[]): Promise<void> {
   const again = await Promise.all(empty.map((member) => nodes.status(member)));
   const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
@@ -113,7 +117,7 @@ async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly Nod
 async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise<void> {
   const identity = bootstrapIdentity(shard.name, member.id, shard.regions);
   if (await nodes.prepare(member, { ...identity, ...inIdentity(shard.shards) })) return;
-  throw begunOtherwise(shard);
+  throw settingsChanged(shard);
 }
 
 /** Starts a prepared node. Throws the problem `node-lost`. */
@@ -123,15 +127,15 @@ export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<
   throw new ProblemError("node-lost", detail, { members: { nodes: [member.id] } });
 }
 
-/** How long a lost node may take to show that it has nothing, ms. */
+/** How long to wait for a former member, or for the bootstrap record, when leaving tombstones. */
 const LOST_NODE_MS = 1_000;
 
 /**
- * Leaves node tombstones: former nodes that point to the present members. A new Worker knows only the first
- * nodes of a shard, and asks them. If all of them had lost their storage, it would have to `search`. So first
- * nodes that were removed and have lost their storage are set up again. A tombstone takes no part in
- * consensus (`isTombstone`), so it is safe in a shard that was split off too. The bootstrap record gets the
- * numbers of all nodes, with those that are being `added`.
+ * Keeps a shard easy to find after a membership change.
+ *
+ * A new isolate knows only the shard's original nodes. If all of them had been removed and had lost their storage, it would need a slow `search`. So each such node is set up again as a tombstone, which points to the current members. A tombstone takes no part in consensus (`isTombstone`), so this is also safe in a shard that was split off.
+ *
+ * The bootstrap record is updated with the highest node id, including the nodes that are being `added`.
  */
 export async function leaveTombstones(
   nodes: Nodes,
@@ -148,7 +152,7 @@ export async function leaveTombstones(
     await nodes.start(node);
   };
   const lastId = Math.max(indexed.configuration.nextId - 1, ...added.map(({ id }) => id));
-  // A change must not wait for a lost region. The next change of members tries all of this again.
+  // Failures are ignored, because a lost region must not block the change. The next change tries again.
   await Promise.allSettled([
     ...former.map(leave),
     tryBootstrapRecord(nodes, shard, { shards, lastId }, LOST_NODE_MS),
@@ -156,5 +160,5 @@ export async function leaveTombstones(
 }
 
 /** The problem if the variables have changed since the bootstrap began. */
-const begunOtherwise = ({ name }: Shard): ProblemError =>
+const settingsChanged = ({ name }: Shard): ProblemError =>
   new ProblemError("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);

@@ -1,3 +1,5 @@
+// The entry to routing for the Worker's HTTP handlers. `ask` runs a query and `execute` runs a command, in whichever shard and at whichever node can serve it. This file also renews the time to live of logs that are being read.
+
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core/log/outcome.ts";
 import type { Settings } from "../core/log/settings.ts";
 import type { Command } from "../core/log/types.ts";
@@ -28,16 +30,16 @@ export interface RequestContext {
   readonly shard: Shard;
 }
 
-/** How long the check of a changed jurisdiction may take, ms. */
+/** The time limit for checking a changed jurisdiction. */
 const CHECK_MS = 5_000;
 
-/** The variable `TIMBERLINE_JURISDICTION`, as each isolate has used it so far. */
+/** The value of `TIMBERLINE_JURISDICTION` that each isolate last used. */
 const jurisdictions = new WeakMap<Api, string>();
 
 /**
- * The first shard, for a call. An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It then knows
- * other shards, and would go to their objects at once. So it asks the first nodes, which notice a wrong
- * jurisdiction. Throws the problem `misconfigured`.
+ * Returns the cluster's first shard. Throws the problem `misconfigured`.
+ *
+ * An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It already knows the other shards, so it would go straight to their names in the new jurisdiction, where the objects are empty. Only the first shard's original nodes detect a wrong jurisdiction, so they are asked whenever the variable changes.
  */
 export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
   const shard = firstShard(env);
@@ -50,14 +52,11 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
   return shard;
 }
 
-/** The time until a call's deadline, ms. */
+/** The time that remains until a call's deadline. */
 export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
   call.deadline - api.world.now();
 
-/**
- * What all requests of one isolate share. It is kept by the names of shards, so a new `TIMBERLINE_CLUSTER`
- * inherits none of it.
- */
+/** The routing state that all requests of one isolate share. It is keyed by shard name, so nothing carries over when `TIMBERLINE_CLUSTER` changes. */
 export interface Api {
   readonly world: World;
   readonly router: Router;
@@ -80,13 +79,13 @@ export interface Consistency {
 
 export type Freshness = Omit<Consistency, "timeout_ms">;
 
-/** The consistency that sees every write that was acknowledged before. */
+/** A read with this consistency sees every write that was acknowledged before the read began. */
 export const newest = { consistency: "linearizable", min_index: 0 } as const;
 
-/** The consistency of any node that has committed this index. Such a node need not ask the leader. */
+/** Lets any node that has committed `index` serve a read without asking the leader. */
 export const notOlderThan = (index: number): Freshness => ({ consistency: "local", min_index: index });
 
-/** Asks about one log, without a wait. Throws the problems of `Router.query`. */
+/** Runs a query about one log, without waiting for records. Throws the problems of `Router.query`. */
 export function ask<Q extends LogQuery>(
   { api, call, shard }: RequestContext,
   query: Q,
@@ -96,10 +95,7 @@ export function ask<Q extends LogQuery>(
   return api.shards.query(call, shard, query.name, () => request);
 }
 
-/**
- * Asks the context's shard about all its logs. The other shards of the cluster need `inEachShard`. Throws as
- * `ask`.
- */
+/** Runs a query about all logs of the context's shard. Use `inEachShard` to cover the whole cluster. Throws the problems of `Router.query`. */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
   { api, call, shard }: RequestContext,
   query: Q,
@@ -120,9 +116,9 @@ export const requestOf = <Q extends Query>(
 });
 
 /**
- * Does some work in each shard of a cluster, all at once. The results are in the order of the shards. `work`
- * must ask a node of its shard, whose answer names the shards that have split off. Then the work is done in
- * those too. So no split can hide a log, but the results of two shards may have the same log.
+ * Runs `work` in every shard concurrently, and returns the results in slot order.
+ *
+ * `work` must call a node of its shard. That node's answer reveals any shards that have split off, and `work` then runs in those too. So a concurrent split can't hide a log, but the log may appear in the results of both shards.
  */
 export function inEachShard<T>(
   ctx: RequestContext,
@@ -136,7 +132,7 @@ export function inEachShard<T>(
   );
 }
 
-/** As `inEachShard`, for any keys of shards. `known` gives those that are known so far. */
+/** Runs `work` once for each key of `known()`, a list that may grow while the work runs. */
 async function inEach<Key, T>(
   known: () => readonly Key[],
   work: (shard: Key) => Promise<T>,
@@ -150,10 +146,7 @@ async function inEach<Key, T>(
   }
 }
 
-/**
- * The result of a query, if its log exists. Throws the problems `log-not-found` and `log-gone`, and in a node
- * `moved`.
- */
+/** Unwraps the result of a query. Throws the problem `log-not-found` or `log-gone` if there is no such log. Inside a node, where nothing follows redirects, it can also throw `moved`. */
 export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog | Moved>, log: string): R {
   if (!isNoLog(result)) return result;
   throw refusalProblem(
@@ -166,9 +159,7 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
   return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
-/**
- * Sends a command to the leader of its log. Throws the problems of `Router.command`, and those of refusals.
- */
+/** Sends a command to its log's leader. Throws a refusal as a problem, and whatever `Router.command` throws. */
 export async function execute<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,
@@ -181,9 +172,10 @@ export async function execute<C extends Command>(
 }
 
 /**
- * Asks the leader whether a log has expired, if it can expire. Replicas do not know the leader's time, so
- * this happens at any consistency. `touch`: the log is being read, so its time to live begins again. Throws
- * the problems `log-not-found` and `log-gone`, and those of `Router.command`.
+ * If a log can expire, asks the leader whether it has. Only the leader's clock decides that, so even a local read has to ask.
+ *
+ * @param touch whether the log is being read, which restarts its time to live
+ * @throws the problems `log-not-found` and `log-gone`, and those of `Router.command`
  */
 export async function renew(
   ctx: RequestContext,
@@ -195,10 +187,7 @@ export async function renew(
   await execute(ctx, { kind: "renew", name, touch });
 }
 
-/**
- * Limits a reader's `waitMs` to half of the log's time to live. So a reader that asks again at once keeps the
- * log alive.
- */
+/** Caps a long poll at half the log's time to live, so that a reader who keeps polling keeps it alive. */
 export function waitWithin({ ttlS }: Settings, waitMs: number): number {
   return ttlS === null ? waitMs : Math.min(waitMs, ttlS * 500);
 }
@@ -209,17 +198,15 @@ export function waitWithin({ ttlS }: Settings, waitMs: number): number {
  */
 export const RENEWALS_MAX = 8;
 
-/**
- * How long a request that would last `ms` may follow a log, ms. It ends soon after its last renewal, so that
- * its reader has most of the time to live to ask again.
- */
+/** Caps the duration of a live read, in milliseconds, so that it needs at most `RENEWALS_MAX` renewals. The read ends soon after its last renewal, which leaves the reader most of the time to live to reconnect. */
 export const lastsWithin = (settings: Settings, ms: number): number =>
   Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * waitWithin(settings, ms)));
 
 /**
- * Describes a log that has not expired, as of a committed index. `touch`: this counts as a read. Throws the
- * problems `log-not-found` and `log-gone`, those of a query, and for a log that can expire those of a
- * command.
+ * Returns the description of a log, and the committed index that it reflects.
+ *
+ * @param touch whether this counts as a read, which restarts the log's time to live
+ * @throws the problems of `ask`, `found` and `renew`
  */
 export async function fetchDescription(
   ctx: RequestContext,

@@ -1,21 +1,20 @@
+// Detects nodes that hang (decision 33).
+//
+// A call to a region that hangs gives no error, so waiting for one would use up the request's deadline. Instead, a call that takes unusually long is reported as slow, and the caller hedges: it asks another node too. The slow node is then "silent" until it answers again, and later requests try it last.
+//
+// Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
+
 import type { NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/transport/time.ts";
 import type { Shard } from "./shard.ts";
 
-/**
- * How long a node may be silent before another one is asked too, ms: 400 by default, two round trips between
- * continents (decision 33). Where all nodes share one thread, a slow node only shows that all of them are
- * busy.
- */
+/** The hedge delay: how long to wait for a node before asking another one too. The default is 400 ms, which is two round trips between continents. A local cluster waits much longer, because its nodes share one thread: if one is slow, all of them are busy. */
 export const hedgeMsOf = (env: Env): number =>
   isDistant(env) ? Number(env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS) / 5 : 3_000;
 
-/**
- * The time between two pings on a socket from the Worker to a node, ms: a second by default. Each waiting
- * reader has such a socket.
- */
+/** The interval between pings on the socket that the Worker holds to a node for each waiting reader. The default is one second. */
 export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
 
 /**
@@ -45,7 +44,7 @@ export class HedgedCalls<T> {
     sent.then(end, end);
   }
 
-  /** Whether `next` has something to give at once. */
+  /** Whether `next` would return without waiting. */
   get hasResult(): boolean {
     return this.#events.length > 0;
   }
@@ -67,22 +66,17 @@ export class HedgedCalls<T> {
   }
 }
 
-/** The time between two probes of a silent node or region, ms. */
+/** The interval between probes of a silent node or region. */
 const PROBE_EVERY_MS = 1_000;
-/**
- * How long all members of a shard must be silent or without a leader before one request looks for others, ms.
- * An election or a deployment is over by then.
- */
+/** How long all known members must be silent or leaderless before a request looks for other members. An election or a deployment would have finished by then. */
 const STATUS_CHECK_MS = 5_000;
 
-/** What shows that a node is at work. Times are in ms. */
+/** The evidence that a node is alive. All times are in milliseconds. */
 interface Liveness {
-  /**
-   * When it last served a request that needs a leader, and a moving average of how long such requests took.
-   */
+  /** When the node last served a request that needs a leader. `usualMs` is their average latency. */
   servedAt: number;
   usualMs: number;
-  /** When it last got a probe because a call was slow, and when it last answered one. */
+  /** When a slow call last caused a probe of the node. `confirmedAt` is when one last succeeded. */
   probedAt: number;
   confirmedAt: number;
 }
@@ -90,26 +84,19 @@ interface Liveness {
 /** A call whose node is watched. */
 interface WatchedCall {
   readonly hedgeMs: number;
-  /** How long the call may wait for records, ms. */
+  /** How long the call may legitimately wait for records. This time does not count as slowness. */
   readonly waitMs: number;
   readonly now: () => number;
   readonly onSlow: () => void;
-  /**
-   * Sends the node a question that it answers at once. True: it did, and knows a leader. Absent: no quota
-   * delays the call.
-   */
+  /** Asks the node a question that no rate limit delays, and resolves to true if it answers and knows a leader. It is omitted if no rate limit can delay the watched call either. */
   readonly probe?: (() => Promise<boolean>) | undefined;
 }
 
-/**
- * Nodes that did not answer when last asked, and their regions, so that each shard need not find out again.
- * Other nodes are asked first. Only a probe finds out whether a silent node is back: no client waits for
- * that.
- */
+/** Tracks the nodes that did not answer their last call. Their regions are tracked too, so that each shard need not discover the same outage. Requests prefer other nodes, and background probes find out when a silent node is back, so no client waits for that. */
 export class SilentNodes {
   /** When the next probe is due, by the name of a node or a region. */
   readonly #probeAt = new Map<string, number>();
-  /** Nodes that knew no leader when last asked. One that has missed its removal never finds one. */
+  /** Nodes that knew no leader when last asked. A node that missed its own removal stays that way. */
   readonly #leaderless = new Set<string>();
   /** When the next status check is due, for each shard whose members are all silent or know no leader. */
   readonly #statusCheckAt = new Map<string, number>();
@@ -125,7 +112,7 @@ export class SilentNodes {
     for (const key of [nameOf(node), node.region]) this.#probeAt.set(key, now + PROBE_EVERY_MS);
   }
 
-  /** `isLeaderless` is null if the answer does not show that. */
+  /** Records any answer from a node. `isLeaderless` is null if the answer does not reveal it. */
   answered(node: NodeAddress, isLeaderless: boolean | null): void {
     const name = nameOf(node);
     this.#probeAt.delete(name);
@@ -136,10 +123,7 @@ export class SilentNodes {
     else this.#leaderless.delete(name);
   }
 
-  /**
-   * A node has served a request that needs a leader, so its shard has one. `tookMs` counts only up to
-   * `hedgeMs`, so that one outage delays no later hedge.
-   */
+  /** Records that a node has served a request that needs a leader, which proves that its shard has one. `tookMs` is capped at `hedgeMs`, or else one outage would inflate the average and delay later hedges. */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
     const liveness = this.#livenessOf(node);
@@ -148,14 +132,14 @@ export class SilentNodes {
   }
 
   /**
-   * When a call counts as slow: after twice the node's usual time, and not while the node serves other
-   * requests or answers probes. So a node that is only busy, or lets a tenant wait for its quota, gets one
-   * probe at a time instead of a hedge for each request.
+   * Watches a call, and reports it as slow after the hedge delay or twice the node's usual latency, whichever is longer. The returned `notify` checks the call, and returns the milliseconds until the next check.
+   *
+   * A call is not slow while its node serves other requests or answers probes. Suppose that a node is only busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets one probe at a time instead.
    */
   watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
     const patienceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
-    // A clock may have gone back, and timers round.
+    // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     const notify = (): number => {
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
@@ -163,8 +147,8 @@ export class SilentNodes {
       if (quietInMs > 0) return quietInMs;
       if (probe !== undefined && leftAfter(liveness.probedAt, patienceMs) <= 0) {
         liveness.probedAt = now();
-        void probe().then((isThere) => {
-          if (isThere) liveness.confirmedAt = now();
+        void probe().then((isAlive) => {
+          if (isAlive) liveness.confirmedAt = now();
         });
       }
       const silentInMs = leftAfter(confirmedAt, 2 * patienceMs);
@@ -185,7 +169,7 @@ export class SilentNodes {
     return liveness;
   }
 
-  /** Whether the last call to a node has failed, and was not only slow. */
+  /** Whether the last call to a node failed, as opposed to being slow. */
   hasFailed(node: NodeAddress): boolean {
     return this.#failed.has(nameOf(node));
   }
@@ -199,9 +183,7 @@ export class SilentNodes {
     return this.#probeAt.size > 0 && (this.has(node) || this.#probeAt.has(node.region));
   }
 
-  /**
-   * The members that did not seem to lead when last asked. A node that follows one of them should ping it.
-   */
+  /** The members that are suspect or know no leader. Requests carry this list, so that a node whose leader is on it pings that leader, and starts an election if the ping fails. */
   suspectsIn({ members }: Shard): readonly NodeId[] {
     if (this.#probeAt.size + this.#leaderless.size === 0) return [];
     return members
@@ -209,10 +191,7 @@ export class SilentNodes {
       .map(({ id }) => id);
   }
 
-  /**
-   * Whether to probe a node now. True once in `PROBE_EVERY_MS` for a silent region, or for a silent node in a
-   * region that answers.
-   */
+  /** Whether to probe a node now. Returns true once per `PROBE_EVERY_MS` for a whole silent region, or for a silent node whose region answers. */
   takeProbe(node: NodeAddress, now: number): boolean {
     if (!this.isSuspect(node)) return false;
     const key = this.#probeAt.has(node.region) ? node.region : nameOf(node);
@@ -221,10 +200,7 @@ export class SilentNodes {
     return true;
   }
 
-  /**
-   * Whether to check a shard's status. True once in `STATUS_CHECK_MS`, while all its members are silent or
-   * know no leader.
-   */
+  /** Whether to check a shard's status now. Returns true once per `STATUS_CHECK_MS` for as long as all its members are silent or leaderless. The first call in such a period only starts the clock. */
   takeStatusCheck({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#statusCheckAt.delete(name);
@@ -236,7 +212,7 @@ export class SilentNodes {
     return at !== undefined;
   }
 
-  /** The same nodes, but those in silent regions come later, and the silent ones last. */
+  /** Sorts nodes stably: healthy ones first, then those in a silent region, then silent ones. */
   last(nodes: readonly NodeAddress[]): readonly NodeAddress[] {
     if (this.#probeAt.size === 0) return nodes;
     const rank = (node: NodeAddress): number => Number(this.isSuspect(node)) + Number(this.has(node));

@@ -1,3 +1,5 @@
+// The production implementation of `World`: real Durable Objects, the real clock and real timers.
+
 import type { Outcome } from "../core/log/outcome.ts";
 import type { AppendCommand } from "../core/log/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -20,10 +22,7 @@ import { checkSetup } from "./setup.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
-/**
- * Nodes that are Durable Objects of this account. `status` and `prepare` also throw the problem
- * `misconfigured`, so that no bootstrap makes the cluster a second time in another jurisdiction.
- */
+/** Reaches the nodes through their Durable Object binding. `status` and `prepare` also throw the problem `misconfigured`, which stops a bootstrap from creating the cluster again in another jurisdiction. */
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
@@ -66,10 +65,7 @@ export const isolate: World = {
     }),
 };
 
-/**
- * Lets the object with this id append to any log of its cluster. Each append must have a producer, because
- * it may be sent twice. The object stays in its own jurisdiction, whatever the variable says.
- */
+/** Returns a function with which a Durable Object can append to any log of its cluster. Each append needs a producer, because it may be sent twice. The calls stay in the object's own jurisdiction, whatever `TIMBERLINE_JURISDICTION` says now. */
 export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
   const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
   const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
@@ -81,9 +77,7 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
   };
 }
 
-/**
- * Two leaders may append to each other's logs in turn. Each new link would make that chain of calls deeper.
- */
+/** Calls nodes over links (stubs) that are kept until they fail. A new stub is one call deeper than the object's latest event, and Cloudflare refuses the 16th call in a chain. Two leaders that append to each other's logs in turn would soon reach that depth if each call used a new stub. */
 function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
   return async (address, request, { mayForward, slow, timeoutMs, knownIndex }) => {
@@ -91,14 +85,14 @@ function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
     const link = links.get(name) ?? linkTo(namespace, address);
     const timed = { ...link, ...(slow && { after: reportingSlow(slow) }) };
     links.set(name, link);
-    let isSound = false;
+    let isReusable = false;
     try {
       const reply = await askNode(timed, request, { timeoutMs, knownIndex, forwarded: !mayForward });
-      // A refusal by the platform comes as a failure, and breaks the link too.
-      isSound = !isFailure(reply.answer);
+      // When the platform refuses a call, the stub breaks too, but we see a failure instead of an exception.
+      isReusable = !isFailure(reply.answer);
       return reply;
     } finally {
-      if (!isSound) links.delete(name);
+      if (!isReusable) links.delete(name);
     }
   };
 }

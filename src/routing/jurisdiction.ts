@@ -1,3 +1,7 @@
+// Keeps a cluster in the jurisdiction in which it was created (decision 28).
+//
+// The same name leads to a different Durable Object in each jurisdiction. If somebody changed `TIMBERLINE_JURISDICTION`, the Worker would find empty nodes and bootstrap a second cluster, and all logs would seem to be gone. So the bootstrap pins the jurisdiction: it stores the name in objects outside any jurisdiction, which the Worker can find whatever the variable says.
+
 import { firstSlotOf } from "../core/log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -11,10 +15,10 @@ type Vars = Pick<Env, "TIMBERLINE_JURISDICTION" | "TIMBERLINE_LOCAL">;
 /** The bindings that lead to the nodes. */
 export type NodesEnv = Vars & Pick<Env, "TIMBERLINE_NODES">;
 
-/** The nodes, in the jurisdiction. Throws the problem `misconfigured`. */
+/** The nodes' namespace in the configured jurisdiction. Throws the problem `misconfigured`. */
 export const nodesOf = (env: NodesEnv): DurableObjectNamespace => inJurisdiction(env, env.TIMBERLINE_NODES);
 
-/** As `nodesOf`, for any objects. */
+/** Restricts a namespace to the configured jurisdiction. Throws the problem `misconfigured`. */
 export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): DurableObjectNamespace {
   const jurisdiction = jurisdictionOf(env);
   try {
@@ -27,32 +31,22 @@ export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): Dura
   }
 }
 
-/**
- * The nodes of the first shard outside of all jurisdictions that keep the pin. Each has it, in case another
- * loses its storage.
- */
+/** The pin is stored under the names of these nodes of the first shard, outside any jurisdiction. There are three copies in case one object loses its storage. */
 const pinHolders = [1, 2, 3];
 
-/**
- * Checks why a node is empty. In another jurisdiction the same name leads to another object, so a Worker with
- * a wrong variable would take the cluster for a new one: see decision 28. Throws the problem `misconfigured`
- * then, and `TransportError`.
- */
+/** Throws the problem `misconfigured` if a node is only empty because the cluster is in another jurisdiction. Throws `TransportError` if the pin can't be read. */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
-  if (firstSlotOf(empty.shard) === 0 && pinHolders.includes(empty.id)) await ask(env, empty, false);
+  if (firstSlotOf(empty.shard) === 0 && pinHolders.includes(empty.id)) await checkPin(env, empty, false);
 }
 
-/**
- * Fixes the jurisdiction, if this node is the first of its cluster. Without a jurisdiction, the node's own
- * identity does that. Throws as `assertSameJurisdiction`.
- */
+/** Pins the jurisdiction if `node` is the first node of its cluster. A cluster without a jurisdiction needs no pin, because the pin holders are its own nodes. Throws the same errors as `assertSameJurisdiction`. */
 export async function pinJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
   if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
-  // The bootstrap record of a cluster without a jurisdiction shows that it exists, even if its first nodes
-  // are empty.
-  await ask(env, { ...node, id: 0 }, false);
-  // All are asked before one is pinned: an empty object may be a lost member of a cluster that runs.
-  for (const pins of [false, true]) for (const id of pinHolders) await ask(env, { ...node, id }, pins);
+  // A cluster may already exist without a jurisdiction. Its bootstrap record (id 0) shows that, even if its original nodes have lost their storage.
+  await checkPin(env, { ...node, id: 0 }, false);
+  // Check every holder before writing to any, since an empty one may be a lost member of a live cluster.
+  for (const id of pinHolders) await checkPin(env, { ...node, id }, false);
+for (const id of pinHolders) await checkPin(env, { ...node, id }, true);
 }
 
 /** Erases the pins of a purged cluster. Throws `TransportError`. */
@@ -63,20 +57,16 @@ export async function eraseJurisdictionRecords(env: NodesEnv, cluster: string): 
     );
 }
 
-/** The jurisdiction that the objects really are in; empty: none. */
+/** The jurisdiction that the objects are really in, or the empty string if there is none. */
 const inForce = (env: NodesEnv): string =>
   nodesOf(env) === env.TIMBERLINE_NODES ? "" : (env.TIMBERLINE_JURISDICTION ?? "");
 
-async function ask(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<void> {
+/** Throws if `holder` knows of another jurisdiction. With `pins`, an empty holder stores ours. */
+async function checkPin(env: NodesEnv, holder: NodeAddress, pins: boolean): Promise<void> {
   const own = inForce(env);
   const found = await jurisdictionAt(env.TIMBERLINE_NODES, holder, pins ? own : null);
   if (found === null || found === own) return;
-  const detail =
-    found === ""
-      ? `The cluster ${holder.shard} was made without a jurisdiction. Remove TIMBERLINE_JURISDICTION = "${own}"`
-      : `The cluster ${holder.shard} was made in the jurisdiction ${found}. Set TIMBERLINE_JURISDICTION = "${found}" again`;
-  throw new ProblemError(
-    "misconfigured",
-    `${detail}, and it serves as before. To move it, restore a backup in a new Worker.`,
-  );
+const origin = found === "" ? "without a jurisdiction" : `in the jurisdiction ${found}`;
+const fix = found === "" ? `Remove TIMBERLINE_JURISDICTION = "${own}"` : `Set TIMBERLINE_JURISDICTION = "${found}" again`;
+throw new ProblemError("misconfigured", `The cluster ${holder.shard} was created ${origin}. ${fix} to keep using it. ` + "To move it, restore a backup in a new Worker.");
 }

@@ -15,27 +15,18 @@ export interface Target {
 interface Hint {
   /** The last known leader. */
   readonly leader: number | null;
-  /**
-   * Whether a command was lost, maybe with the leader. The other nodes may still think that the lost node
-   * leads. They find out only when they forward a command to it.
-   */
+  /** Whether a command got no answer, so the leader may be down. The followers may not have noticed, and would keep redirecting us to it. So the next command lets them forward it, which is how they find out. */
   readonly isDoubtful: boolean;
-  /** The leader's window (see `RecentRequests`), and when it was heard, ms. */
+  /** The leader's deduplication window (see `RecentRequests`), and when we learned it. */
   readonly window?: { readonly id: string; readonly at: number } | undefined;
 }
 
-/**
- * How long a window is used, ms. An idle leader loses its memory after ten seconds, and a window that it
- * lacks costs a round trip.
- */
+/** How long a deduplication window is used. An idle leader loses its memory after ten seconds, and naming a window that it no longer has costs a round trip. */
 const WINDOW_MS = 5_000;
 
 const noHint: Hint = { leader: null, isDoubtful: false };
 
-/**
- * The leaders of shards, as this isolate last heard. Only a hint. A node that answers a direct request must
- * be the leader; a node that may forward requests can also be a follower.
- */
+/** Remembers the last known leader of each shard. This is only a hint: a node that no longer leads refuses the command, and names the leader if it knows one. */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
   readonly #silent: SilentNodes;
@@ -49,7 +40,7 @@ export class LeaderHints {
     return shard.members.find((member) => member.id === leader) ?? null;
   }
 
-  /** Where a command goes first. `order` gives the members, the preferred one first. */
+  /** Chooses the first target of a command. `order` lists the members by preference. */
   first(shard: Shard, order: () => readonly NodeAddress[]): Target {
     const leader = this.leader(shard);
     if (leader !== null) return { node: leader, mayForward: false };
@@ -58,13 +49,13 @@ export class LeaderHints {
     return { node, mayForward: this.#of(shard).isDoubtful };
   }
 
-  /** The window of the last known leader, if it probably still has it. */
+  /** The id of the leader's deduplication window, or null if we know none that is recent enough. */
   window(shard: Shard, now: number): string | null {
     const { window } = this.#of(shard);
     return window !== undefined && now - window.at < WINDOW_MS ? window.id : null;
   }
 
-  /** `target` has executed a command. */
+  /** Records that a target has served a command. That proves it to be the leader only if it was not allowed to forward the command. */
   answered(shard: Shard, { node, mayForward }: Target, heard: Answer["window"], now: number): void {
     const before = this.#of(shard);
     const leader = heard?.leader ?? (mayForward ? null : node.id);
@@ -76,12 +67,12 @@ export class LeaderHints {
     });
   }
 
-  /** A node has said who leads. */
+  /** Records the leader that a node has named. */
   named(shard: Shard, leader: number | null): void {
     this.#hints.set(shard.name, { leader, isDoubtful: this.#of(shard).isDoubtful });
   }
 
-  /** `target` did not execute a command. Returns where the command may go next. */
+  /** Records a failure and returns the next target. That is the leader named in the failure, unless a command was lost and that leader is silent. Otherwise it is the next node in `order`, which may forward. */
   failed(shard: Shard, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
     const isLost = failure.reason === "outcome-unknown";
     const isDoubtful = isLost || this.#of(shard).isDoubtful;

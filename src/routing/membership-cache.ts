@@ -6,19 +6,16 @@ import type { Status } from "../protocol/transport/status.ts";
 import { type Shard, shardsOf, splitOff } from "./shard.ts";
 
 /**
- * The members of shards, as this isolate last heard from their nodes. Each node, even a removed one, tells
- * the members that it knows to a caller that knows only older members. So a caller that knows any node that
- * ever was a member finds the present members, step by step.
+ * Caches which shards a cluster has, and the members of each.
+ *
+ * Every request says which configuration its caller knows, and a node that knows a newer one includes it in the reply. Removed nodes do that too. So a caller can start at any former member, and find the current members step by step.
  */
 export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
   /** The shards of a cluster in the order of their slots, by the name of any of them. */
   readonly #shards = new Map<string, readonly Shard[]>();
 
-  /**
-   * The known shards of a cluster, in the order of their slots. Any of them may have split since: its next
-   * answer then says so. Null: no node has answered yet. The list stays the same object until it changes.
-   */
+  /** The known shards of a cluster in slot order, or null if no node has answered yet. A shard may have split since, which its next answer will reveal. The array is replaced only when it changes, so callers can detect a change with `===`. */
   shards(shard: Shard): readonly Shard[] | null {
     return this.#shards.get(shard.name) ?? null;
   }
@@ -28,12 +25,12 @@ export class MembershipCache {
     return (this.shards(shard)?.length ?? 1) > 1;
   }
 
-  /** The same shard, with the true number of the bootstrap's shards, once one of its nodes has answered. */
+  /** Corrects the configured number of initial shards to the real one, once a node has reported it. */
   exact(shard: Shard): Shard {
     return { ...shard, shards: this.shards(shard)?.[0]?.shards ?? shard.shards };
   }
 
-  /** A node reported how many shards its cluster had at the bootstrap, and the splits that it knows. */
+  /** Records what a node has reported: the cluster's initial number of shards, and the splits since. */
   learnShards(shard: Shard, count: number, splitPoints: readonly SplitPoint[] = []): void {
     if (splitPoints.length === 0 && this.#shards.has(shard.name)) return;
     const first = clusterNameOf(shard.name);
@@ -46,10 +43,7 @@ export class MembershipCache {
     for (const { name } of shards) this.#shards.set(name, shards);
   }
 
-  /**
-   * The shard with its present members, or those of its bootstrap if nothing newer is known. Each change of
-   * members gives a new object.
-   */
+  /** Returns the shard with its newest known members. Each membership change produces a new object, so callers can detect it with `===`. */
   present(shard: Shard): Shard {
     return this.#newest.get(shard.name)?.shard ?? shard;
   }
@@ -59,7 +53,7 @@ export class MembershipCache {
     return this.#newest.get(name)?.index ?? toIndex(0);
   }
 
-  /** Whether the shard has other members than at the bootstrap, or its cluster has other shards. */
+  /** Whether the shard's members have changed, or its cluster has split, since the bootstrap. */
   hasChanges(shard: Shard): boolean {
     return this.#newest.has(shard.name) || (this.shards(shard) ?? []).some(({ isSplitOff }) => isSplitOff);
   }
@@ -75,14 +69,14 @@ export class MembershipCache {
     this.learnShards(all[0] ?? shard, count);
   }
 
-  /** As `learn`, from a node's status. */
+  /** Records the members that a node's status reports. */
   learnFromStatus(shard: Shard, status: Status): void {
-    // The index of an uncommitted configuration proves nothing: see `lowestConfigurationIndex`.
+    // Suppose that a deposed leader has an uncommitted configuration at index 100, while its successor commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we only trust the index as far as `lowestConfigurationIndex` does.
     const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
     this.learn(shard, { members: votersIn(status.configuration), configurationIndex });
   }
 
-  /** A node reported its members. Late reports of older members are ignored. */
+  /** Records the members that a node has reported, unless we already know newer ones. */
   learn(shard: Shard, { members, configurationIndex: index }: Members): void {
     if (index <= this.configurationIndex(shard)) return;
     const addresses = members.map((member) => ({ shard: shard.name, ...member }));

@@ -1,3 +1,5 @@
+// The lowest layer of routing: one call to one node, with no retries. Each answer, or the lack of one, updates what the isolate knows about members, shards and silent nodes.
+
 import { distance } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
@@ -10,7 +12,7 @@ import type { Shard } from "./shard.ts";
 import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
 import type { Call, World } from "./world.ts";
 
-/** The time limit of a probe, and to wake a follower, ms. */
+/** The time limit for probing a node or waking a follower. */
 const PROBE_MS = 1_000;
 
 /**
@@ -24,7 +26,7 @@ export interface RoutingState {
   readonly silent: SilentNodes;
 }
 
-/** Single calls of one request to the nodes of one shard. Nothing here tries again. */
+/** Calls the nodes of one shard on behalf of one request. */
 export class NodeCalls {
   readonly state: RoutingState;
   readonly call: Call;
@@ -42,10 +44,7 @@ export class NodeCalls {
     return this.state.membership.present(this.shard);
   }
 
-  /**
-   * Asks one node, and learns the members and shards from its answer. A request without an answer may have
-   * happened. `onSlow` is called from time to time while the node seems to hang.
-   */
+  /** Asks one node. A transport error is returned as `lostAnswer`, because the request may have taken effect. `onSlow` is called repeatedly while the node seems to hang. */
   async ask<R extends Request>(
     { node, mayForward }: Target,
     request: R,
@@ -56,14 +55,14 @@ export class NodeCalls {
     const { call, shard } = this;
     const { world, membership, silent } = this.state;
     const now = (): number => world.now();
-    const [sentAt, hedgeMs] = [now(), hedgeMsOf(call.env)];
-    // A hedge that is slow too probably waits for the leader. The sooner all nodes ping that leader, the
-    // sooner they replace it.
+    const sentAt = now();
+const hedgeMs = hedgeMsOf(call.env);
+    // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
-    // Probes keep their signals: an outage causes many of them, and they must not pile up.
+    // Only commands go without an abort signal. An outage causes many probes, which must not pile up.
     const endsWithRequest = request.kind === "command" && call.endsWithRequest;
     const options = { timeoutMs, mayForward, slow, knownIndex, endsWithRequest };
     const suspects = silent.suspectsIn(this.present).filter((id) => id !== node.id);
@@ -77,7 +76,8 @@ export class NodeCalls {
       if (answer.kind !== "failure" && !isLocal(request)) silent.served(node, now(), now() - sentAt, hedgeMs);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints }: Answer = answer;
-      if (shards !== undefined || splitPoints !== undefined || answer.kind !== "failure")
+      const revealsShards = shards !== undefined || splitPoints !== undefined || answer.kind !== "failure";
+if (revealsShards)
         membership.learnShards(shard, shards ?? 1, splitPoints);
       if (isLeaderless(answer)) void this.discover();
       return answer;
@@ -90,9 +90,9 @@ export class NodeCalls {
   }
 
   /**
-   * Looks for other members if only one is known, at most once for a request. A shard that began with one
-   * node may have three by now. If the first region is lost then, a new isolate has nobody else to ask but
-   * the bootstrap record. It ends as soon as other members are known, and never throws.
+   * Looks for other members if only one is known, at most once per request. Resolves as soon as it finds any, and never throws.
+   *
+   * Suppose that a shard began with one node and has grown to three, and then the first node's region goes down. A new isolate knows only that node, so it needs the bootstrap record to find the other two.
    */
   async discover(): Promise<void> {
     const [only, second] = this.present.members;
@@ -116,7 +116,7 @@ export class NodeCalls {
     await Promise.all(nodesSeenBy(record, shard).filter(isOther).map(ask));
   }
 
-  /** Makes a slow call start `discover` too. Its next `onSlow` finds the members in `present`. */
+  /** Wraps `onSlow` so that it also starts `discover`. A later `onSlow` then sees the new members. */
   discovering(onSlow: () => void): () => void {
     return () => {
       void this.discover();
@@ -144,25 +144,18 @@ export class NodeCalls {
     );
   }
 
-  /**
-   * Finds out in the background whether silent members are back. A probe ends with its client's request. That
-   * is long enough for a node that is nearer than the one which serves the request, and only such a node is
-   * missed.
-   */
+  /** Probes silent members in the background, to find out whether they are back. The runtime cancels a probe when the client's request ends. That leaves enough time for any node nearer than the one that serves the request, and those are the only nodes that we would rather use. */
   probeSilent(): void {
     const { silent, world } = this.state;
     for (const node of this.present.members) if (silent.takeProbe(node, world.now())) void this.probe(node);
   }
 
-  /**
-   * Whether a request must first look for other members. The known ones may be former members that lead
-   * nowhere.
-   */
+  /** Whether a request should look for other members first. The known ones may all have been removed without learning who replaced them. */
   takeStatusCheck(): boolean {
     return this.state.silent.takeStatusCheck(this.present, this.state.world.now());
   }
 
-  /** The members, nearest first. If the client's location is not known, the leader first. */
+  /** The members by distance from the client. If its location is unknown, the leader comes first. */
   nearestFirst(): readonly NodeAddress[] {
     const { location } = this.call;
     const { members } = this.present;
@@ -173,7 +166,7 @@ export class NodeCalls {
   }
 }
 
-/** How long a request may wait for records or for handlers, ms. */
+/** How long a request may wait at the node for new records, or for handlers to become idle. */
 export function waitMsOf(request: Request): number {
   if (request.kind === "idle") return request.waitMs;
   return request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;

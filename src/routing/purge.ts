@@ -1,3 +1,7 @@
+// Erases a cluster that no Worker serves any more. This needs no leader, and keeps no state of its own.
+//
+// Invariant: an object that points to others is erased after them. A purge that fails halfway can therefore be repeated, and still finds everything that is left.
+
 import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../core/log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
 import { archivePrefix, eraseNode } from "../protocol/transport/calls.ts";
@@ -15,34 +19,23 @@ export interface PurgeResult {
   readonly segments: number;
 }
 
-/**
- * Erases the objects and the archive of a cluster that no Worker serves any more. It needs no leader, and
- * stores no state of its own. An object that names others is erased after them, so a call that has failed can
- * be repeated. Throws `TransportError`, and the problem `misconfigured` if the cluster is in another
- * jurisdiction.
- */
+/** Erases the Durable Objects and the archive of a cluster. Throws `TransportError`, or the problem `misconfigured` if the cluster is in another jurisdiction. */
 export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeResult> {
   const { env } = call;
   const erased = await new Eraser(call, cluster).eraseAll();
-  // Only now no leader writes segments any more.
+  // The archive comes after the nodes, because a surviving leader could still write new segments.
   const segments = env.TIMBERLINE_ARCHIVE
-    ? await empty(env.TIMBERLINE_ARCHIVE, archivePrefix(nodesOf(env), cluster.name))
+    ? await deleteByPrefix(env.TIMBERLINE_ARCHIVE, archivePrefix(nodesOf(env), cluster.name))
     : 0;
   await eraseJurisdictionRecords(env, cluster.name);
   return { ...erased, segments };
 }
 
-/**
- * Erases the nodes and bootstrap records of all shards. The nodes may still be at work: a leader can add a
- * member or split meanwhile.
- */
+/** Erases the nodes and bootstrap records of all shards. The nodes may still be running, so a leader can add a member or split its shard in the meantime. */
 class Eraser {
   readonly #call: Call;
   readonly #cluster: Shard;
-  /**
-   * The highest known node number of each shard, by its first slot. It begins with the slots at which shards
-   * usually begin, because the nodes that knew of a split may be lost.
-   */
+  /** The highest known node id of each shard, keyed by its first slot. The map starts with all the usual split points, because the nodes that knew about a split may be lost. */
   readonly #lastIds = new Map(Array.from({ length: SHARDS_MAX }, (_, at) => [(at * SLOTS) / SHARDS_MAX, 0]));
   /** The shards that the present round has begun to erase, by their first slots. */
   readonly #begun = new Map<number, Promise<void>>();
@@ -53,7 +46,7 @@ class Eraser {
     this.#cluster = cluster;
   }
 
-  /** Goes on until a whole round finds no node. Only a node sets up others, so none comes after that. */
+  /** Repeats until a whole round finds no node. Only nodes create nodes now, so none can appear later. */
   async eraseAll(): Promise<Omit<PurgeResult, "segments">> {
     for (let before = -1; before < this.#erased.length; ) {
       before = this.#erased.length;
@@ -82,10 +75,10 @@ class Eraser {
     for (;;) {
       const { found, lastId, plannedSlots } = await this.#find(shard, record?.lastId ?? 0);
       if (lastId === 0) return;
-      // A later purge must look this far too, although the nodes that lead there may be gone by then.
+      // If this purge fails, the next one must search this far too, without the nodes that led us here.
       if (lastId > NODES_MAX) await nodes.bootstrapRecord(recordAddress, { shards: 1, lastId });
       await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
-      // A node whose identity is damaged looks empty, so no number is left out.
+      // Erase every id, not just those found, because a node with a damaged identity looks empty.
       await erase(addressesIn(shard, 0, lastId));
       this.#erased.push(...found);
       if (found.length === 0) break;
@@ -93,10 +86,7 @@ class Eraser {
     await erase([recordAddress]);
   }
 
-  /**
-   * The nodes that a shard has now. It looks beyond the highest known number, because a node is set up before
-   * it is named.
-   */
+  /** Finds the existing nodes of a shard. The search goes past the highest known id, because a new node is set up before any configuration lists it. */
   async #find(shard: Shard, recordedId: number) {
     const slot = firstSlotOf(shard.name);
     const found: NodeAddress[] = [];
@@ -120,15 +110,12 @@ class Eraser {
   }
 }
 
-/**
- * The next `length` nodes after a number. A call may be the first to reach an object, and place it, so the
- * first ones have regions.
- */
+/** The addresses of the `length` nodes that follow the id `after`. The original members keep their location hints, because the first call to an object decides where it lives, and ours may be the first. */
 const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
   Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });
 
 /** Deletes all objects with a prefix, and returns their number. Throws `TransportError`. */
-async function empty(bucket: R2Bucket, prefix: string): Promise<number> {
+async function deleteByPrefix(bucket: R2Bucket, prefix: string): Promise<number> {
   try {
     for (let deleted = 0; ; ) {
       const { objects, truncated } = await bucket.list({ prefix });

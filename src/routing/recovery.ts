@@ -1,3 +1,5 @@
+// What routing does when the known members of a shard don't serve. Usually it only backs off. But an empty node can mean three things, which this file tells apart: the shard is new and needs a bootstrap, its members have been replaced, or it has lost its storage.
+
 import { firstSlotOf } from "../core/log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Status } from "../protocol/transport/status.ts";
@@ -17,21 +19,20 @@ import {
   tryBootstrapRecord,
 } from "./shard-status.ts";
 
-/** Waits between two attempts. If nodes are empty, it bootstraps the shard instead, or checks its status. */
-export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isNamed: boolean): Promise<void> {
+/** Backs off before a retry. If nodes were empty, bootstraps the shard or checks its status instead. */
+export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isRedirected: boolean): Promise<void> {
   const { shard, state } = calls;
-  // A later shard is created only if a node has told the number of shards. A wrong `TIMBERLINE_SHARDS` would
-  // give slots a second owner.
+  // Create a further shard only after a node has reported how many there are. If we trusted a changed `TIMBERLINE_SHARDS`, we could create a shard for slots that already have an owner.
   const mayCreate = firstSlotOf(shard.name) === 0 || state.membership.shards(shard) !== null;
   if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(calls, attempts);
-  if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isNamed);
+  if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isRedirected);
   const { emptiness } = await checkStatus(calls, attempts.leftMs() / 2);
   if (emptiness !== "lost") return;
   if (shard.isSplitOff) await noticeWipe(calls, attempts.leftMs() / 2);
   throw attempts.problem(shardLost(shard.name));
 }
 
-/** If the first shard is new again, a test has wiped the cluster. `Shards` then sends the request there. */
+/** Checks whether a test has wiped the whole cluster, in which case the first shard is new again. We then forget the splits, and `Shards` routes the request afresh. */
 async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number): Promise<void> {
   const [first] = state.membership.shards(shard) ?? [];
   if (first === undefined) return;
@@ -40,13 +41,10 @@ async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number):
   if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
 
-/**
- * Sets up a shard, if it is new. If a node is lost or hangs, the others may still serve, so they keep half of
- * the time.
- */
+/** Bootstraps a shard if it is new. This gets only half of the remaining time: it needs every node, but if one is lost or hangs, the others may still be able to serve the request. */
 async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempts): Promise<void> {
   const { membership } = state;
-  // A cluster that has changed, and then turns out to be new, was wiped while this isolate lived on.
+  // If we have seen the cluster change and it now turns out to be new, it was wiped in the meantime.
   const onNew = membership.hasChanges(shard) ? () => membership.forgetChanges(shard) : undefined;
   try {
     await bootstrap(call.nodes, membership.exact(shard), attempts.leftMs() / 2, onNew);
@@ -60,28 +58,29 @@ async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempt
 }
 
 /**
- * Asks the members of a shard for their status, as `shardStatus` does, and learns newer members. Without a
- * leader and its majority, it also asks the first nodes and those that the bootstrap record names. If one is
- * empty then, it searches the shard.
+ * Collects the status of a shard, and updates the membership cache from it. The check widens in steps:
+ *
+ * 1. Ask the known members.
+ * 2. If they show no leader with a majority, also ask the original nodes and all nodes in the bootstrap record.
+ * 3. If there is still no leader, and some node is empty, `search` the shard.
  */
 export async function checkStatus(
   calls: NodeCalls,
   timeoutMs: number,
-  heard?: (status: Status) => void,
+  onStatus?: (status: Status) => void,
 ): Promise<ShardStatus> {
   const { call, shard } = calls;
   const { world, membership } = calls.state;
   const until = world.now() + timeoutMs;
-  // Each answer counts at once, because a search may not end in time.
+  // Learn from each answer as it arrives, because a search may not finish in time.
   const learn = (status: Status): void => {
-    heard?.(status);
+    onStatus?.(status);
     membership.learnFromStatus(shard, status);
   };
   const { members } = calls.present;
-  // If the only known node hangs, nobody else can name the members that were added since.
+  // If we know only one node, don't wait long for it: no other node can name the members added since.
   const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
-  // The known nodes may be lost or uninitialized, or may have missed their removal. Then only another one has
-  // the records.
+  // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data is on nodes that we don't know yet.
   const discover: NodeDiscovery = async (ask, asked, found) => {
     await orElse(patienceMs, asked, null);
     if (isLed(found)) return;
@@ -90,7 +89,7 @@ export async function checkStatus(
   };
   const seen = await shardStatus(call.nodes, members, timeoutMs, learn, discover, call.graceMs);
   if (seen.leader !== null || ![...seen.found.values()].includes("absent")) return seen;
-  // The nodes of a shard that is only planned must be empty.
+  // A shard whose split is only planned is expected to have empty nodes, so there is nothing to search for.
   if (shard.isSplitOff && !membership.shards(shard)?.some(({ name }) => name === shard.name)) return seen;
   const searching = search(call.nodes, shard, calls.present.members, learn);
   const found = await orElse(until - world.now(), searching, null);

@@ -1,9 +1,11 @@
+// Turns a leader's refusals into the problems (RFC 9457) that clients see.
+
 import type { Refusal } from "../core/log/outcome.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { PageResult, PageStart } from "../protocol/transport/requests.ts";
 
-/** The problem for a refusal. It has the refusal's name, except for `batch-too-large`. */
+/** The problem is named after the refusal's reason, except that `batch-too-large` becomes `too-large`. */
 export function refusalProblem(refusal: Refusal, log: string): ProblemError {
   const { reason } = refusal;
   const detail = (details[reason] as Detail<Refusal>)(refusal, log);
@@ -12,7 +14,7 @@ export function refusalProblem(refusal: Refusal, log: string): ProblemError {
   });
 }
 
-/** The JSON members of a refusal's problem. With three exceptions they are its fields, in snake case. */
+/** The extension members of the problem. For most refusals, these are its own fields in snake case. */
 function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
   if (refusal.reason === "producer-sequence-gap")
     return { expected_producer_seq: refusal.expectedSeq, received_producer_seq: refusal.receivedSeq };
@@ -62,12 +64,12 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
     lease === null ? "The lease is over: take it again." : `${lease.holder} holds the lease.`,
 };
 
-/** The problem for a number that no member has. */
+/** The problem for a node id that is not a member of the shard. */
 export function nodeNotFound(shard: string, id: NodeId): ProblemError {
   return new ProblemError("node-not-found", `The cluster ${shard} has no node ${id}.`);
 }
 
-/** Throws the problems `beyond-tail` and `trimmed` if a page can't begin where asked for. */
+/** Throws the problem `beyond-tail` or `trimmed` if the requested start of a page is outside the log. */
 export function assertInRange(
   from: PageStart,
   { earliest, tail, from: first }: Pick<PageResult, "earliest" | "tail" | "from">,

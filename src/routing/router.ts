@@ -1,3 +1,9 @@
+// Routing has three layers, and each retries for one reason only:
+//
+// - shards.ts picks the shard, and retries when the log turns out to be in another one.
+// - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in to-leader.ts, and those for reads and sockets are in to-any.ts.
+// - node-calls.ts calls one node, and never retries.
+
 import type { OutcomeOf } from "../core/log/outcome.ts";
 import type { Command } from "../core/log/types.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -23,11 +29,7 @@ import { socketToAny, toAny } from "./to-any.ts";
 import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
 import type { Call, World } from "./world.ts";
 
-/**
- * Sends requests to the nodes of one shard, until one answers or the time is over. It never goes to another
- * shard: it throws `moved`, and `Shards` does that. Writes try again in to-leader.ts, reads and sockets in
- * to-any.ts.
- */
+/** Sends requests to the nodes of one shard until one answers or the deadline passes. If the log is in another shard, it throws the problem `moved` for `Shards` to handle. */
 export class Router {
   readonly #state: RoutingState;
 
@@ -46,15 +48,15 @@ export class Router {
   }
 
   /**
-   * Sends a request to the leader. Throws the problems `no-leader`, `too-many-requests` and
-   * `outcome-unknown`, `moved`, and `node-not-found` for a transfer. Of several commands, one that fails has
-   * its failure among the answers.
+   * Sends a request to the leader. If the request has several commands, each one's failure is returned among the answers.
+   *
+   * @throws the problems `no-leader`, `too-many-requests`, `outcome-unknown` and `moved`, and `node-not-found` for a leadership transfer
    */
   toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
     return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();
   }
 
-  /** Asks the nearest node that can answer. `build` makes the request of each attempt. Throws as `toAny`. */
+  /** Asks the nearest node that can answer. `build` creates the request for each attempt. Throws the same problems as `toAny`. */
   async query<Q extends Query>(
     call: Call,
     shard: Shard,
@@ -63,8 +65,8 @@ export class Router {
     const { world, silent } = this.#state;
     const calls = new NodeCalls(this.#state, call, shard);
     const attempts = new Attempts(world, call, shard.name);
-    const isServed = needsNoLeader(build()) && calls.present.members.some((one) => !silent.has(one));
-    if (!isServed && calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
+    const isServableLocally = needsNoLeader(build()) && calls.present.members.some((one) => !silent.has(one));
+    if (!isServableLocally && calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
     const { answer, node } = await toAny(calls, attempts, build);
     return { ...answer, node: node.id };
@@ -78,10 +80,7 @@ export class Router {
     return socketToAny(new NodeCalls(this.#state, call, shard), opening);
   }
 
-  /**
-   * Asks exactly this node, once. The node is placed already. Throws the problem of its failure, or
-   * `no-leader` if it is silent.
-   */
+  /** Asks one particular node, once. The node must already exist, because the call has no location hint. Throws the node's failure as a problem, or `no-leader` if it does not answer. */
   async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
     const target = { node: { shard: shard.name, id, region: "" }, mayForward: false };
     const timeoutMs = call.deadline - this.#state.world.now();
@@ -90,14 +89,14 @@ export class Router {
     throw failureProblem(answer === lostAnswer ? "not-leader" : answer.reason, shard.name, answer.limit);
   }
 
-  /** The status of all nodes that answer in time. `heard` gets each one at once. */
+  /** Collects the status of all nodes that answer in time, and passes each to `onStatus` as it arrives. */
   status(
     call: Call,
     shard: Shard,
     timeoutMs: number,
-    heard?: (status: Status) => void,
+    onStatus?: (status: Status) => void,
   ): Promise<ShardStatus> {
-    return checkStatus(new NodeCalls(this.#state, call, shard), timeoutMs, heard);
+    return checkStatus(new NodeCalls(this.#state, call, shard), timeoutMs, onStatus);
   }
 
   wake(call: Call, shard: Shard, node: NodeAddress): Promise<void> {
@@ -105,6 +104,6 @@ export class Router {
   }
 }
 
-/** Whether any node that answers can serve a read. A node that lacks `minIndex` asks the leader. */
+/** Whether any node can serve a read alone. With a `minIndex`, a lagging node has to ask the leader. */
 const needsNoLeader = (request: QueryRequest): boolean =>
   request.consistency === "local" && request.minIndex === 0;

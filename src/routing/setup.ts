@@ -1,6 +1,5 @@
-/**
- * Finds a wrong set-up before the first call to a node. Later it would look like an outage, and be retried.
- */
+// Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong binding would look like an outage, and each request would be retried until its deadline.
+
 
 import { declarations } from "../protocol/handlers/declarations.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -10,13 +9,13 @@ import { type BindingName, CLASS_URL, classOf, howToBind, NO_SQLITE } from "../p
 import { inTime } from "../protocol/transport/time.ts";
 import { inJurisdiction } from "./jurisdiction.ts";
 
-/** How long an object may take to name its class, ms. After that it gets the benefit of the doubt. */
+/** How long an object may take to report its class. After that it gets the benefit of the doubt. */
 const PROBE_MS = 2_000;
 
-/** Whether the runners were checked too, by the binding of the nodes. New variables bring new bindings. */
+/** The node bindings that have passed the check, and whether that check included the runners. When the variables change, the Worker gets new binding objects, so it checks again. */
 const checked = new WeakMap<object, boolean>();
 
-/** The namespaces that have passed a probe. Tools for tracing wrap the bindings anew for each request. */
+/** The namespaces that have passed a probe. Tracing tools wrap the bindings afresh for each request, which defeats `checked`, so every request would otherwise send a probe. */
 const probed = new Set<string>();
 
 let trustsExports = true;
@@ -26,7 +25,7 @@ export function distrustExports(): void {
   trustsExports = false;
 }
 
-/** See `World.checkSetup`. A failure is not remembered, because a reload may fix it. */
+/** Implements `World.checkSetup`. A failure is not cached, because a reload may fix it. */
 export function checkSetup(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null {
   const hasHandlers = declarations.length > 0;
   if (checked.get(env.TIMBERLINE_NODES) === hasHandlers) return null;
@@ -47,7 +46,7 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
     const detail = `The Worker has no Durable Object binding ${binding}. ${howToBind(binding)}`;
     throw new ProblemError("misconfigured", detail);
   }
-  // In the usual set-up this needs no call. But the class may have another name, or be in another Worker.
+  // Usually the binding is the Worker's own export, which we can see without a call. We need a probe only if the class is exported under another name, or by another Worker.
   if (trustsExports && id === sampleId(Reflect.get(exports, classOf[binding]))) return;
   if (probed.has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
@@ -55,13 +54,13 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
   probed.add(binding + id);
 }
 
-/** An id that only this namespace gives. Null: it is no namespace. */
+/** Returns an object id that identifies the namespace, or null if the binding is not a namespace. */
 function sampleId(objects: DurableObjectNamespace | undefined): string | null {
   if (typeof objects?.idFromName !== "function" || "fetch" in objects) return null;
   return objects.idFromName("").toString();
 }
 
-/** Asks an object for its class, and returns what is wrong. A new object is near, and stores nothing. */
+/** Asks an object for its class, and returns an error message, or null if nothing is known to be wrong. It uses a new object, which is created nearby and stores nothing. */
 async function probe(objects: DurableObjectNamespace, binding: BindingName): Promise<string | null> {
   const name = classOf[binding];
   const wrongClass = `${binding} is bound to another class than ${name}. ${howToBind(binding)}`;

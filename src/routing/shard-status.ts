@@ -1,3 +1,7 @@
+// Builds a picture of a shard by asking its nodes directly, so it works without a leader.
+//
+// Nodes can disagree, because some are stale or were removed without knowing it. And a node that does not answer is never treated as empty: only answers can show that a shard is new or has lost its storage.
+
 import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
@@ -10,7 +14,7 @@ import { TransportError } from "../protocol/transport/transport-error.ts";
 import { recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
 
-/** A node's status, or why there is none. `absent`: the node belongs to no shard. */
+/** A node's status, or why there is none. An `absent` node answered, but is empty: it has no identity. */
 type StatusAnswer = Status | "absent" | "unreachable";
 
 /** The status of the nodes of a shard, as far as they can be reached. */
@@ -18,15 +22,12 @@ export interface ShardStatus {
   readonly found: ReadonlyMap<NodeId, StatusAnswer>;
   /** Why nodes are `unreachable`. */
   readonly errors: ReadonlyMap<NodeId, TransportError>;
-  /** The limit of the account that keeps a node from answering, if one does. */
+  /** The Cloudflare account limit that keeps a node from answering, if any. */
   readonly limit: AccountLimit | undefined;
   readonly statuses: readonly Status[];
-  /** The leader in the newest term, if a node reports that. */
+  /** The status of the node that leads in the newest reported term, or null if no such node answered. */
   readonly leader: Status | null;
-  /**
-   * The configuration in force at the leader; without a leader, the newest reported one. Null: no node
-   * reports any.
-   */
+  /** The leader's configuration, or else the newest one reported. It is null if no node reports one. */
   readonly configuration: Configuration | null;
   readonly configurationIndex: Index;
   /**
@@ -36,10 +37,7 @@ export interface ShardStatus {
   readonly emptiness?: "new" | "lost";
 }
 
-/**
- * Adds nodes to a status check that is in flight, with their own time limit. `asked` ends with its first
- * calls, and `found` grows meanwhile.
- */
+/** Adds nodes to a running status check by calling `ask`. `asked` resolves when the check's initial calls have finished, and `found` fills up as their answers arrive. */
 export type NodeDiscovery = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
@@ -47,14 +45,17 @@ export type NodeDiscovery = (
 ) => Promise<unknown>;
 
 /**
- * Asks these nodes, and all members that they name, and waits at most `timeoutMs` for each. `heard` gets each
- * status at once. Once a majority follows one leader, the other nodes have only `graceMs` more.
+ * Asks the given nodes for their status, and then every member that they name.
+ *
+ * @param timeoutMs the time limit for each node
+ * @param onStatus receives each status as it arrives
+ * @param graceMs how much longer to wait for the remaining nodes once a majority agrees on a leader
  */
 export async function shardStatus(
   nodes: Nodes,
   members: readonly NodeAddress[],
   timeoutMs: number,
-  heard?: (status: Status) => void,
+  onStatus?: (status: Status) => void,
   discover?: NodeDiscovery,
   graceMs?: number,
 ): Promise<ShardStatus> {
@@ -69,7 +70,7 @@ export async function shardStatus(
     const answer = await fetchNodeStatus(nodes, member, waitMs, (error) => errors.set(member.id, error));
     found.set(member.id, answer);
     if (typeof answer === "string") return;
-    heard?.(answer);
+    onStatus?.(answer);
     if (graceMs !== undefined && agreesWith(answer, found)) majority.resolve();
     await askAll(addressesOf(member.shard, answer.configuration), waitMs);
   };
@@ -79,7 +80,7 @@ export async function shardStatus(
   const afterElection = async (): Promise<unknown> => {
     if (graceMs === undefined) return all;
     if ((await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null) return all;
-    // The nodes that have answered may have been in the middle of an election.
+    // No majority agrees yet, but the nodes may have answered during an election. Ask them again, rather than wait out the time limit for a node that hangs.
     const again = members.filter(({ id }) => typeof found.get(id) === "object");
     for (const status of await Promise.all(again.map((one) => fetchNodeStatus(nodes, one, graceMs))))
       if (typeof status === "object") found.set(status.identity.id, status);
@@ -96,11 +97,7 @@ export async function shardStatus(
   return { found: new Map(found), errors, limit, statuses, leader, configuration, configurationIndex };
 }
 
-/**
- * Whether a node shows that the configuration of `stale` does not count, whatever its index. That
- * configuration is not known to be committed, and this node has entries of a later leader, or a committed
- * configuration that has removed `stale`.
- */
+/** Whether `node` shows that the configuration of `stale` is obsolete, even if its index is higher. A deposed leader can be left with a configuration that never committed. We disregard it if `node` has entries from a later term, or a committed configuration from which `stale` was removed. */
 function overtakes(node: Status, stale: Status): boolean {
   const isCommitted = ({ configurationIndex, commitIndex, identity }: Status): boolean =>
     configurationIndex <= Math.max(commitIndex, identity.configurationIndex);
@@ -119,10 +116,7 @@ function agreesWith({ leader, configuration: { voters } }: Status, found: ShardS
   return leader !== null && agreeing.length > voters.length / 2;
 }
 
-/**
- * Whether a leader and a majority of its voters have answered in one term. A leader alone may have slept
- * through its own removal.
- */
+/** Whether a leader and a majority of its voters have answered in the same term. A leader's own claim is not enough, because it may have been replaced and removed while it was asleep. */
 export function isLed(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
@@ -135,10 +129,7 @@ export function isLed(found: ShardStatus["found"]): boolean {
   });
 }
 
-/**
- * Whether all members answered that they belong to no shard. A silent node that was added later may be a
- * member too.
- */
+/** Whether every member answered that it is empty. An unreachable node that is newer than the known configuration makes this false, because it may be a member that has the data. */
 export function isUninitialized({ found, configuration }: ShardStatus): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
@@ -147,7 +138,7 @@ export function isUninitialized({ found, configuration }: ShardStatus): boolean 
   );
 }
 
-/** The members, learners included. If no node reports any, the members of the bootstrap. */
+/** The reported members, including learners. Falls back to the shard's own list if none are reported. */
 export function membersFound(
   { configuration }: ShardStatus,
   { name, members }: Shard,
@@ -189,7 +180,7 @@ export function tryBootstrapRecord(
   return orElse(timeoutMs, nodes.bootstrapRecord(recordAddressOf(shard), update), "unreachable");
 }
 
-/** The result of `work`, or `otherwise` if a node can't be reached or the time is over. */
+/** Awaits `work`, and returns `otherwise` if it times out or can't reach a node. */
 export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwise: O): Promise<T | O> {
   try {
     return await within(timeoutMs, work, () => new TransportError("the nodes took too long"));
@@ -199,10 +190,7 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
   }
 }
 
-/**
- * All nodes that a shard ever had, according to its bootstrap record. They are placed already, so they need
- * no region.
- */
+/** Every node that a shard has ever had, according to its bootstrap record. These objects already exist, so their addresses need no location hint. */
 export function nodesSeenBy(
   record: BootstrapRecord | null | "unreachable",
   { name }: Shard,
@@ -211,40 +199,35 @@ export function nodesSeenBy(
   return Array.from({ length }, (_, at) => ({ shard: name, id: at + 1, region: "" }));
 }
 
-/**
- * How long a search waits for one node, ms. It is not the caller's time limit: a search must not pass a node
- * that is only slow.
- */
+/** How long a search waits for one node. This is independent of the caller's time limit, because a short limit would make the search skip a node that is only slow. */
 const SEARCH_STEP_MS = 3_000;
 
-/**
- * A search ends at this many silent nodes. They may be all the members, and the numbers after them unused.
- */
+/** A search stops after this many unreachable nodes. They may be the current members, in which case the ids after them are unused and should not be called. */
 const SILENT_MAX = 3;
 
 /**
- * Searches a shard whose `known` members have no leader, while at least one is empty. They may be former
- * members that lead nowhere. So it asks the first nodes, and all that the bootstrap record names. If they are
- * empty, the bootstrap record may have missed a change, so it tries the next numbers. That goes one by one,
- * because a call would place a later member in the wrong region. `heard` gets each status at once.
+ * Looks for the current members of a shard whose `known` members have no leader and include an empty node. They may be former members that don't know their successors.
  *
- * It also returns how many shards the cluster had at its bootstrap. That is null if the shard may be new.
+ * The search first asks the original nodes and all nodes in the bootstrap record. If those are empty, the record may have missed a membership change, so it tries the following ids. It tries them one at a time, because the first call to an object decides where it lives: calling an unused id would put a future member in the wrong region.
+ *
+ * @param onStatus receives each status as it arrives
+ * @returns the status, and the cluster's initial number of shards, which is null if the shard may be new
  */
 export async function search(
   nodes: Nodes,
   shard: Shard,
   known: readonly NodeAddress[],
-  heard: (status: Status) => void,
+  onStatus: (status: Status) => void,
 ): Promise<{ readonly seen: ShardStatus; readonly shards: number | null }> {
   const asking = tryBootstrapRecord(nodes, shard, null, SEARCH_STEP_MS);
   const later = asking.then((record) => nodesSeenBy(record, shard));
   const discover: NodeDiscovery = async (ask) => ask(await later, SEARCH_STEP_MS);
-  let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, heard, discover);
-  const [record, asked] = [await asking, [...known, ...shard.members, ...(await later)]];
-  // Only answers that come after the bootstrap record show a loss, because another caller may be setting the
-  // nodes up.
-  if (record !== null && isUninitialized(seen)) seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, heard);
-  // Only the shards of the bootstrap get requests before they are set up.
+  let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, onStatus, discover);
+  const record = await asking;
+const asked = [...known, ...shard.members, ...(await later)];
+  // We may have found the nodes empty just before another caller prepared them and wrote the record. Only a node that is empty after we have seen the record has lost its storage, so ask again.
+  if (record !== null && isUninitialized(seen)) seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, onStatus);
+  // A shard that was split off gets no requests before it is initialized, so it can't be new.
   const mayBeNew = !shard.isSplitOff;
   if (mayBeNew && record === null && isUninitialized(seen))
     return { seen: { ...seen, emptiness: "new" }, shards: null };
@@ -258,7 +241,7 @@ export async function search(
     if (status === "unreachable") silent += 1;
     if (typeof status === "string") continue;
     asked.push(next);
-    seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, heard);
+    seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, onStatus);
   }
   const { shards } = isKnown ? record : shard;
   return { seen: silent === 0 && isUninitialized(seen) ? { ...seen, emptiness: "lost" } : seen, shards };

@@ -1,3 +1,5 @@
+// Names and addresses of shards and their nodes. They are derived from the Worker's configuration alone, so a new isolate can reach a cluster without looking anything up.
+
 import { clusterNameOf, SLOTS, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
 import type { Identity } from "../core/raft/configuration.ts";
@@ -13,51 +15,42 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
  */
 export interface Shard {
   readonly name: string;
-  /**
-   * How many shards the cluster had at its bootstrap. This may be only what is configured:
-   * `MembershipCache.exact` has the true number.
-   */
+  /** The cluster's initial number of shards. This may be just the configured value, which can have changed since the bootstrap. `MembershipCache.exact` corrects it. */
   readonly shards: number;
-  /** Set for a shard that a split has made. Its nodes bootstrap from the old shard, never empty. */
+  /** Set if a split created the shard. Its nodes are then initialized from the old shard, never empty. */
   readonly isSplitOff?: true;
-  /** The regions of its bootstrap. */
+  /** The regions of the original members. */
   readonly regions: readonly string[];
-  /** The members of its bootstrap, or newer ones from the membership cache. */
+  /** The original members, or newer ones if the shard comes from the membership cache. */
   readonly members: readonly NodeAddress[];
 }
 
-/** Names the nodes of a shard at its bootstrap. */
+/** Returns a shard with its original members, one in each region. */
 export function shardOf(name: string, regions: readonly string[], shards = 1): Shard {
   const members = regions.map((region, at) => ({ shard: name, id: at + 1, region }));
   return { name, shards, regions, members };
 }
 
-/** The shards of a cluster at its bootstrap, in the order of their slots. `shards` is their number. */
+/** Returns the initial shards of a cluster in slot order. They divide the slots evenly. */
 export function shardsOf({ name, regions, shards: wanted }: Shard, shards = wanted): readonly Shard[] {
   const nameAt = (at: number): string => shardNameAt(clusterNameOf(name), (at * SLOTS) / shards);
   return Array.from({ length: shards }, (_, at) => shardOf(nameAt(at), regions, shards));
 }
 
-/** The shard that a split has made in a cluster. */
+/** Returns the shard that a split at the given point creates. */
 export function splitOff({ name, shards }: Shard, { at, regions }: SplitPoint): Shard {
   return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
-/**
- * The address of a shard's bootstrap record (decision 3). All first nodes may be in one region, and lose
- * their storage with it.
- */
+/** The address of a shard's bootstrap record (decision 3). It lives in a neighbouring region, because the original nodes may all be in one region and lose their storage together. */
 export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAddress {
   return { shard: name, id: 0, region: neighbourOf(first) };
 }
 
-/** The number of shards, as a node's identity has it. */
+/** The `shards` field of a node's identity, which is omitted for a single shard. */
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
-/**
- * The regions of the cluster, if code sets them. They apply to the whole Worker: its objects need them too,
- * and run the same code when they start.
- */
+/** The cluster's regions, if they are set in code. This is module state because the Durable Objects need the regions too, and they run the same module code when they start. */
 let regionsInCode: readonly string[] | null = null;
 
 /** Sets the regions of the cluster. They override the variable `TIMBERLINE_REGIONS`. */
@@ -70,13 +63,11 @@ export const ownRegions = (env: Env): readonly string[] => regionsOf(env, region
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
-/**
- * This Worker's first shard at its bootstrap, made once, because almost every request needs it. Throws the
- * problem `misconfigured`.
- */
+/** Returns this Worker's first shard, with its original members. The result is cached, because almost every request needs it. Throws the problem `misconfigured`. */
 export function firstShard(env: Env): Shard {
   const name = clusterNameFrom(env);
-  const variables = `${name}|${regionsInCode ?? env.TIMBERLINE_REGIONS}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
+  const regions = regionsInCode ?? env.TIMBERLINE_REGIONS;
+const variables = `${name}|${regions}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
   if (last?.variables !== variables)
     last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
   return last.shard;

@@ -1,3 +1,9 @@
+// Finds the shard that holds a log (decision 24).
+//
+// A log's name hashes to a slot, and each shard owns a range of slots. Forks are the exception: a fork shares records with its source, so it must live in the source's shard. The shard that owns the fork's name then stores an alias, which points to the source's slot.
+//
+// What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs of other shards, so a stale entry costs a redirect, and nothing more.
+
 import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
 import { aliasCommand, clusterNameOf, firstSlotOf, SHARDS_MAX, slotOf, slotOfLog } from "../core/log/slot.ts";
@@ -21,10 +27,10 @@ export interface Found<Q extends LogQuery> extends QueryAnswer<Exclude<ResultOf<
   readonly node: NodeId;
 }
 
-/** Where the logs of a name are, as far as this isolate knows. */
+/** Where a log lives, as far as this isolate knows. */
 export interface LogLocation {
   readonly shard: Shard;
-  /** The slot that an alias has named. Null: the name's own slot counts. */
+  /** The slot that the name's alias points to, or null if no alias is known. */
   readonly alias: number | null;
 }
 
@@ -33,33 +39,24 @@ interface Routed<A> {
   readonly location: LogLocation;
 }
 
-/** The stored bytes of a page. Its request may keep them while it waits for another call. */
+/** The size of a page's data, which the request may hold in memory while it waits for another call. */
 function recordBytesIn(result: QueryResult): number {
   if (result.kind !== "page" && result.kind !== "exported") return 0;
   const ofSnapshot = result.kind === "page" ? (result.snapshot?.value.length ?? 0) : 0;
   return result.batches.reduce((sum, { records }) => sum + records.length, ofSnapshot);
 }
 
-/** The most aliases that are remembered. If there are more, all are forgotten. */
+/** The capacity of the alias cache. When the cache is full, it is cleared. */
 const ALIASES_MAX = 10_000;
 
-/**
- * The most times that a request is redirected. Each shard can name a split that the isolate did not know, and
- * an alias.
- */
+/** A bound on redirects. Each shard can cause two: one for an unknown split, and one for an alias. */
 const HOPS_MAX = 2 * SHARDS_MAX + 1;
 
-/**
- * Sends the requests about a log to the shard that holds it (decision 24). That is the shard with the slot of
- * the log's name, unless that shard has an alias for the name. What this class remembers only saves calls: a
- * node refuses the logs of other shards.
- */
+/** Sends each request to the shard that holds its log, and follows redirects. */
 export class Shards {
   readonly #router: Router;
   readonly #membership: MembershipCache;
-  /**
-   * The slots of aliases, by the names of cluster and log. After a split an alias may lead to another one.
-   */
+  /** The slot of each known alias, keyed by cluster and log. After a split, one may lead to another. */
   readonly #aliases = new Map<string, number>();
 
   constructor(router: Router, membership: MembershipCache) {
@@ -67,10 +64,7 @@ export class Shards {
     this.#membership = membership;
   }
 
-  /**
-   * Sends a command to the leader of its log's shard. A new fork is made in the shard of its source. Throws
-   * as `Router.command`, but never `moved`.
-   */
+  /** Sends a command to the leader of its log's shard. A new fork is created in the shard of its source. Throws the problems of `Router.command`, except `moved`. */
   async command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
@@ -82,10 +76,7 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /**
-   * Asks a node of the log's shard. `build` makes the request of each attempt. Throws as `Router.query`, but
-   * never `moved`.
-   */
+  /** Asks a node of the log's shard. `build` creates the request for each attempt. Throws the problems of `Router.query`, except `moved`. */
   async query<Q extends LogQuery>(
     call: Call,
     cluster: Shard,
@@ -101,10 +92,7 @@ export class Shards {
     return Object.assign(answer, location) as Found<Q>;
   }
 
-  /**
-   * Which shard. It loops only because the log has turned out to be in another shard, after a split or by an
-   * alias. `send` finds the node. `isRepeatable`: see `canRepeat`.
-   */
+  /** Calls `send` with the log's shard, and again whenever a split or an alias shows that the log is elsewhere. `isRepeatable` says whether that is also safe after an unknown outcome (see `canRepeat`). */
   async #toShard<A extends Outcome | QueryAnswer>(
     first: Call,
     cluster: Shard,
@@ -123,24 +111,20 @@ export class Shards {
         if (slot === null) return { answer, location };
         this.learn(cluster, name, slot);
       } catch (error) {
-        // The shard that refused has named its splits. A new isolate also learns so how many shards there
-        // are.
+        // The refusal came with the shard's splits and the number of shards, so `locate` now knows better.
         if (isProblem(error, "moved")) continue;
         if (this.locate(cluster, name).shard.name === shard.name) throw error;
-        // The bootstrap record of a lost first shard has told how many shards there are.
+        // The shard is lost, but its bootstrap record has revealed other shards, and the log is in one of them.
         if (isShardLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
-        // The shard that has the log now has all that is left of it, so it can tell a duplicate.
+        // The command may have run just before a split. The new shard has taken over the log's whole state, so it can recognize a duplicate. But we must not forget that the first attempt is in doubt.
         call = { ...call, mayHaveHappened: true };
       }
     }
     throw new Error(`no shard has answered for ${name} after ${HOPS_MAX} calls`);
   }
 
-  /**
-   * The location of a name. Aliases can be forgotten at any `await`, so this is only a hint. A system log is
-   * in the given shard.
-   */
+  /** Returns the best guess of where a log lives. The guess can change at any `await`, because the alias cache may be cleared. Each shard has its own system logs, so those resolve to the given shard. */
   locate(cluster: Shard, name: string): LogLocation {
     const shards = this.#membership.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
@@ -155,18 +139,19 @@ export class Shards {
     this.#aliases.set(keyOf(cluster, name), slot);
   }
 
-  /**
-   * Whether a node may not know an alias that the reader has made. The reader's `minIndex` is then from the
-   * fork's shard.
-   */
+  /** Whether a local read may have missed a log only because its node lags. Suppose that a client creates a fork, and reads it with the `minIndex` that it got back. That index belongs to the fork's shard. A follower in the name's shard may be past it without having the alias yet, and would report no such log. */
   #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
     return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
   }
 
   /**
-   * Makes a fork. A shard says `source-not-found` also if another shard has the source. Then the name gets an
-   * alias if it can, and the command is sent again. So each round of this loop is a step of that protocol,
-   * and `#toShard` still finds the shard.
+   * Creates a fork, whose name and source may belong to different shards:
+   *
+   * 1. Send the command to the name's shard. If the source is elsewhere, it answers `source-not-found`.
+   * 2. Look up the source, and write an alias from the name to the source's slot.
+   * 3. Send the command again. This time it follows the alias.
+   *
+   * A split can separate the name from the source between these steps, in which case they are repeated.
    */
   async #fork<C extends Command>(
     call: Call,
@@ -178,7 +163,7 @@ export class Shards {
       const { answer: outcome, location } = await this.#send(call, cluster, command);
       if (refusalIn(outcome)?.reason !== "source-not-found" || !this.#membership.hasSeveral(cluster))
         return outcome;
-      // If the shards are still the same after an attempt, no split has come between the name and its source.
+      // No split has interfered since the last round, so another round would end the same way.
       if (known === this.#membership.shards(cluster))
         return location.shard.name === this.#shardAt(cluster, slot).name ? outcome : refused("name-taken");
       known = this.#membership.shards(cluster);
@@ -193,10 +178,7 @@ export class Shards {
     }
   }
 
-  /**
-   * Lets a name lead to a slot of another shard, unless the name was used or has an alias. The next attempt
-   * of the fork shows where the name leads. Returns any other refusal.
-   */
+  /** Writes an alias from the fork's name to `slot`, and returns a refusal if the fork can't be created. A name that was used before, or already has an alias, is left alone and gives null: the next attempt of the fork will show where it leads. */
   async #writeAlias(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     const { name } = fork;
     const home = this.#shardAt(cluster, slotOf(name));
@@ -204,7 +186,7 @@ export class Shards {
     try {
       const foreseen = await this.#dryRun(call, cluster, fork, slot);
       if (foreseen !== null) return foreseen;
-      // The log of the aliases counts towards no tenant's limits, and its creation overtakes no command.
+      // The alias log is shared, so it is created outside any tenant's limits, and without the start time by which commands overtake each other.
       await this.#router.command({ ...call, header: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
       const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
@@ -215,12 +197,9 @@ export class Shards {
     }
   }
 
-  /**
-   * Why the shard of `slot` would refuse a new fork; null: it would not. An alias is never removed, so this
-   * is asked first.
-   */
+  /** Returns the reason why the shard of `slot` would refuse the fork, or null if it would accept it. We ask first because an alias is never removed, so a refused fork would leave one behind for good. */
   async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
-    // A restore that fails is run again, and then needs its alias.
+    // A restore needs no dry run. If it fails it will be run again, and will need the alias then.
     if (fork.kind !== "create") return null;
     const there = { ...call, header: { ...call.header, slot } };
     const outcome = await this.#router.command(there, this.#shardAt(cluster, slot), {
@@ -243,7 +222,7 @@ const refused = (reason: "name-taken" | "source-gone" | "source-not-found"): Ref
   refusal: { reason },
 });
 
-/** The shard that has a slot. */
+/** Returns the shard that owns a slot. */
 function shardAt(shards: readonly Shard[], slot: number): Shard {
   const shard = shards.findLast(({ name }) => firstSlotOf(name) <= slot);
   if (shard === undefined) throw new Error(`no shard has the slot ${slot}`);

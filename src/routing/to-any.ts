@@ -1,3 +1,5 @@
+// Routes the requests that any member can serve: reads, the question of who leads, and WebSockets. They change no log, so they can be retried and hedged freely.
+
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { AnswerOf, DoneAnswer } from "../protocol/transport/answers.ts";
@@ -14,10 +16,7 @@ interface Answered<A> {
   readonly node: NodeAddress;
 }
 
-/**
- * Which node, for a request without effects. It goes to the next node as soon as a call has failed or is
- * slow, and the first answer counts. Throws `no-leader`, `moved` and the problems of full nodes.
- */
+/** Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`. */
 export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
   calls: NodeCalls,
   attempts: Attempts,
@@ -27,13 +26,12 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   let { present } = calls;
   let order = readOrder(calls);
   let at = 0;
-  // After some failures each node is asked only once: neither an overloaded node nor an archive that is down
-  // should get more requests.
-  let isHopeless = false;
+  // Set when a node is overloaded or the archive is down. Retries would only add load then, so each node is asked just once.
+  let isLastRound = false;
   let ifLost: FailureReason = "timeout";
 
   const nextIdleNode = (): NodeAddress | null => {
-    const end = isHopeless ? order.length : at + order.length;
+    const end = isLastRound ? order.length : at + order.length;
     while (at < end) {
       const node = order[at++ % order.length];
       if (node !== undefined && !hedged.has(node)) return node;
@@ -70,8 +68,9 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     attempts.note(reason === "outcome-unknown" || reason === "timeout" ? ifLost : reason, limit);
     // Another request may have learned of newer members meanwhile.
     const hasNewMembers = calls.present !== present;
-    isHopeless = isFinal(answer) || reason === "archive-unavailable";
-    if (!isHopeless || hasNewMembers || at < order.length) await beforeRetry(calls, attempts, hasNewMembers);
+    isLastRound = isFinal(answer) || reason === "archive-unavailable";
+    const willRetry = !isLastRound || hasNewMembers || at < order.length;
+if (willRetry) await beforeRetry(calls, attempts, hasNewMembers);
   }
 }
 
@@ -81,18 +80,16 @@ function readOrder(calls: NodeCalls): readonly NodeAddress[] {
   return calls.state.silent.last(calls.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));
 }
 
-/** How long one node may take to accept a socket, ms. */
+/** How long one node may take to accept a socket. */
 const OPENING_MS_MAX = 2_000;
 
-/**
- * Which node, for a WebSocket. As `toAny`, but each node is asked only once, and a socket that opens second
- * is closed.
- */
+/** Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only once. If a slower node accepts too, its socket is closed. */
 export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
   const { call, shard } = calls;
   const { silent, world } = calls.state;
   const hedged = new HedgedCalls<Response | null>();
-  let [isFull, isOpen] = [false, false];
+  let isFull = false;
+let isOpen = false;
   const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
     const slow = silent.watch(node, {
       hedgeMs: hedgeMsOf(call.env),
@@ -134,9 +131,7 @@ function nullIfLost(error: unknown): null {
   return null;
 }
 
-/**
- * As `readOrder`. But if no node is near or preferred, followers come first, because they have less to do.
- */
+/** The order of `readOrder`, if the client has a location or a preferred node. Otherwise sockets are spread randomly over the followers, which have less to do than the leader. */
 function socketOrder(calls: NodeCalls): readonly NodeAddress[] {
   const { call, present, state } = calls;
   if (call.location !== null || call.preferred !== undefined) return readOrder(calls);

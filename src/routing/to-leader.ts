@@ -1,3 +1,12 @@
+// Gets a write to the leader of a shard, through elections, lost answers and regions that hang (decision 33).
+//
+// Invariants:
+// - A request that may have taken effect is sent again only if it can't take effect twice.
+// - A request that can't be repeated is not sent until the leader is known. If we tried it at any node and that node hung, its outcome would be unknown although the leader is healthy.
+// - While an attempt is in doubt, the caller is never told that nothing happened.
+//
+// An append may be sent twice, first through a follower and then directly. Both copies have the same id, which the leader remembers in a "window": an in-memory table with a random id of its own. An append that names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
+
 import type { AppendCommand, Command } from "../core/log/types.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
@@ -33,25 +42,16 @@ export type RoutedRequest =
   | HandlerRequest
   | IdleRequest;
 
-/**
- * A request that can't be sent again waits at least this many hedge delays for its answer, even if another
- * node leads by now.
- */
-const PATIENCE = 3;
+/** A request that can't be repeated waits at least this many hedge delays, even if another node leads by now. Giving up means `outcome-unknown`, and the old leader's answer may still arrive. */
+const HEDGE_DELAYS_MIN = 3;
 
-/**
- * One request on its way to the leader of a shard (decision 33). A request that may have happened is sent
- * again only if that can't make it happen twice. Any other request goes only to a node that is known to lead,
- * so no other node's failure leaves it in doubt.
- */
+/** One request on its way to the leader of a shard. */
 export class LeaderCall<R extends RoutedRequest> {
   readonly #calls: NodeCalls;
   readonly #request: R;
   readonly #attempts: Attempts;
   readonly #beganAt: number;
-  /**
-   * What makes two copies of an append count as one. Set when the way through a follower is first considered.
-   */
+  /** Lets the leader deduplicate the copies of an append. It is set when a shortcut is first found. */
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
   constructor(calls: NodeCalls, request: R) {
@@ -62,10 +62,7 @@ export class LeaderCall<R extends RoutedRequest> {
     this.#beganAt = call.beganAt ?? state.world.now();
   }
 
-  /**
-   * Returns the leader's answer, or throws as `Router.toLeader`. Every result passes through here, so none
-   * can say that nothing happened while an attempt is still in doubt.
-   */
+  /** Returns the leader's answer, or throws the problems listed at `Router.toLeader`. Every result passes through here, so this is where a refusal becomes `outcome-unknown` if an earlier attempt is in doubt. */
   async send(): Promise<DoneAnswer<R>> {
     const attempts = this.#attempts;
     try {
@@ -78,16 +75,17 @@ export class LeaderCall<R extends RoutedRequest> {
     throw attempts.problem();
   }
 
-  /** Whether an answer also holds for the copies of the request that got none. */
+  /** Whether an answer is also valid for the earlier copies of the request that went unanswered. */
   #coversAllCopies(answer: Answer): boolean {
     // Only the instance that has this window runs any copy, and it gives all of them the same answer.
     if (this.#identity?.window !== undefined && !mayRunAgain(answer)) return true;
     return isHarmless(this.#request) || isSettled(answer);
   }
 
-  /** Which node, for a write. It loops only because a node did not serve the request as the leader. */
+  /** Tries one node after another until the leader has answered. */
   async #untilAnswered(): Promise<DoneAnswer<R>> {
-    const [calls, attempts] = [this.#calls, this.#attempts];
+    const calls = this.#calls;
+const attempts = this.#attempts;
     const { hints, world } = calls.state;
     if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
@@ -118,21 +116,22 @@ export class LeaderCall<R extends RoutedRequest> {
     return !mayForward && hints.leader(this.#calls.present)?.id === node.id && !silent.isSuspect(node);
   }
 
-  /** Where to go after a failure. Throws if the request is over. */
+  /** Chooses the next target after a failure, or throws if the request should not be retried. */
   async #nextTarget(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
-    const [calls, attempts] = [this.#calls, this.#attempts];
+    const calls = this.#calls;
+const attempts = this.#attempts;
     const request: RoutedRequest = this.#request;
     const { hints } = calls.state;
     const { reason, limit } = failure;
     if (reason === "no-such-peer" && request.kind === "transfer")
       throw nodeNotFound(calls.shard.name, request.to);
-    // A command that timed out was never accepted. It must not get the problem of a read that timed out.
+    // A node reports `timeout` only for a command that it never accepted. That reason's message is about reads, so report the lack of a leader instead.
     attempts.note(reason === "timeout" ? "not-leader" : reason, limit);
-    // If an earlier attempt may have happened, before a split, this is `outcome-unknown`.
+    // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
     if (reason === "unknown-window") {
       hints.named(calls.present, failure.leader);
-      // The instance that could tell whether an earlier copy has run is gone.
+      // The window is gone, so nobody can tell any more whether an earlier copy has run.
       if (attempts.mayHaveHappened && !mayRepeat(request)) throw attempts.problem();
       this.#identity = { id: crypto.randomUUID() };
       return this.#firstTarget();
@@ -141,16 +140,16 @@ export class LeaderCall<R extends RoutedRequest> {
     const next = hints.failed(calls.present, calls.nearestFirst(), target, failure);
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
-      if (!target.mayForward && next.mayForward && next.node !== target.node) await calls.wake(next.node);
+      // This request is over, but if the leader died in its sleep, the next one needs an election.
+const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
+if (mayHaveLostLeader) await calls.wake(next.node);
       throw attempts.problem();
     }
     await beforeRetry(calls, attempts, !next.mayForward);
     return next;
   }
 
-  /**
-   * Asks who leads. If only the node that says so can reach that leader, the request goes through that node.
-   */
+  /** Asks the members who leads. If our last call to that leader failed, the request goes through the member that answered, which may still be able to reach it. */
   async #findLeader(): Promise<Target> {
     const calls = this.#calls;
     const { hints, silent } = calls.state;
@@ -162,9 +161,9 @@ export class LeaderCall<R extends RoutedRequest> {
   }
 
   /**
-   * The follower through which an append is faster (decision 32), at most once. That follower may hang, and
-   * pass its copy on much later. An append that `needsWindow` and has none goes straight to the leader, and
-   * learns one for the next append.
+   * Returns a follower through which an append is faster than at the leader, at most once per request. With three voters, a follower near the client can commit after one round trip to the leader (decision 32).
+   *
+   * That follower may hang, and forward its copy long after we have sent another one. So if an append `needsWindow` and we know none, it goes straight to the leader, whose answer brings a window for next time.
    */
   #takeShortcut(target: Target): NodeAddress | null {
     const request: RoutedRequest = this.#request;
@@ -183,7 +182,7 @@ export class LeaderCall<R extends RoutedRequest> {
     this.#identity = { id: crypto.randomUUID() };
     if (!needsWindow(request.command)) return best;
     const window = hints.window(this.#calls.present, world.now());
-    // A window says nothing about a copy that has already left without it.
+    // If an earlier copy was sent without the window, adding it now would not stop that copy from running.
     if (window === null || this.#attempts.mayHaveHappened) return null;
     this.#identity = { ...this.#identity, window };
     return best;
@@ -196,10 +195,7 @@ export class LeaderCall<R extends RoutedRequest> {
     });
   }
 
-  /**
-   * Asks a node. While it is slow, the others are asked who leads, which makes them ping it. The call counts
-   * as lost once another node leads. So a leader that is only slow gets no second copy.
-   */
+  /** Asks the presumed leader. If the call is slow, asks the other members who leads, which makes them ping the leader and replace it if it is down. The call is abandoned only once another node leads, so a leader that is merely slow gets no second copy. */
   #askLeader(target: Target): Promise<AnswerOf<R>> {
     const sentAt = this.#calls.state.world.now();
     let state: "waiting" | "watching" | "over" = "waiting";
@@ -215,7 +211,7 @@ export class LeaderCall<R extends RoutedRequest> {
       };
       this.#ask(target, () => void watch().catch(reject)).then((answer) => {
         state = "over";
-        // A follower whose call to the leader was lost names that leader.
+        // A follower whose forwarded call was lost still names the leader that did not answer. Drop that hint, or the retry would go straight there.
         resolve(
           answer.kind === "failure" && answer.reason === "outcome-unknown"
             ? { ...answer, leader: null }
@@ -225,7 +221,7 @@ export class LeaderCall<R extends RoutedRequest> {
     });
   }
 
-  /** The leader, if that is not the `slow` node and it is time to abandon that node. */
+  /** Returns the node that has replaced `slow` as the leader, or null to keep waiting for `slow`. */
   async #otherLeader(slow: NodeAddress, sentAt: number, isOver: () => boolean): Promise<NodeId | null> {
     const calls = this.#calls;
     const { call, shard } = calls;
@@ -235,12 +231,12 @@ export class LeaderCall<R extends RoutedRequest> {
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
-    // An election needs the pings of a majority, so the farther nodes begin theirs now too.
+    // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node only, so make the others start their pings now too.
     const others = calls.nearestFirst().filter(({ id }) => id !== slow.id);
     for (const node of others.slice(1)) void calls.probe(node);
     const found = await toAny(calls, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
-    const leftMs = sentAt + PATIENCE * hedgeMsOf(call.env) - world.now();
+    const leftMs = sentAt + HEDGE_DELAYS_MIN * hedgeMsOf(call.env) - world.now();
     if (!this.#isRepeatable && leftMs > 0) await world.sleep(leftMs);
     return found.answer.leader;
   }
@@ -255,10 +251,7 @@ export class LeaderCall<R extends RoutedRequest> {
     return this.#calls.ask(target, sent, timeoutMs, onSlow);
   }
 
-  /**
-   * The member nearest to the client; the first one if several are equally near. Empty if the client's
-   * location is not known.
-   */
+  /** Tells the leader which member is nearest to the client, if the client's location is known. */
   #nearest(): Pick<CommandRequest, "near"> {
     const [nearest] = this.#calls.call.location === null ? [] : this.#calls.nearestFirst();
     return nearest === undefined ? {} : { near: nearest.id };
@@ -267,10 +260,7 @@ export class LeaderCall<R extends RoutedRequest> {
 
 const whoLeads = () => ({ kind: "leader" }) as const;
 
-/**
- * Whether a request that may have happened can be sent again. The leader refuses an empty change of the
- * members.
- */
+/** Whether a request that may have taken effect can be sent again. A membership change can only if it is empty, because the leader refuses an empty change anyway. */
 function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
@@ -279,15 +269,12 @@ function mayRepeat(request: RoutedRequest): boolean {
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 
-/**
- * Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a
- * producer it would be stored twice. With a condition it could succeed after the other copy was refused.
- */
+/** Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a producer, it would be stored twice. With a condition, it could succeed after we have reported a refusal: one copy expects position 1 of an empty log and is refused, another writer appends, and then the late copy arrives and matches. */
 function needsWindow({ producer, expectedSeq, fencingToken }: AppendCommand): boolean {
   return producer === null || expectedSeq !== null || fencingToken !== null;
 }
 
-/** Whether no caller relies on a refusal of the request. A renewal, for one, is only part of a read. */
+/** Whether a refusal may be reported even while an earlier attempt is in doubt, because no caller takes it to mean that nothing happened. A renewal, for example, is only a side effect of a read. */
 function isHarmless(request: RoutedRequest): boolean {
   if (request.kind === "members") return mayRepeat(request);
   if (request.kind !== "command") return false;

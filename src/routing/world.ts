@@ -1,3 +1,5 @@
+// The interfaces through which routing reaches nodes, time and randomness. isolate.ts implements them for production, and tests substitute their own.
+
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -11,11 +13,11 @@ import type { SlowCall } from "../protocol/transport/time.ts";
 /** What the Worker needs from the world around it. */
 export interface World {
   nodes(env: Env): Nodes;
-  /** Checks the variables and bindings, and rejects with `misconfigured`. Null: they have passed before. */
+  /** Checks the variables and bindings, and rejects with the problem `misconfigured`. Returns null if they have already passed. */
   checkSetup?(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null;
-  /** The time, ms since the epoch, on the clock of this isolate. */
+  /** This isolate's clock, in milliseconds since the Unix epoch. */
   now(): number;
-  /** Uniform in [0, 1). */
+  /** Returns a uniformly distributed number in [0, 1). */
   random(): number;
   /** Waits for `ms`, or until `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
@@ -27,24 +29,21 @@ export interface Call {
   readonly preferred?: NodeId | undefined;
   readonly env: Env;
   readonly nodes: Nodes;
-  /** The deadline, on `World.now`. */
+  /** When to give up, on the clock of `World.now`. */
   readonly deadline: number;
-  /** When the call began, on `World.now`. Null: each command begins when it is first sent. */
+  /** When the call began, on the same clock. If null, each command uses the time when it is first sent. */
   readonly beganAt: number | null;
   /** The location of the client; null if not known. */
   readonly location: GeoLocation | null;
-  /** What all of its requests to nodes carry. */
+  /** Fields that are added to each request to a node. */
   readonly header?: RequestHeader;
-  /** The pages that it gets count here. */
+  /** Accounts for the memory of the pages that this call receives. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
-  /**
-   * How long a request for the status waits for the last nodes: see `shardStatus`. Absent: until the
-   * deadline.
-   */
+  /** How long a status check waits for the remaining nodes once a majority agrees (see `shardStatus`). By default it waits until the deadline. */
   readonly graceMs?: number;
-  /** Set if its command may have happened in another shard, before a split. */
+  /** Set if an earlier attempt may have taken effect in another shard, before a split. */
   readonly mayHaveHappened?: true;
-  /** See `CallLimits`. */
+  /** Whether the runtime cancels calls soon after the deadline, so that they need no abort signal. */
   readonly endsWithRequest?: boolean;
 }
 
@@ -54,33 +53,28 @@ export interface AskOptions {
    * Whether the node may forward the request to the leader. Otherwise it answers itself, or names the leader.
    */
   readonly mayForward: boolean;
-  /**
-   * The configuration whose members the caller knows. If the node knows newer members, its reply names them.
-   */
+  /** The index of the caller's newest configuration. A node that knows a newer one replies with it. */
   readonly knownIndex: Index;
   readonly slow?: SlowCall | undefined;
   /** See `CallLimits`. */
   readonly endsWithRequest?: boolean | undefined;
 }
 
-/**
- * The nodes of all shards, for the router. `isolate.ts` has the real ones. Every method throws
- * `TransportError`.
- */
+/** The calls that routing can make to any node. Every method can throw `TransportError`. */
 export interface Nodes {
   ask<R extends Request>(address: NodeAddress, request: R, options: AskOptions): Promise<Reply<AnswerOf<R>>>;
-  /** The node's status. Null: it belongs to no shard. */
+  /** Returns the node's status, or null if it belongs to no shard. */
   status(address: NodeAddress): Promise<Status | null>;
-  /** Gives a node its identity. False: it has another one already. */
+  /** Gives a node its identity. Returns false if it already has a different one. */
   prepare(address: NodeAddress, identity: Identity): Promise<boolean>;
-  /** Lets a node take part. False: it was never prepared. */
+  /** Lets a node take part in consensus. Returns false if it has not been prepared. */
   start(address: NodeAddress): Promise<boolean>;
-  /** Stores `update`, and returns the bootstrap record. Null: there is none. */
+  /** Stores `update`, if given, and returns the bootstrap record, or null if there is none. */
   bootstrapRecord(address: NodeAddress, update: BootstrapRecord | null): Promise<BootstrapRecord | null>;
   /**
    * Opens a WebSocket to a node. `opening` describes its purpose. The status is 101 if the node accepts it.
    */
   socket(address: NodeAddress, opening: string, timeoutMs: number, slow: SlowCall): Promise<Response>;
-  /** Local clusters only: the node loses its memory, as if it had crashed. `erase`: all its storage too. */
+  /** Crashes a node of a local cluster. With `erase`, the node also loses its storage. */
   abort(address: NodeAddress, erase: boolean): Promise<void>;
 }

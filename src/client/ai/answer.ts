@@ -1,3 +1,7 @@
+// Stores one answer of a model in a log of its own, so that any server can stream it or stop it.
+//
+// The server that calls the model is the answer's writer, and the clients that stream it are its viewers. Each value in the log is a piece of the answer, or `null` as a keep-alive. The answer has ended exactly when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused, and a viewer closes the log if the writer has died.
+
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
@@ -11,14 +15,12 @@ export interface AnswerOptions {
   /** An answer is deleted when nobody has read it for this long. @default "1d" */
   readonly keep?: Duration;
   /**
-   * The pieces of this time share one append. A longer time costs less, but the text arrives in larger
-   * steps. @default 100
+   * How long to collect pieces for one append. A longer time costs less, but the text arrives in larger steps.
+   * @default 100
    */
   readonly linger?: Duration;
   /**
-   * A writer that has written nothing for this long counts as dead, and its answer ends with an error. A
-   * living writer writes at least four times within this time. Keep it above 10 s, so that an answer outlasts
-   * an election in the cluster.
+   * If the writing server has been silent for this long, it is presumed dead, and its answer ends with an error. A healthy server writes at least four times in this period. Keep it above 10 seconds, so that an answer survives an election in the cluster.
    * @default "20s"
    */
   readonly silence?: Duration;
@@ -26,28 +28,20 @@ export interface AnswerOptions {
   readonly patience?: Duration;
 }
 
-/**
- * The last piece of an answer that was stopped, and of an answer that failed. Both are chunks of the AI SDK.
- */
+/** `stopped` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
 export const stopped = { type: "abort" };
 export const broken = { type: "error", errorText: "The answer broke off." };
 
-/**
- * An append creates a log that is missing, but not with a fencing token. So no writer brings a deleted answer
- * back.
- */
+/** An append creates a missing log, unless it carries a fencing token. Writers always send this one, so that a late append can't bring a deleted answer back. */
 const FENCING_TOKEN = "answer";
 
 /** Whether somebody else has ended or deleted the answer. */
 const isOver = (error: unknown): boolean => isProblem(error, "log-closed", "fenced", "log-not-found");
 
-/**
- * One answer in a log of its own. Each value is a piece, or `null`: the writer's keep-alive. The log is
- * closed when the answer has ended. Anyone may close it, and that is how the writer learns of a stop.
- */
+/** The log of one answer. */
 export class AnswerLog {
   readonly log: Log;
-  /** How long the log outlives its last use, s. */
+  /** How long the log is kept after its last use, in seconds. */
   readonly ttlS: number;
   readonly #timing: Timing;
 
@@ -63,9 +57,8 @@ export class AnswerLog {
   }
 
   /**
-   * Creates the log, and returns the number of its first record. That is not 0 if an earlier log with this
-   * name has expired.
-   * @param ttlS null: the log stays until it is deleted
+   * Creates the log, and returns its first sequence number. That is above 0 if an earlier log with this name has expired.
+   * @param ttlS the time to live in seconds, or null to keep the log until it is deleted
    */
   async create(ttlS: number | null = this.ttlS): Promise<number> {
     const state = await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
@@ -73,7 +66,7 @@ export class AnswerLog {
     return state.earliest;
   }
 
-  /** Stores the first pieces of a new answer, before it has a writer. Returns the number of their records. */
+  /** Stores the first pieces of a new answer, before it has a writer. Returns how many records they took. */
   async prefill(pieces: readonly unknown[]): Promise<number> {
     const records = pieces.flatMap(toFragments);
     // One record is not worth a producer's session.
@@ -84,7 +77,7 @@ export class AnswerLog {
     return records.length;
   }
 
-  /** Null: the answer never began, or has expired. */
+  /** Describes the log. Returns null if the answer never began, or has expired. */
   state(): Promise<LogDescription | null> {
     return unlessMissing(this.log.describe());
   }
@@ -103,13 +96,9 @@ export class AnswerLog {
     });
   }
 
-  /**
-   * The records from `from` to the answer's end. If the writer is silent for too long, this reader ends the
-   * answer for all.
-   */
+  /** Yields the records from `from` to the end of the answer. If the writer is silent for too long, this ends the answer with an error, for every viewer. */
   async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
-    // The condition protects a living writer from a reader that lags. After a failure, the next tick tries
-    // again.
+    // The silence may be our own fault, if this reader lags behind a healthy writer. So the log is closed only if it still ends at `next`. If the request fails, the next tick tries again.
     const watch = (next: number) =>
       setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
     let timer = watch(from);
@@ -124,7 +113,7 @@ export class AnswerLog {
     }
   }
 
-  /** Whether a living writer is at work. It waits for the writer's next record, so no clocks are compared. */
+  /** Whether the answer's writer is still alive. This waits for its next record instead of looking at the age of the last one, which would mean comparing the clocks of two machines. */
   async isRunning(): Promise<boolean> {
     const state = await this.state();
     if (state?.closed !== false) return false;
@@ -150,7 +139,7 @@ export class Writer {
   readonly #lost = new AbortController();
   readonly #producer: Producer;
   readonly #beats: ReturnType<typeof setInterval>;
-  /** The beats since the last piece. */
+  /** The number of timer ticks since the last piece. */
   #idleBeats = 0;
   #ending: Promise<void> | null = null;
   #hasFailed = false;
@@ -172,7 +161,7 @@ export class Writer {
     }, beatMs);
   }
 
-  /** Is aborted when the log takes no more pieces: the answer was stopped, or has failed. */
+  /** Aborts when the log accepts no more pieces, because the answer was stopped or has failed. */
   get signal(): AbortSignal {
     return this.#lost.signal;
   }
@@ -189,7 +178,7 @@ export class Writer {
     await this.#producer.ready().catch(() => {});
   }
 
-  /** Stores all pieces, and closes the log. If the answer has failed, it only waits until that is stored. */
+  /** Flushes all pieces and closes the log. After `fail`, this only waits until the failure is stored. */
   end(): Promise<void> {
     this.#ending ??= this.#finish(null);
     return this.#ending;
@@ -205,7 +194,7 @@ export class Writer {
 
   #append(json: unknown): void {
     if (this.#ending !== null) return;
-    // The producer would go on after a piece that it can't store, and leave a gap.
+    // A producer skips a record that it can't store and carries on, which would leave a gap in the answer.
     const abandon = (error: unknown) => {
       this.#lose(error);
       this.fail(error);
@@ -239,10 +228,7 @@ export class Writer {
   }
 }
 
-/**
- * Appends a record only as number `seq`. False: another caller was first. Unlike `created`, this also holds
- * after a retry.
- */
+/** Appends a record at exactly `seq`, and returns false if another caller got there first. Racing to create the log would not do: if the winner's response is lost, its retry reports `created: false` too. */
 export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
   try {
     await log.append(record, { expectedSeq: seq });
@@ -253,7 +239,7 @@ export async function claim(log: Log, seq: number, record: RecordInput): Promise
   }
 }
 
-/** The result of a request about a log. Null: there is no such log. */
+/** Awaits a request about a log, and returns null if the log does not exist. */
 export function unlessMissing<T>(result: Promise<T>): Promise<T | null> {
   return result.catch((error: unknown) => {
     if (isProblem(error, "log-not-found")) return null;

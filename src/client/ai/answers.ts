@@ -1,3 +1,7 @@
+// Resumable answers for servers that don't use the AI SDK.
+//
+// Each answer has its own log, `CHAT/answers/ID`, and the log `CHAT/answers` lists their ids. A server starts an answer by appending its id to that list at an expected position. So if two servers start at the same time, only one of them calls the model.
+
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
@@ -7,35 +11,25 @@ import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
   /**
-   * Keeps the program running until an answer is written, also after its request has ended. In Next.js it is
-   * `after`.
+   * Keeps the server running until an answer is written, even after its request has ended. In Next.js, pass `after`.
    * @default none, which is right for a server that keeps running
    */
   readonly waitUntil?: (work: Promise<void>) => void;
 }
 
-/** The pieces of an answer, as a model gives them. */
+/** The pieces of an answer, as the model streams them. */
 export type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
 
-/**
- * Asks a model, and gives the pieces of its answer: any JSON values but `null`, of any size. Pass the signal
- * on to the model. It is aborted when the answer is stopped or has failed.
- */
+/** Calls a model and returns the pieces of its answer, which can be any JSON values except `null`, of any size. Pass the signal on to the model: it aborts when the answer is stopped or has failed. */
 export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
 
-/**
- * How long pieces are still taken after a stop, ms. The AI SDK calls `onEnd` only when its stream is read to
- * the end.
- */
+/** How long to keep draining the model's stream after a stop. The AI SDK calls `onEnd` only if its stream is read to the end. */
 const DRAIN_MS = 1_000;
 
 /**
- * The answers of chats, for a server without the AI SDK; with it, use `chatRoute`. A chat has one running
- * answer at most, and any server can show or stop it.
+ * Stores and streams the answers in chats. If you use the AI SDK, use `chatRoute` instead. A chat has at most one running answer, which any server can stream or stop.
  *
- * `chat` is a log's name of at most 222 characters. Whoever gets a response sees that chat, so put the user
- * into it. The client's token needs the actions `read`, `append` and `admin`. If the cluster fails, the
- * methods throw the client's errors.
+ * `chat` is a log name of at most 222 characters. These methods don't check who is asking, so include the user in the name. The client's token needs the actions `read`, `append` and `admin`. If a request to the cluster fails, the methods throw a `TimberlineError`.
  * @example
  * const answers = new Answers(client);
  * export const GET = (request: Request) => answers.resume(`chats/${userOf(request)}/1`, request);
@@ -50,8 +44,7 @@ export class Answers {
   }
 
   /**
-   * Begins the chat's next answer, and responds with its events. The answer goes on if the viewer leaves.
-   * While another answer of the chat runs, the response is 409, and `ask` is not called.
+   * Starts the chat's next answer, and responds with server-sent events. The answer continues even if the viewer leaves. If another answer is still running, the response is 409 and `ask` is not called.
    * @example
    * await answers.start("chats/ann/1", (abortSignal) => askModel(question, abortSignal));
    */
@@ -75,9 +68,7 @@ export class Answers {
   }
 
   /**
-   * Responds with the events of the chat's running answer from its beginning, or with 204 if there is none.
-   * With `?answer=newest`, an answer that has ended counts too. A request with the id of an event, in
-   * `Last-Event-ID` or `?answer=`, gets the rest of that event's answer.
+   * Streams the chat's running answer from its beginning, or responds with 204 if there is none. With `?answer=newest`, it also streams an answer that has ended. If the request has an event id in `Last-Event-ID` or `?answer=`, it gets the rest of that event's answer.
    * @example await answers.resume("chats/ann/1", request);
    */
   resume(chat: string, request: Request): Promise<Response> {
@@ -85,8 +76,7 @@ export class Answers {
   }
 
   /**
-   * Stops the answer that the request names as it does for `resume`, by default the newest one. Its viewers
-   * get the piece `{ type: "abort" }`. The response is 204, also if the answer has ended before.
+   * Stops the newest answer, or the one whose event id is in the request (see `resume`). Its viewers receive the piece `{ type: "abort" }`. The response is 204, even if the answer had already ended.
    * @example await answers.stop("chats/ann/1", request);
    */
   stop(chat: string, request: Request): Promise<Response> {
@@ -108,23 +98,20 @@ export class Answers {
     });
   }
 
-  /** The answer that a request names. Null: the chat has none. */
+  /** The answer that a request refers to, or null if the chat has none. */
   async #named(chat: string, request: Request): Promise<AnswerLog | null> {
     const id = positionIn(request).id ?? (await this.#newest(chat))?.id;
     return id === undefined ? null : this.#answer(chat, id);
   }
 
-  /** The id of the chat's newest answer, and the next number in its list. Null: the chat has no answer. */
+  /** The id of the chat's newest answer and the next position in its list, or null if the list is empty. */
   async #newest(chat: string): Promise<{ readonly id: string; readonly next: number } | null> {
     const page = await unlessMissing(this.#list(chat).page({ from: { last: 1 } }));
     const record = page?.records.at(-1);
     return record === undefined ? null : { id: String(record.json), next: record.seq + 1 };
   }
 
-  /**
-   * The log with the ids of a chat's answers. Its name never ends with an id, so no chat can reach the logs
-   * of another chat.
-   */
+  /** The log that lists a chat's answers. Its name never ends with an id, so no choice of `chat` can make it collide with an answer of another chat. */
   #list(chat: string): Log {
     return this.#client.log(`${chat}/answers`);
   }
@@ -140,7 +127,7 @@ export function answerOf(client: Timberline, chat: string, id: string, options: 
 
 export async function deleteAnswers(client: Timberline, chat: string): Promise<void> {
   const prefix = `${chat}/answers/`;
-  // The name of another chat may begin with this prefix.
+  // Another chat's name may begin with this prefix too, so delete only names that continue with just an id.
   for await (const { name } of client.logs({ prefix }))
     if (/^[0-9a-f]{24}$/.test(name.slice(prefix.length))) await unlessMissing(client.log(name).delete());
 }

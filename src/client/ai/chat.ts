@@ -1,3 +1,9 @@
+// The server side of one AI SDK chat: a history of messages (history.ts), and a log for each answer.
+//
+// Nothing is saved when an answer ends, because the server may crash before that. Instead, the newest message is always rebuilt from its answer's log, and the next turn moves it into the history. So the chat contains what its viewers saw, even after a stop or a crash.
+//
+// In this folder, a "page" is the web page that shows the chat.
+
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
@@ -12,10 +18,7 @@ import { merged, type Submission } from "./submission.ts";
 
 /** How a chat's answers are written and read. */
 export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
-  /**
-   * The function of this name from the package `ai`. So the server builds a message with the same code as
-   * your pages.
-   */
+  /** Pass `readUIMessageStream` from the `ai` package, so that the server builds messages with the same code as the browser. */
   readonly readUIMessageStream: (options: never) => AsyncIterable<ChatMessage>;
 }
 
@@ -25,17 +28,10 @@ type Ask = (turn: {
   abortSignal: AbortSignal;
 }) => Pieces | Promise<Pieces>;
 
-/**
- * Without this chunk, a page with `sendAutomaticallyWhen` would go on with an answer that was stopped after a
- * tool.
- */
+/** Marks an answer as interrupted. If it is stopped right after a tool call, a page that uses `sendAutomaticallyWhen` would otherwise continue it at once. */
 const interrupted = { type: "finish", finishReason: "interrupted" };
 
-/**
- * One chat, whose owner has been checked. Nothing is saved when an answer ends: the newest message is always
- * built from the answer's log, and the next turn moves it into the history. So the chat has what its viewers
- * saw, also after a stop or a crash.
- */
+/** One chat. The caller has already checked that the request may use it. */
 export class Chat {
   readonly #client: Timberline;
   readonly #name: string;
@@ -95,8 +91,7 @@ export class Chat {
     if (last === null) return resumed(answer, position);
     // An answer would be out of place in a page that lacks its question.
     if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
-    // The answer may have ended while the page was loading. A needless replay would run the page's tools
-    // again.
+    // The answer may have ended while the page was loading, so even a finished one is replayed. But skip that if the page already has all of it, because a replay would run the page's tools again.
     const hasAll =
       (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
     return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });
@@ -113,7 +108,7 @@ export class Chat {
     await deleteAnswers(this.#client, this.#name);
   }
 
-  /** The messages, with the pieces of the newest answer in the last one. */
+  /** Returns the messages, with the last one completed from the log of the newest answer. */
   async #withAnswer({ messages, turn }: ChatHistory): Promise<readonly ChatMessage[]> {
     let message = messages.at(-1);
     if (turn === null || message === undefined) return messages;
@@ -130,7 +125,7 @@ export class Chat {
     return messages.with(-1, JSON.parse(JSON.stringify(message)));
   }
 
-  /** If this fails, the log stays until the chat is cleared. */
+  /** Deletes an answer's log. If that fails, the log stays until the chat is cleared. */
   async #discard(id: string | undefined): Promise<void> {
     const log = id === undefined ? null : this.#answer(id).log;
     await log?.delete().catch(() => {});
@@ -152,7 +147,7 @@ function beganWith(request: Request, message: ChatMessage | undefined): boolean 
   return message !== undefined && lastIn(request)?.split(":")[0] === message.id;
 }
 
-/** The chunks that a page reads. It stops at the first error. */
+/** Reads an answer's chunks up to the first error, where a page would stop too. */
 async function chunksIn(log: Log, from: number): Promise<Fields[]> {
   const chunks: Fields[] = [];
   for await (const { json } of valuesIn(log.read({ from }))) {

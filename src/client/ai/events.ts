@@ -1,29 +1,23 @@
-/**
- * What the server and `resumableTransport` agree on. An answer travels as server-sent events in the format of
- * the AI SDK. The id of each event is a position: `ANSWER:SEQ`, the answer's id and the number of its next
- * record.
- */
+// The protocol between the server and `resumableTransport`. An answer travels as server-sent events in the AI SDK's format. Each event id is a position to resume from, `ANSWER:SEQ`: the answer's id, and the sequence number of its next record.
+
 import type { ChatMessage } from "./messages.ts";
 
-/** The header of a response that has the position where its events begin. */
+/** The response header with the position at which the events begin. */
 export const ANSWER_HEADER = "Timberline-Answer";
 
-/**
- * The parameter of a URL that asks for a position, or for `newest`: the chat's newest answer, even if it has
- * ended.
- */
+/** The query parameter with the position to resume from. The value `newest` asks for the chat's newest answer, even if it has ended. */
 export const POSITION_PARAMETER = "answer";
 
-/** The parameter of a URL that makes a request one about the chat's messages, and not about an answer. */
+/** The query parameter that addresses the chat's messages instead of an answer. */
 export const MESSAGES_PARAMETER = "messages";
 
-/** The parameter of a URL that has the version of the last message that the page was loaded with. */
+/** The query parameter with the version of the last message that the page was loaded with. */
 export const LAST_PARAMETER = "last";
 
-/** The field of a posted body that has the ids of all messages of the page. */
+/** The field of a POST body that lists the ids of all messages that the page shows. */
 export const SHOWN_IDS_FIELD = "timberlineShownIds";
 
-/** `ID:HASH`, with the 32-bit FNV-1a of the message's parts and metadata. Empty: there is no message. */
+/** Returns `ID:HASH`, where the hash is the 32-bit FNV-1a of the message's parts and metadata. Without a message, it returns the empty string. */
 export function versionOf(message: ChatMessage | undefined): string {
   if (message === undefined) return "";
   const text = JSON.stringify([message.parts, message.metadata]);
@@ -35,10 +29,7 @@ export function versionOf(message: ChatMessage | undefined): string {
 /** The line that follows an answer's last piece. A stream that ends without it was cut off. */
 export const LAST_LINE = "data: [DONE]";
 
-/**
- * The bytes of a generator's texts. It starts only when somebody reads, and gets a signal that is aborted
- * when the reader leaves.
- */
+/** Turns a generator of strings into a response body. The generator runs only when somebody reads, and its signal aborts when the reader cancels. */
 export function bodyOf(
   begin: (signal: AbortSignal) => AsyncGenerator<string, void, undefined>,
 ): ReadableStream {

@@ -1,24 +1,20 @@
-/**
- * Stores any JSON value in a log. A record takes only 1 MiB, well-formed Unicode and 128 levels. So any other
- * value is stored as its JSON text, in fragments with a header such as `fragment: 2/3`.
- */
+// Stores arbitrary JSON values in a log. A record is limited to 1 MiB, well-formed Unicode and 128 levels of nesting, but the output of a model or a tool is not. A value that may break these limits is stored as its JSON text, split over records with a header such as `fragment: 2/3`.
+
 import type { LogRecord, RecordInput } from "../codec.ts";
 
-/** UTF-16 code units. Each takes at most three bytes in a record. */
+/** The length of a fragment in UTF-16 code units, each of which needs at most three bytes in a record. */
 const FRAGMENT_LENGTH = 300_000;
-/** A value has no more levels than opening brackets. */
+/** A cheap bound on nesting: a value can't be deeper than its number of opening brackets. */
 const BRACKETS_MAX = 100;
 
-/**
- * The records for one value. Append them with nothing between them. Throws a `TypeError` if the value is not
- * JSON.
- */
+/** Returns the records for one value, which must be appended consecutively. Throws a `TypeError` if the value is not JSON. */
 export function toFragments(value: unknown): RecordInput[] {
   const text = JSON.stringify(value);
-  // `JSON.stringify` escapes a surrogate only if it is alone.
-  if (text.length <= FRAGMENT_LENGTH && !text.includes("\\ud") && text.split(/[[{]/).length <= BRACKETS_MAX)
+  // `JSON.stringify` escapes only lone surrogates, so a text without `\ud` is well-formed.
+  const fitsOneRecord = text.length <= FRAGMENT_LENGTH && !text.includes("\\ud") && text.split(/[[{]/).length <= BRACKETS_MAX;
+if (fitsOneRecord)
     return [{ json: value }];
-  // With all surrogates escaped, no cut can divide a pair.
+  // Escape every surrogate, so that a fragment boundary can't split a pair.
   const escaped = text.replace(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16)}`);
   const length = Math.ceil(escaped.length / FRAGMENT_LENGTH);
   return Array.from({ length }, (_, i) => ({
@@ -27,10 +23,7 @@ export function toFragments(value: unknown): RecordInput[] {
   }));
 }
 
-/**
- * The values in these records, each with the number of its last record. A value whose writer was interrupted
- * is left out.
- */
+/** Reassembles the values, each with the sequence number of its last record. A value is skipped if its writer was interrupted before the last fragment. */
 export async function* valuesIn(
   records: AsyncIterable<LogRecord>,
 ): AsyncGenerator<Pick<LogRecord, "seq" | "json">, void, undefined> {

@@ -1,3 +1,7 @@
+// Stores a chat's messages as a log of edits, with one entry per turn.
+//
+// Invariant: an entry is stored only if no other complete entry has been appended since its writer read the history. So if two tabs submit at the same time, only one turn begins.
+
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
 import { claim } from "./answer.ts";
@@ -12,15 +16,13 @@ interface Turn {
    * Where the model's pieces begin in the answer's log. The records before that replay the message so far.
    */
   readonly from: number;
-  /** The answer before it, which a slow viewer may still read. */
+  /** The id of the previous answer. Its log is kept for one more turn, for viewers that are still reading. */
   readonly previous: string | undefined;
-  /**
-   * Whether the page that asked had all messages. If not, it still lacks some when it has seen this answer.
-   */
+  /** Whether the submitting page had all messages. If not, seeing this answer won't bring it up to date. */
   readonly isCurrent: boolean;
 }
 
-/** A value in the log: the first `keep` messages stay, and `add` follows them. */
+/** One edit: keep the first `keep` messages, and append `add` to them. */
 interface Entry {
   readonly keep: number;
   readonly add: readonly ChatMessage[];
@@ -30,17 +32,17 @@ interface Entry {
 /** A chat at the start of its newest turn. The last message is the one that this turn writes. */
 export interface ChatHistory {
   readonly messages: readonly ChatMessage[];
-  /** Null: the chat is empty. */
+  /** The newest turn, or null if the chat is empty. */
   readonly turn: Turn | null;
-  /** The record after the last whole entry. Null: there is no entry. */
+  /** The sequence number after the last complete entry, or null if there is no entry. */
   readonly next: number | null;
-  /** The characters of JSON in all entries. */
+  /** The total length of all entries as JSON, in characters. */
   readonly length: number;
 }
 
 const empty: ChatHistory = { messages: [], turn: null, next: null, length: 0 };
 
-/** Replaced messages are trimmed when they are longer than the current ones by this much, characters. */
+/** The log is compacted once its obsolete content exceeds the current messages by this many characters. */
 const GARBAGE_LENGTH = 65_536;
 
 /** Reads a chat's history. A missing log is an empty chat. */
@@ -60,7 +62,7 @@ export async function readHistory(log: Log): Promise<ChatHistory> {
   return history;
 }
 
-/** Stores the messages and begins a turn, both or neither. False: the history is not `before` any more. */
+/** Atomically stores the messages and begins a turn. Returns false if `before` is out of date. */
 export async function beginTurn(
   log: Log,
   before: ChatHistory,
@@ -79,19 +81,17 @@ export async function beginTurn(
   return true;
 }
 
-/** The log's tail, if only fragments of interrupted entries follow `history`. */
+/** Returns the position for the next entry, or null if the log has changed since `history` was read. Fragments that an interrupted writer has left behind don't count as a change. */
 async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
-  if (from < earliest || (history.turn !== null && earliest === tail)) return null;
+  const wasCleared = history.turn !== null && earliest === tail;
+if (from < earliest || wasCleared) return null;
   if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;
   return tail;
 }
 
-/**
- * Deletes the log. The last entry makes a turn fail that has read the old messages, and would store them
- * again.
- */
+/** Deletes the history. A concurrent turn may have read the old messages, and be about to store them again. The empty entry that is appended first moves the log's tail, which makes that turn fail. */
 export async function deleteHistory(log: Log): Promise<void> {
   await log.describe();
   await log.append({ json: { keep: 0, add: [], turn: null } satisfies Entry });

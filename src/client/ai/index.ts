@@ -1,6 +1,5 @@
 /**
- * The entry point of `timberline/ai`: answers of models that survive a reload. It imports none of the
- * libraries that it serves.
+ * Model answers that survive a page reload. This module works with the AI SDK, assistant-ui and `resumable-stream`, but imports none of them.
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";

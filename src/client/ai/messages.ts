@@ -1,6 +1,7 @@
-/** The messages and chunks of the AI SDK, as far as the chat route must know them (pure). */
+// Pure functions on the AI SDK's data. A message consists of parts, and is streamed as chunks. The SDK turns chunks into a message, and `chunksOf` does the reverse.
 
-/** What the route needs of the AI SDK's `UIMessage`. */
+
+/** The fields of the AI SDK's `UIMessage` that the route uses. */
 export interface ChatMessage {
   readonly id: string;
   readonly role: string;
@@ -23,11 +24,7 @@ interface ToolPart extends Fields {
 const isTool = (part: Fields): part is ToolPart =>
   part.type === "dynamic-tool" || part.type.startsWith("tool-");
 
-/**
- * Adds what only a page knows to a stored message: the outputs of its tools, and its responses to approvals.
- * Nothing else is taken from the page, so it can't change the input of a call that it approves. Returns
- * `stored` itself if nothing is new.
- */
+/** Merges into a stored message what only the page knows: the outputs of its client-side tools, and the user's approvals. Nothing else is copied, so a page can't change the input of a call while approving it. Returns `stored` itself if nothing is new. */
 export function withToolResults(stored: ChatMessage, sent: ChatMessage | undefined): ChatMessage {
   const sentTools = sent?.parts.filter(isTool) ?? [];
   const parts = stored.parts.map((part) => {
@@ -47,7 +44,7 @@ function withApproval(part: ToolPart, sent: ToolPart): ToolPart {
 
 function withOutput(part: ToolPart, { state, output, errorText, preliminary }: ToolPart): ToolPart {
   if (part.state.startsWith("output-") || preliminary === true) return part;
-  // As in the page, a call with an output keeps only an approval that was granted.
+  // Match the SDK in the browser: once a call has an output, it keeps its approval only if it was granted.
   const { approval, ...call } = part;
   const granted = approval?.approved === true ? part : call;
   if (state === "output-available") return { ...granted, state, output };
@@ -64,19 +61,17 @@ export const isApprovedCall = (part: Fields): boolean =>
  */
 export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[] {
   return messages.map((message) => {
-    const goesOn = message === messages.at(-1);
+    const isContinued = message === messages.at(-1);
     const hasResult = ({ state, approval, preliminary, providerExecuted }: ToolPart) => {
-      if (state === "approval-responded") return goesOn || approval?.approved === false;
-      if (state === "input-available") return goesOn && providerExecuted === true;
+      if (state === "approval-responded") return isContinued || approval?.approved === false;
+      if (state === "input-available") return isContinued && providerExecuted === true;
       return state.startsWith("output-") && preliminary !== true;
     };
     return { ...message, parts: message.parts.filter((part) => !isTool(part) || hasResult(part)) };
   });
 }
 
-/**
- * The chunks that build a message from nothing. A page that resumes takes the stream for the whole message.
- */
+/** Returns the chunks that rebuild a message from scratch. An answer that continues a message must begin with them, because a page that resumes treats the stream as the whole message. */
 export function chunksOf({ id, metadata, parts }: ChatMessage): Fields[] {
   return [{ type: "start", messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)];
 }
@@ -94,10 +89,7 @@ function chunksOfPart(part: Fields, index: number): Fields[] {
   ];
 }
 
-/**
- * At `tool-input-available` a page runs its tool. So a call that has its result gets its input in another
- * way.
- */
+/** A page runs its tool when it sees `tool-input-available`. So if a call already has a result, its input is replayed through other chunks, or else the tool would run twice. */
 function chunksOfTool(part: ToolPart): Fields[] {
   const { type, state, toolCallId, input, rawInput, providerExecuted, title, toolMetadata } = part;
   const dynamic = type === "dynamic-tool";
@@ -137,10 +129,7 @@ function chunksOfApproval({ toolCallId, approval }: ToolPart): Fields[] {
   ];
 }
 
-/**
- * Adds a chunk to a list, and joins the deltas of one part. The SDK copies the whole message for each chunk
- * that it reads.
- */
+/** Adds a chunk to a list, merging consecutive deltas of the same part. This saves time, because the SDK copies the whole message for each chunk that it reads. */
 export function mergeChunk(chunks: Fields[], chunk: Fields): void {
   const last = chunks.at(-1);
   const [key, field] = chunk.type === "tool-input-delta" ? ["toolCallId", "inputTextDelta"] : ["id", "delta"];

@@ -1,10 +1,11 @@
-/** The requests and responses that `Answers` and `chatRoute` have in common. */
+// The request parsing and the responses that `Answers` and `chatRoute` share.
+
 import { isProblem } from "../errors.ts";
 import type { AnswerLog } from "./answer.ts";
 import { ANSWER_HEADER, bodyOf, LAST_LINE, POSITION_PARAMETER } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
 
-/** A request that gets a 4xx. The page shows the message. */
+/** An error that becomes a 4xx response. The page shows its message to the user. */
 export class BadRequestError extends Error {
   readonly status: number;
 
@@ -21,10 +22,7 @@ const noSuchEvent = (): BadRequestError => new BadRequestError(400, "This is not
 export const uncached = { "Cache-Control": "no-store" };
 export const noContent = (): Response => new Response(null, { status: 204, headers: uncached });
 
-/**
- * Turns refusals into responses. A chat's name often comes from a browser, so a name that is not valid is the
- * request's fault.
- */
+/** Turns a `BadRequestError` into a response. An invalid log name becomes a 400 too, because a chat's name often comes from the browser. */
 export function refusing(respond: () => Promise<Response>): Promise<Response> {
   return respond().catch((error: unknown) => {
     if (error instanceof BadRequestError) return new Response(error.message, { status: error.status });
@@ -35,7 +33,7 @@ export function refusing(respond: () => Promise<Response>): Promise<Response> {
 
 /** A position in an answer, as a request names it. */
 export interface AnswerPosition {
-  /** Undefined: the chat's newest answer. */
+  /** The answer's id, or undefined for the chat's newest answer. */
   readonly id: string | undefined;
   readonly from: number;
   readonly evenIfEnded: boolean;
@@ -49,7 +47,7 @@ export function positionIn(request: Request): AnswerPosition {
   return { id: found[1], from: Number(found[2] ?? 0), evenIfEnded: named !== null };
 }
 
-/** The events of an answer that may be missing, or may have ended. */
+/** Streams an answer. Responds with 204 if it is missing, or has ended and `evenIfEnded` is false. */
 export async function resumed(
   answer: AnswerLog | null,
   { from, evenIfEnded }: AnswerPosition,

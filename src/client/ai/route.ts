@@ -1,3 +1,5 @@
+// The HTTP route for AI SDK chats. Every request is first mapped to an owner, whose hash is part of the name of each log. So no chat id can reach the chats of another owner.
+
 import { toBase64Url } from "../codec.ts";
 import type { Timberline } from "../timberline.ts";
 import type { Pieces } from "./answers.ts";
@@ -7,21 +9,19 @@ import type { ChatMessage } from "./messages.ts";
 import { BadRequestError, noContent, refusing, uncached } from "./responses.ts";
 import { submissionIn } from "./submission.ts";
 
-/** What the route knows when it asks the model. */
+/** The argument of your `answer` function. */
 export interface ChatTurn<Message> {
   /**
    * The chat's history with the new question or tool result. Tool calls that never got a result are left out.
    */
   readonly messages: Message[];
-  /**
-   * Pass it on to the model. It is aborted when the answer is stopped or has failed, or the chat is cleared.
-   */
+  /** Pass this to the model. It aborts when the answer is stopped or fails, or the chat is cleared. */
   readonly abortSignal: AbortSignal;
-  /** What the option `owner` has returned. */
+  /** The result of your `owner` function. */
   readonly owner: string;
   /** The chat's id. */
   readonly id: string;
-  /** The id of the message that this answer writes. It replaces an id in the stream. */
+  /** The id of the message that this answer writes. It overrides any message id in your stream. */
   readonly messageId: string;
   /**
    * The request's other fields, such as the transport's `body`. They come from the page, and are not checked.
@@ -29,13 +29,12 @@ export interface ChatTurn<Message> {
   readonly body: Readonly<Record<string, unknown>>;
 }
 
-/** What your application gives to `chatRoute`. */
+/** The options of `chatRoute`. */
 export interface ChatRouteOptions<Message> extends ChatOptions {
   /**
-   * Says whose chat a request may use: usually the id of the user who has logged in. It is called for each
-   * request, and must not read the body. Each owner has chats of their own, so the same `id` is another chat
-   * for another owner. To share a chat, return its owner for each user who may use it. Anything but a text of
-   * one character or more refuses the request with 403.
+   * Returns the owner of the chat that a request may use, usually the id of the signed-in user. It is called for every request, and must not read the body. If it returns anything but a non-empty string, the response is 403.
+   *
+   * Each owner has separate chats, so the same `id` means a different chat for a different owner. To share a chat, return its owner for every user who may use it.
    */
   readonly owner: (
     request: Request,
@@ -45,38 +44,34 @@ export interface ChatRouteOptions<Message> extends ChatOptions {
    * Asks the model, and returns a stream of UI message chunks. If it throws, the answer ends with an error.
    */
   readonly answer: (turn: ChatTurn<Message>) => Pieces | Promise<Pieces>;
-  /** The names of all logs begin with this: at most 40 characters. @default "chats/" */
+  /** The prefix of all log names, at most 40 characters long. @default "chats/" */
   readonly prefix?: string;
 }
 
-/** The chats of an application. If the cluster fails, each function throws the client's errors. */
+/** The chats of an application. Each function throws a `TimberlineError` if the cluster fails. */
 export interface ChatRoute<Message> {
   /**
-   * Answers a request about the chat `?id=`: up to 128 letters, digits and `._~:-`. `POST` begins an answer,
-   * `GET` resumes it, and `DELETE` stops it. With `&messages`, `GET` gives the messages as JSON, and `DELETE`
-   * clears the chat. The refusals are 400, 403, 405, 415, and 409 if another answer runs or the page is out
-   * of date.
+   * Handles a request for the chat `?id=`, whose id has up to 128 letters, digits and `._~:-`. `POST` starts an answer, `GET` resumes it, and `DELETE` stops it. With `&messages`, `GET` returns the messages as JSON, and `DELETE` clears the chat.
+   *
+   * A bad request gets 400, 403, 405, 413 or 415. The response is 409 if another answer is running, or if the page is out of date.
    */
   readonly fetch: (request: Request) => Promise<Response>;
-  /**
-   * The messages that a page begins with; `[]` for a new chat. They lack the pieces of a running answer,
-   * which the page resumes.
-   */
+  /** Returns the messages to load a page with, or `[]` for a new chat. They don't include the pieces of a running answer, which the page gets by resuming. */
   readonly messages: (owner: string, id: string) => Promise<Message[]>;
   /** Deletes the chat's messages and answers, and ends a running answer. If it throws, call it again. */
   readonly clear: (owner: string, id: string) => Promise<void>;
 }
 
 /**
- * Makes the route for chats of the AI SDK 7, whose pages use `resumableTransport`. It keeps each chat's
- * messages until the chat is cleared. The client's token needs the actions `read`, `append` and `admin`.
- * Throws a `TypeError` if a function is missing.
+ * Creates the server route for AI SDK 7 chats that use `resumableTransport`. It keeps each chat's messages until the chat is cleared. The client's token needs the actions `read`, `append` and `admin`. Throws a `TypeError` if one of the three functions is missing.
  * @example
  * const chats = chatRoute<UIMessage>(client, {
  *   readUIMessageStream,
  *   owner: (request) => userOf(request),
- *   answer: async ({ messages, abortSignal }) =>
- *     toUIMessageStream({ stream: streamText({ model, messages: await convertToModelMessages(messages), abortSignal }).stream }),
+ *   async answer({ messages, abortSignal }) {
+ *     const { stream } = streamText({ model, messages: await convertToModelMessages(messages), abortSignal });
+ *     return toUIMessageStream({ stream });
+ *   },
  * });
  */
 export function chatRoute<Message extends ChatMessage>(
@@ -91,8 +86,7 @@ export function chatRoute<Message extends ChatMessage>(
       throw new BadRequestError(403, "You may not use this chat.");
     if (!/^[\w.~:-]{1,128}$/.test(id))
       throw new BadRequestError(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
-    // An owner such as `ann@example.com` does not fit into a log's name, and one with a slash could reach
-    // into another's chats.
+    // The owner is hashed because `ann@example.com` is not valid in a log name, and because an owner with a slash could reach into somebody else's chats.
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(owner)));
     const folder = `${options.prefix ?? "chats/"}owner-${toBase64Url(new Uint8Array(hash, 0, 24))}`;
     return new Chat(client, `${folder}/chat-${id}`, options);

@@ -1,3 +1,7 @@
+// Replaces Redis for the `resumable-stream` package.
+//
+// That package keeps a stream in the memory of the server that writes it, and publishes a separate copy to each viewer. Doing the same with logs would cost appends for every viewer, and would lose the stream if the writer died. So this store poses as the writer's only viewer, writes what it receives to one log, and serves the real viewers from that log.
+
 import { unlessAborted } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
 import { AnswerLog, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
@@ -12,10 +16,7 @@ export interface StoreOptions extends AnswerOptions {
 /** Asks a model. The signal is aborted when the stream is stopped or has failed. */
 export type StreamSource = (signal: AbortSignal) => ReadableStream<string> | Promise<ReadableStream<string>>;
 
-/**
- * The options that `createResumableStreamContext` of `resumable-stream/generic` needs instead of Redis, and
- * `source` and `stop`.
- */
+/** The `publisher` and `subscriber` to pass to `createResumableStreamContext` from `resumable-stream/generic`, plus two methods for your own code. */
 export interface ResumableStreamStore {
   readonly publisher: {
     connect(): Promise<void>;
@@ -30,8 +31,7 @@ export interface ResumableStreamStore {
     unsubscribe(channel: string): Promise<void>;
   };
   /**
-   * Makes the function that the package calls for a new stream. Always use it: the package does not handle a
-   * stream that fails. Node would end with an unhandled rejection, and the viewers would not be told.
+   * Wraps the function that creates a new stream. Always use this, because the package does not handle a stream that fails: Node would exit with an unhandled rejection, and the viewers would never find out.
    * @example await context.resumableStream(id, store.source(id, (signal) => ask(signal)));
    */
   source(streamId: string, ask: StreamSource): () => ReadableStream<string>;
@@ -43,9 +43,9 @@ export interface ResumableStreamStore {
 }
 
 /**
- * Makes a store for the package `resumable-stream`. The client's token needs the actions `read`, `append` and
- * `admin`.
- * @example const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
+ * Creates a store for the `resumable-stream` package. The client's token needs the actions `read`, `append` and `admin`.
+ * @example
+ * const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
  */
 export function resumableStreamStore(client: Timberline, options: StoreOptions = {}): ResumableStreamStore {
   const store = new Store(client, options);
@@ -61,19 +61,15 @@ export function resumableStreamStore(client: Timberline, options: StoreOptions =
 const DONE_VALUE = "DONE";
 const DONE_MESSAGE = "\n\n\nDONE_SENTINEL_hasdfasudfyge374%$%^$EDSATRTYFtydryrte\n";
 
-/**
- * The package keeps a stream in its writer's memory, and the writer sends it to each viewer. That would cost
- * appends for each viewer, and lose the stream with the writer. So this store acts as the writer's only
- * viewer, and writes one log. It answers the real viewers from that log.
- */
+/** Implements the few Redis commands that the package uses. */
 class Store {
   readonly #client: Timberline;
   readonly #options: StoreOptions;
-  /** The streams that `incr` has won, and that have no writer yet. */
+  /** The streams that this store has claimed in `incr`, and that have no writer yet. */
   readonly #won = new Set<string>();
-  /** By the stream's id. That id is also the writer's only viewer. */
+  /** Keyed by stream id, which is also the viewer id under which this store listens to the writer. */
   readonly #writers = new Map<string, Writer>();
-  /** By the viewer's id, which is a UUID. */
+  /** Keyed by viewer id, which is a UUID. */
   readonly #viewers = new Map<string, Viewer>();
 
   constructor(client: Timberline, options: StoreOptions) {
@@ -87,7 +83,7 @@ class Store {
     return new AnswerLog(this.#client.log(`${prefix}stream-${streamId}`), this.#options);
   }
 
-  /** The model's stream. It never fails, and ends as soon as the writer does. */
+  /** Wraps the model's stream in one that never fails, and that ends as soon as the writer does. */
   source(streamId: string, ask: StreamSource): ReadableStream<string> {
     const writer = this.#writers.get(streamId);
     if (writer === undefined) throw new Error(`This store does not write the stream ${streamId}.`);
@@ -112,7 +108,7 @@ class Store {
           }
         },
       },
-      // Without reading ahead, all pieces before a failure have reached the writer.
+      // Don't read ahead, so that every piece has reached the writer by the time we see a failure.
       { highWaterMark: 0 },
     );
   }
@@ -131,7 +127,7 @@ class Store {
       this.#won.add(id);
       return 1;
     }
-    // The package expects the error of Redis for a stream that has ended.
+    // For a finished stream, the package expects the error that Redis gives for incrementing "DONE".
     if ((await this.get(key)) === DONE_VALUE) throw new Error("ERR value is not an integer or out of range");
     return 2;
   }
@@ -179,7 +175,7 @@ interface Viewer {
   readonly left: AbortController;
 }
 
-/** The parts of a key or a channel. `keyPrefix` is left out: the option `prefix` has its job. */
+/** Parses a key or a channel name. The package's `keyPrefix` is ignored in favour of our `prefix`. */
 function parsed(name: string): { readonly kind: string; readonly id: string } {
   const [, kind, id] = /:rs:(sentinel|request|chunk):(.*)$/s.exec(name) ?? [];
   if (kind === undefined || id === undefined) throw new Error(`${name} is not a name of resumable-stream 2.`);
@@ -209,10 +205,7 @@ async function show(answer: AnswerLog, { send, left }: Viewer, skip: number): Pr
   send(DONE_MESSAGE);
 }
 
-/**
- * The package can't make a viewer's stream fail. But if `last` is an event of the AI SDK, one more can say
- * why the stream ends.
- */
+/** The package has no way to make a viewer's stream fail. But if the last piece looks like an AI SDK event, we can send one more event that says why the stream ends. */
 function lastEvents(last: string, piece: unknown): string[] {
   return last.startsWith('data: {"type":') && last.endsWith("\n\n")
     ? [`data: ${JSON.stringify(piece)}\n\n`]

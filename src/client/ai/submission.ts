@@ -1,4 +1,7 @@
-/** What a page posts, and how much of it gets into the history. */
+// Validates what a page posts, and merges it into the stored history.
+//
+// The page is not trusted, and may be out of date. It can add or edit the user's messages, and supply tool results and approvals, but it can never write an assistant or system message.
+
 import { SHOWN_IDS_FIELD } from "./events.ts";
 import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts";
 import { BadRequestError } from "./responses.ts";
@@ -14,7 +17,7 @@ export interface Submission {
 }
 
 export async function submissionIn(request: Request): Promise<Submission> {
-  // A form on another site can send the user's cookies, but not this type.
+  // This prevents CSRF: a form on another site can send the user's cookies, but not this content type.
   if (!/^application\/json\b/i.test(request.headers.get("Content-Type") ?? ""))
     throw new BadRequestError(415, "The body must have the type application/json.");
   const posted = (await jsonIn(request)) as Record<string, unknown> | null;
@@ -31,12 +34,12 @@ export async function submissionIn(request: Request): Promise<Submission> {
   return { messages, shownIds: new Set(Array.isArray(ids) ? ids : []), body };
 }
 
-/** Leaves room for attached images, and fits into a Worker's memory. */
-const BODY_MI_BMAX = 16;
+/** This limit leaves room for attached images, and still fits into a Worker's memory. */
+const BODY_MIB_MAX = 16;
 
-/** Null: the body is not JSON. Stops reading a body that is too large, whatever length it declares. */
+/** Parses the body, or returns null if it is not JSON. The size limit does not trust `Content-Length`. */
 async function jsonIn({ body }: Request): Promise<unknown> {
-  let room = BODY_MI_BMAX * 2 ** 20;
+  let room = BODY_MIB_MAX * 2 ** 20;
   const limit = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, controller) {
       room -= chunk.byteLength;
@@ -45,7 +48,7 @@ async function jsonIn({ body }: Request): Promise<unknown> {
     },
   });
   const json = await new Response(body?.pipeThrough(limit)).json().catch(() => null);
-  if (room < 0) throw new BadRequestError(413, `The body is larger than ${BODY_MI_BMAX} MiB.`);
+  if (room < 0) throw new BadRequestError(413, `The body is larger than ${BODY_MIB_MAX} MiB.`);
   return json;
 }
 
@@ -53,11 +56,11 @@ function isMessage(message: Partial<ChatMessage> | null): boolean {
   const { id, role, parts } = message ?? {};
   const hasParts = Array.isArray(parts) && parts.every((part) => typeof part?.type === "string");
   if (typeof id !== "string" || !hasParts) return false;
-  return role === "user" ? parts.every(isOfQuestion) : role === "assistant" || role === "system";
+  return role === "user" ? parts.every(isValidUserPart) : role === "assistant" || role === "system";
 }
 
-/** A bad part would stay in the history, and fail each later answer. */
-function isOfQuestion({ type, text, url, mediaType, providerReference }: Record<string, unknown>): boolean {
+/** Validates a part of a user's message. A bad one would stay in the history and fail every later turn. */
+function isValidUserPart({ type, text, url, mediaType, providerReference }: Record<string, unknown>): boolean {
   if (type === "file")
     return typeof mediaType === "string" && (!!providerReference || URL.canParse(String(url)));
   return type === "text" ? typeof text === "string" : String(type).startsWith("data-");
@@ -67,10 +70,8 @@ const stale = (): BadRequestError =>
   new BadRequestError(409, "This chat has changed in another tab. Load the page again.");
 
 /**
- * The messages that the model answers. They end with a question, or with the assistant's message that goes on
- * after a tool. Unchanged messages keep their identity.
- * @param isCurrent whether the page has seen all stored messages. Only then has it left out messages on
- *   purpose, for an edit
+ * Returns the messages for the model to answer. They end with a question, or with an assistant message that continues after a tool call. Unchanged messages remain the same objects, which `beginTurn` relies on.
+ * @param isCurrent whether the page has seen all stored messages. If so, it has left messages out on purpose, for an edit. If not, they may have come from another tab, and must be kept.
  */
 export function merged(
   stored: readonly ChatMessage[],
@@ -87,19 +88,20 @@ export function merged(
   const answeredAt = sent.findLastIndex(({ role }) => role !== "user");
   const questions = sent.slice(Math.max(knownAt, answeredAt) + 1);
   const lastKept = stored.findLastIndex(({ id }) => id === known?.id || shownIds.has(id));
+  // The usual case: the page has added new questions.
   if (questions.length > 0) return [...(isCurrent ? all.slice(0, lastKept + 1) : all), ...questions];
 
   const own = stored[index];
   if (known === undefined || known !== sent.at(-1) || known.role !== own?.role) throw stale();
   const later = stored.slice(index + 1);
   if (known.role === "user") {
+    // The user has edited a question, or wants its answer regenerated. Everything after it is dropped.
     if (!isCurrent && later.some(({ role }) => role === "user")) throw stale();
     return [...all.slice(0, index), known];
   }
-  // Each tab that shows a tool's call posts a result. Only the first one goes on.
+  // Every tab that shows a tool call posts a result for it. Only the first may continue the answer.
   if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
-  // An approval is stored when the turn that runs its call begins. A stop or a crash may have lost only the
-  // output.
+  // An approval is stored when the turn that runs its tool begins. If it is already stored but has no output, the tool may have run just before a stop or a crash. Continuing would run it a second time.
   if (all[index]?.parts.some((part, i) => part === own.parts[i] && isApprovedCall(part)))
     throw new BadRequestError(409, "The approved tool may have run already. Send a new message to go on.");
   return all;

@@ -1,3 +1,5 @@
+// The browser side of a resumable chat. It gives the AI SDK's transport a `fetch` that reconnects from the last event id, so that the SDK sees one unbroken stream, with each event once.
+
 import { piecesOf } from "../failure.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "../pause.ts";
 import {
@@ -16,34 +18,30 @@ type HeaderValues = Record<string, string> | Headers;
 type Credentials = "omit" | "same-origin" | "include";
 type MaybeLater<T> = T | PromiseLike<T>;
 
-/** What `resumableTransport` takes in addition to the options of the transport's class. */
+/** The options that `resumableTransport` accepts in addition to those of the transport class. */
 export interface ResumableOptions {
   /** The address of a `chatRoute`, with the `id` of one chat. */
   readonly api: string;
   /**
-   * The messages that the page begins with, as the route gave them. With them the route can tell whether an
-   * answer has ended while the page was loading, and whether the page is out of date.
+   * The page's initial messages, as the route returned them. They let the route detect that an answer ended while the page was loading, or that the page is out of date.
    * @default only a running answer is shown
    */
   readonly messages?: readonly ChatMessage[];
   /**
-   * As for the transport's class. A function is also called for each stop and each new connection. @default
-   * none
+   * Headers for each request. A function is called again for each stop and each reconnection.
+   * @default none
    */
   readonly headers?: MaybeLater<HeaderValues> | (() => MaybeLater<HeaderValues>);
-  /** As for the transport's class: whether requests carry cookies. @default "same-origin" */
+  /** Whether requests carry cookies, as in `fetch`. @default "same-origin" */
   readonly credentials?: MaybeLater<Credentials> | (() => MaybeLater<Credentials>);
   /** Sends the requests. @default the global fetch */
   readonly fetch?: typeof fetch;
 }
 
 /**
- * Makes a transport for one chat, from the AI SDK's `DefaultChatTransport` or assistant-ui's
- * `AssistantChatTransport`. After a lost connection it goes on with the next piece.
+ * Creates a transport for one chat from the AI SDK's `DefaultChatTransport` or assistant-ui's `AssistantChatTransport`. After a lost connection, it resumes with the next piece.
  *
- * Its method `stop` ends the answer for all viewers, and throws if the server can't be reached. The `stop` of
- * `useChat` can't do that, because it is also called when a component is removed. Its method `clear` deletes
- * the chat on the server, and throws too.
+ * The transport has two extra methods, which throw if the server refuses or can't be reached. `clear()` deletes the chat on the server, and `stop()` ends the answer for all viewers. The `stop` of `useChat` only disconnects, because it is also called when a component unmounts.
  * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
  */
 export function resumableTransport<Class extends new (options: never) => object>(
@@ -79,7 +77,7 @@ function withShownIds(prepare: Prepare): Prepare {
   };
 }
 
-/** A connection without bytes for this long is lost, ms. The server passes on the writer's keep-alives. */
+/** A connection that is silent for this long is lost. A healthy one carries the writer's keep-alives. */
 const STALL_MS = 60_000;
 /**
  * A viewer gives up after this many connections in a row without a new event. That takes about a minute if
@@ -101,7 +99,7 @@ class Viewer {
   readonly #options: ResumableOptions;
   /** Tells the server what the page was loaded with. */
   readonly #loaded: string;
-  /** The last answer. It is a promise, so that a stop waits for a request that is in flight. */
+  /** The latest answer. This is a promise so that `stop` can wait for a request that is in flight. */
   #shown: Promise<Shown | null> = Promise.resolve(null);
 
   constructor(options: ResumableOptions) {
@@ -110,7 +108,7 @@ class Viewer {
     this.#loaded = messages ? `${LAST_PARAMETER}=${encodeURIComponent(versionOf(messages.at(-1)))}` : "";
   }
 
-  /** Sends a request of the transport. If the response has an answer, its body outlasts lost connections. */
+  /** The transport's `fetch`. If the response streams an answer, its body survives lost connections. */
   async fetch(url: string, init: RequestInit): Promise<Response> {
     const signal = init.signal ?? new AbortController().signal;
     const before = this.#shown;
@@ -135,7 +133,7 @@ class Viewer {
     if (!response.ok) throw await errorOf("The chat was not cleared", response);
   }
 
-  /** Sends a question. It replaces an answer that this page has not shown to its end. */
+  /** Sends a question, after stopping any answer that this page has not shown to its end. */
   async #ask(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     // If this fails, the server refuses the question.
@@ -145,10 +143,7 @@ class Viewer {
     return this.#send(withQuery(withQuery(url, this.#loaded), position), init);
   }
 
-  /**
-   * Asks for an answer to resume. One that this page has shown in part comes again from its beginning, even
-   * if it has ended.
-   */
+  /** Asks for an answer to resume. If this page has shown only part of an answer, that answer is replayed from its beginning, even if it has ended since. */
   async #resume(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     if (shown?.isComplete === true) return this.#send(url, init);
@@ -156,7 +151,7 @@ class Viewer {
     return this.#send(withQuery(url, query), init);
   }
 
-  /** Whole events up to the answer's end, over as many connections as needed. */
+  /** Yields complete events until the answer ends, reconnecting as often as needed. */
   async *#events(
     first: Response,
     shown: Shown,
@@ -176,17 +171,14 @@ class Viewer {
       if (response !== null && isFinal(response.status))
         throw await errorOf("The rest of the answer is not available", response);
       if (shown.position !== position) attempt = 0;
-      // At a `TypeError` with the word "network", the AI SDK resumes when the page becomes visible again.
+      // The AI SDK looks for a `TypeError` with the word "network", and then resumes by itself when the page becomes visible again.
       if (attempt === ATTEMPTS_MAX)
         throw new TypeError("The network has lost the answer.", { cause: failure });
       await pause(backoffMs(attempt), signal);
     }
   }
 
-  /**
-   * Sends a request about a shown answer, with the login of the first request, if there was one. A token in
-   * it may need to be renewed.
-   */
+  /** Sends a follow-up request with the headers and credentials of the request that found the answer. A `headers` function is called again, because its token may have expired. */
   async #sendAgain(shown: Shown | null, init: RequestInit, query = positionQuery(shown)): Promise<Response> {
     const { headers: given, credentials: mode } = this.#options;
     const credentials = await (typeof mode === "function" ? mode() : mode);
@@ -197,10 +189,7 @@ class Viewer {
     return this.#send(url, { ...(credentials && { credentials }), ...shown?.request, headers, ...init });
   }
 
-  /**
-   * The caller's signal ends a request only after the headers have come, because a stop needs the answer's id
-   * from them.
-   */
+  /** Sends a request that the caller's signal can abort only after the headers have arrived. If the user stops right after submitting, we still need the answer's id from those headers to stop it. */
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();
@@ -231,7 +220,7 @@ function shownIn(response: Response, init: RequestInit): Shown | null {
 /** Whether another attempt would get the same status. 204 means that the answer was deleted. */
 const isFinal = (status: number): boolean => status > 200 && status < 500 && status !== 408 && status !== 429;
 
-/** The whole events of one connection. It notes in `shown` how far they reach. */
+/** Yields the complete events of one connection, and records the position reached in `shown`. */
 async function* eventsOf(
   { body }: Response,
   shown: Shown,

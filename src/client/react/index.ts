@@ -13,18 +13,17 @@ export type { FoldOptions, ListOptions, LiveStatus };
 
 /** The newest records of a log. */
 export interface LiveRecords<Json = unknown> extends LiveStatus {
-  /** In the order of the log. Use `seq` as the key of an element. */
+  /** The records, oldest first. Use `seq` as the React key. */
   readonly records: readonly LogRecord<Json>[];
 }
 
-/** The state that all records of a log result in. */
+/** The state that results from reducing all records of a log. */
 export interface LiveState<State> extends LiveStatus {
   readonly state: State;
 }
 
 /**
- * Folds all records of a log into a state, and keeps it up to date. It fails with `trimmed` if records that
- * the state needs are gone.
+ * Reduces all records of a log to a state, and keeps it up to date. If records that the state needs have been trimmed, `status` becomes `failed`, and `error` is the problem `trimmed`.
  * @example
  * const { state: count } = useLog(client, "orders", { initial: 0, reduce: (count) => count + 1 });
  */
@@ -34,10 +33,9 @@ export function useLog<Json, State>(
   options: FoldOptions<Json, State>,
 ): LiveState<State>;
 /**
- * Gives the newest records of a log, and renders again when more come. It waits for a log that does not exist
- * yet, and reconnects by itself. Throws a `TypeError` for a bad `limit`.
- * @param client make it once, outside of the component. Another client begins from scratch
- * @param log a definition or a name. With `null` nothing is read, and the status is `connecting`
+ * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not exist yet, and reconnects automatically. Throws a `TypeError` unless `limit` is a positive integer.
+ * @param client create it once, outside the component, because a new client restarts the read
+ * @param log a definition or a name. With `null`, nothing is read and the status stays `connecting`.
  * @example const { records, status } = useLog(client, "orders", { limit: 20 });
  */
 export function useLog<Json = unknown>(
@@ -52,7 +50,7 @@ export function useLog(
 ): LiveStatus {
   const definition = log === null ? null : definitionOf(log);
   const mode = "reduce" in options ? "fold" : options.limit;
-  // A component makes a new definition and new options in each render, so their identity must not count.
+  // A component creates a new definition and new options on every render. Depending on their identity would reconnect each time.
   const { view, store } = useMemo(() => {
     const view = "reduce" in options ? new Fold(options) : new List(options);
     return { view, store: new LogStore<object>(definition && client.log(definition), view) };

@@ -1,3 +1,5 @@
+// Connects a live reader to React. It batches changes into about one render per frame, and holds them back while the reader is catching up.
+
 import { TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
 import { backoffMs, pause } from "../pause.ts";
@@ -5,19 +7,16 @@ import type { View } from "./views.ts";
 
 /** Whether what a component shows is up to date. */
 export interface LiveStatus {
-  /**
-   * `connecting`: at first, and during an outage. `live`: up to date, also if the log is empty, closed or not
-   * created yet. `failed`: the reading has ended with `error`.
-   */
+  /** The status is `connecting` at first and during an outage. It is `live` when the data is up to date, even if the log is empty, closed or not created yet. It is `failed` once reading has stopped with `error`. */
   readonly status: "connecting" | "live" | "failed";
-  /** Only if it has failed: a `TimberlineError`, or what your own function threw. */
+  /** If the status is `failed`, a `TimberlineError` or whatever your own function threw. */
   readonly error: Error | undefined;
 }
 
-/** Changes within this time are rendered together, ms. It is about one frame. */
+/** Changes within this time, about one frame, are rendered together. */
 const RENDER_MS = 16;
 
-/** A view of a log, as a store for React's `useSyncExternalStore`. It reads while it has its subscriber. */
+/** A store for React's `useSyncExternalStore`. It reads the log only while it has a subscriber. */
 export class LogStore<Value extends object> {
   readonly #log: Log | null;
   readonly #view: View<Value>;
@@ -29,10 +28,10 @@ export class LogStore<Value extends object> {
     this.#current = { ...view.value(), status: "connecting", error: undefined };
   }
 
-  /** The same object until the subscriber is notified. */
+  /** Returns the same object until the subscriber is notified, as React requires. */
   readonly current = (): Value & LiveStatus => this.#current;
 
-  /** Begins to read. Returns the function that ends it. */
+  /** Starts reading, and returns a function that stops it. */
   readonly subscribe = (notify: () => void): (() => void) => {
     const stop = new AbortController();
     if (this.#log !== null) void this.#run(this.#log, stop.signal, notify);
@@ -46,7 +45,7 @@ export class LogStore<Value extends object> {
     let isScheduled = false;
     const publish = (): void => {
       isScheduled = false;
-      // A reader that catches up would show each old state for a moment.
+      // Hold changes back while catching up, or the component would flicker through old states.
       const showsChange = hasChanged && status !== "connecting";
       if (signal.aborted || (!showsChange && status === this.#current.status)) return;
       this.#current = { ...(showsChange ? this.#view.value() : this.#current), status, error };
@@ -70,9 +69,9 @@ export class LogStore<Value extends object> {
     onStatus("connecting");
     try {
       const options = { signal, onStatus, allowMissing: true };
-      // Before the first record, a `TypeError` is not from `reduce`: a token function has failed to fetch.
-      const mayPass = (thrown: unknown) => isOutage(thrown) || (!hasRead && thrown instanceof TypeError);
-      await throughOutages(() => this.#view.follow(log, options, onChange), mayPass, signal);
+      // A `TypeError` before the first record can't be a bug in `reduce`. It is what a token function throws when its `fetch` fails, so it is worth a retry.
+      const isTemporary = (thrown: unknown) => isOutage(thrown) || (!hasRead && thrown instanceof TypeError);
+      await throughOutages(() => this.#view.follow(log, options, onChange), isTemporary, signal);
     } catch (thrown) {
       error = thrown instanceof Error ? thrown : new Error(String(thrown));
       onStatus("failed");
@@ -80,17 +79,17 @@ export class LogStore<Value extends object> {
   }
 }
 
-/** A live reader gives up if its first request fails. But a page that opens during an outage must recover. */
+/** Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a page that is opened during an outage must recover. */
 async function throughOutages(
   follow: () => Promise<void>,
-  mayPass: (error: unknown) => boolean,
+  isTemporary: (error: unknown) => boolean,
   signal: AbortSignal,
 ): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await follow();
     } catch (error) {
-      if (!mayPass(error)) throw error;
+      if (!isTemporary(error)) throw error;
       await pause(backoffMs(attempt), signal);
     }
   }

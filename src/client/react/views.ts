@@ -1,22 +1,24 @@
+// The two views that `useLog` can keep of a log: a list of its newest records, or a state reduced from all.
+
 import type { LogRecord, Snapshot } from "../codec.ts";
 import { isProblem } from "../errors.ts";
 import type { TailOptions } from "../live-reader.ts";
 import type { Log } from "../log.ts";
 
-/** How many records a list has. */
+/** The options of `useLog` for a list of records. */
 export interface ListOptions {
-  /** The most records that are kept: the newest ones. @default 100 */
+  /** How many of the newest records to keep. @default 100 */
   readonly limit?: number | undefined;
 }
 
-/** How records become a state. */
+/** The options of `useLog` for reducing records to a state. */
 export interface FoldOptions<Json, State> {
   /** The state of an empty log. It is read again only when the log or the client changes. */
   readonly initial: State;
-  /** Returns the next state, and must not change the old one. A new function gets only later records. */
+  /** Returns the next state without mutating the old one. If you pass a different function later, it only applies to new records. */
   readonly reduce: (state: State, record: LogRecord<Json>) => State;
   /**
-   * Makes a state of the log's snapshot, so that the records before it are not needed.
+   * Converts the log's snapshot to a state, so that the records before it are not needed.
    * @default the snapshot is not used
    */
   readonly fromSnapshot?: (snapshot: Snapshot) => State;
@@ -24,9 +26,9 @@ export interface FoldOptions<Json, State> {
 
 /** What a component keeps of a log. */
 export interface View<Value> {
-  /** What it has now. Later records don't change the returned object. */
+  /** Returns the current value. Later records don't change the returned object. */
   value(): Value;
-  /** Follows the log until it is closed, and throws as `tail` does. It may be called again after that. */
+  /** Follows the log until it is closed, and throws whatever `tail` throws. A second call starts over. */
   follow(log: Log, options: TailOptions, onChange: () => void): Promise<void>;
 }
 
@@ -55,14 +57,14 @@ export class List implements View<{ readonly records: readonly LogRecord[] }> {
         }
         return;
       } catch (error) {
-        // A trim has passed the reader. The newest records are still there.
+        // If a trim has overtaken the reader, start again with the newest records.
         if (!isProblem(error, "trimmed")) throw error;
       }
     }
   }
 }
 
-/** A state that every record of a log has gone into, exactly once. */
+/** A state to which every record of a log has been applied exactly once. */
 export class Fold<State> implements View<{ readonly state: State }> {
   options: FoldOptions<unknown, State>;
   readonly #initial: State;
@@ -87,7 +89,7 @@ export class Fold<State> implements View<{ readonly state: State }> {
       next = record.seq + 1;
     };
     let needsRecords = false;
-    // "earliest" would skip trimmed records. "snapshot" throws instead, also in a log without a snapshot.
+    // Starting at "earliest" would silently skip trimmed records and give a wrong state. Starting at "snapshot" throws `trimmed` instead, even if the log has no snapshot.
     for await (const item of log.tail({ ...options, from: "snapshot" })) {
       if (!item.isSnapshot) add(item);
       else if (this.options.fromSnapshot !== undefined) {
