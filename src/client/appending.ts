@@ -1,6 +1,8 @@
 // Appends over HTTP, exactly once.
 //
-// Every batch carries a producer id, an epoch and a sequence number. The log recognizes a retry by these three, without comparing the records. Hence the invariant: a batch number that has been sent is never used for different records.
+// Every batch carries a producer id, an epoch and a sequence number. The log recognizes a retry by these
+// three, without comparing the records. Hence the invariant: a batch number that has been sent is never used
+// for different records.
 
 import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
@@ -9,19 +11,24 @@ import type { Signalled } from "./options.ts";
 /** The options of `Log.append`. */
 export interface AppendOptions extends Signalled {
   /**
-   * Append only if this is the log's next sequence number. Otherwise the append throws `sequence-mismatch`, whose `tail` is the actual number.
+   * Append only if this is the log's next sequence number. Otherwise the append throws `sequence-mismatch`,
+   * whose `tail` is the actual number.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
   /**
-   * Append only if this is the log's fencing token. Otherwise the append throws `fenced`, which includes the actual token.
+   * Append only if this is the log's fencing token. Otherwise the append throws `fenced`, which includes the
+   * actual token.
    * @default no condition
    */
   readonly fencingToken?: string | undefined;
   /** Closes the log with this batch. That can't be undone. @default false */
   readonly close?: boolean | undefined;
   /**
-   * An idempotency key for this batch, in visible ASCII without commas. If the log already has a batch with this id, nothing is stored, and you get that batch's position with `duplicate: true`. Use it if your program may repeat the call, for example after a crash. The log remembers the id for as long as it has the records, even in the archive, and for at least seven days.
+   * An idempotency key for this batch, in visible ASCII without commas. If the log already has a batch with
+   * this id, nothing is stored, and you get that batch's position with `duplicate: true`. Use it if your
+   * program may repeat the call, for example after a crash. The log remembers the id for as long as it has
+   * the records, even in the archive, and for at least seven days.
    * @default only the client's own retries are recognized
    */
   readonly id?: string | undefined;
@@ -52,7 +59,10 @@ export interface Appended {
   readonly end: number;
   /** The log's next sequence number right after this append. */
   readonly tail: number;
-  /** The append's index in the Raft log of its shard. Another client that reads with this `min_index` is guaranteed to see the records. */
+  /**
+   * The append's index in the Raft log of its shard. Another client that reads with this `min_index` is
+   * guaranteed to see the records.
+   */
   readonly index: number;
   /** The Raft term in which the batch was stored. */
   readonly term: number;
@@ -71,7 +81,10 @@ interface Sending extends AppendTerms, Pick<ApiCall, "history" | "signal"> {
   readonly isMixed?: boolean | undefined;
 }
 
-/** Appends a batch atomically and exactly once. Each record is given as JSON text. This creates the log only if the name has never been used, because a late retry must not bring a deleted log back. */
+/**
+ * Appends a batch atomically and exactly once. Each record is given as JSON text. This creates the log only
+ * if the name has never been used, because a late retry must not bring a deleted log back.
+ */
 export async function appendBatch(
   connection: Connection,
   log: string,
@@ -99,7 +112,8 @@ export async function appendBatch(
     connection.request(call, ({ text }) => {
       const appended = JSON.parse(text) as Appended;
       // A wrong URL may lead to another server, which responds with some JSON but has stored nothing.
-      if (!Number.isSafeInteger(appended.end)) throw new TypeError("It says nothing of an append.");
+      if (!Number.isSafeInteger(appended.end))
+        throw new TypeError("The response is not the result of an append.");
       connection.saw(appended.index);
       return appended;
     });
@@ -119,7 +133,11 @@ export interface BatchNumber {
   readonly seq: number;
 }
 
-/** Provides batch numbers for the single appends to one log. A producer's batches must arrive in order, and concurrent HTTP requests may not. So each append borrows a producer for itself, and the pool grows to the largest number of concurrent appends. */
+/**
+ * Provides batch numbers for the single appends to one log. A producer's batches must arrive in order, and
+ * concurrent HTTP requests may not. So each append borrows a producer for itself, and the pool grows to the
+ * largest number of concurrent appends.
+ */
 export class ProducerPool {
   /** The producers without an append in flight, each with the number of its next batch. */
   #free: BatchNumber[] = [];
@@ -132,7 +150,9 @@ export class ProducerPool {
       return result;
     } catch (error) {
       if (batch.seq > 0 && isProblem(error, "producer-sequence-gap", "log-not-found")) {
-        // The log does not know our producers: it was deleted and recreated, or the cluster was wiped. No attempt is in doubt, or this would be an `OutcomeUnknownError`. So start again with a new producer. Its first batch can create the log in a wiped cluster, but can't bring a deleted log back.
+        // The log does not know our producers: it was deleted and recreated, or the cluster was wiped. No
+        // attempt is in doubt, or this would be an `OutcomeUnknownError`. So start again with a new producer.
+        // Its first batch can create the log in a wiped cluster, but can't bring a deleted log back.
         this.#free = [];
         return this.run(append);
       }

@@ -1,6 +1,8 @@
-// The state of a producer, without any I/O. `Backlog` groups records into batches, and `Sequencer` numbers the batches. delivery.ts sends them.
+// The state of a producer, without any I/O. `Backlog` groups records into batches, and `Sequencer` numbers
+// the batches. delivery.ts sends them.
 //
-// Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record could join it later, the log might acknowledge the retry as a duplicate without storing that record.
+// Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record
+// could join it later, the log might acknowledge the retry as a duplicate without storing that record.
 
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
@@ -9,17 +11,20 @@ import type { LogRecord } from "./codec.ts";
 /** How a producer gathers records into batches. */
 export interface BatchingOptions {
   /**
-   * How long a record waits for others to join its batch, in milliseconds. A longer wait means fewer batches and a lower cost, but delays each record. Choose the delay that your readers can accept.
+   * How long a record waits for others to join its batch, in milliseconds. A longer wait means fewer batches
+   * and a lower cost, but delays each record. Choose the delay that your readers can accept.
    * @default 5
    */
   readonly lingerMs?: number;
   /**
-   * The maximum size of a batch's JSON in bytes, up to 1,048,576. A larger record gets a batch of its own. Readers receive whole batches, so lower this if they have slow connections.
+   * The maximum size of a batch's JSON in bytes, up to 1,048,576. A larger record gets a batch of its own.
+   * Readers receive whole batches, so lower this if they have slow connections.
    * @default 262_144
    */
   readonly batchBytes?: number;
   /**
-   * The maximum number of records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record never takes others with it, but each record costs a write.
+   * The maximum number of records in a batch, up to 1,000. A batch fails as a whole. With 1, a refused record
+   * never takes others with it, but each record costs a write.
    * @default 1_000
    */
   readonly batchRecords?: number;
@@ -171,23 +176,30 @@ export class PendingBatch {
 /** A producer's identity, and the conditions for its appends. */
 export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   /**
-   * The producer's name: up to 255 visible ASCII characters, without commas. A new producer fences off any earlier one with the same name in this log. Use a name to stop the writes of an old process that seems dead but may still be running.
+   * The producer's name: up to 255 visible ASCII characters, without commas. A new producer fences off any
+   * earlier one with the same name in this log. Use a name to stop the writes of an old process that seems
+   * dead but may still be running.
    * @default a random name
    */
   readonly name?: string | undefined;
   /**
-   * Orders the producers that share a name, and must be higher than the previous producer's epoch. Set it if you number your runs, or don't trust your clocks.
+   * Orders the producers that share a name, and must be higher than the previous producer's epoch. Set it if
+   * you number your runs, or don't trust your clocks.
    * @default Date.now()
    */
   readonly epoch?: number | undefined;
   /**
-   * Start only if this is the log's next sequence number. Otherwise the producer fails with `sequence-mismatch`, whose `tail` is the actual number.
+   * Start only if this is the log's next sequence number. Otherwise the producer fails with
+   * `sequence-mismatch`, whose `tail` is the actual number.
    * @default no condition
    */
   readonly expectedSeq?: number | undefined;
 }
 
-/** Each epoch of the public API maps to this many epochs on the wire, and a producer starts at a random one. So two producers that start in the same millisecond rarely collide, and there is room to `renew`. */
+/**
+ * Each epoch of the public API maps to this many epochs on the wire, and a producer starts at a random one.
+ * So two producers that start in the same millisecond rarely collide, and there is room to `renew`.
+ */
 const EPOCHS_EACH = 1_000;
 
 /** The range from which `takeOver` picks an epoch: one second's worth. */
@@ -215,7 +227,10 @@ export class Sequencer {
     return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
   }
 
-  /** The append options of a batch. Only the producer's first batch carries `expectedSeq`. The others can't be stored without it, because the log accepts a producer's batches only in order. */
+  /**
+   * The append options of a batch. Only the producer's first batch carries `expectedSeq`. The others can't be
+   * stored without it, because the log accepts a producer's batches only in order.
+   */
   terms(at: number, { closesLog }: PendingBatch): AppendTerms {
     const { expectedSeq, fencingToken } = this.#identity;
     const isFirst = at === 0 && !this.#hasStored;
@@ -234,13 +249,19 @@ export class Sequencer {
     this.#seq = 0;
   }
 
-  /** Continues in a random epoch above a predecessor's. If two producers took over at once and both chose the very next epoch, the log would mistake the batches of one for retries of the other. */
+  /**
+   * Continues in a random epoch above a predecessor's. If two producers took over at once and both chose the
+   * very next epoch, the log would mistake the batches of one for retries of the other.
+   */
   takeOver(epoch: number): void {
     this.#epoch = epoch + Math.floor(Math.random() * TAKE_OVER_EPOCHS);
     this.renew();
   }
 
-  /** Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead, rather than to a successor. We assume so if even a producer that started right now would get a lower epoch. */
+  /**
+   * Whether a higher epoch in the log belongs to an earlier producer whose clock was ahead, rather than to a
+   * successor. We assume so if even a producer that started right now would get a lower epoch.
+   */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * EPOCHS_EACH;
     return this.#identity.epoch === undefined && !this.#hasStored && epoch > newest;

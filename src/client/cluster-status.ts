@@ -32,7 +32,10 @@ export interface ClusterStatus {
   readonly configuration: ClusterConfiguration | null;
   /** Whether leadership moves to the region where most appends enter. */
   readonly followsWriters: boolean;
-  /** The last leadership transfer, which may have failed. `at` is when it began, in milliseconds since the epoch. `cause` is `writers` if most appends arrived near that node, or `request` if someone asked for it. */
+  /**
+   * The last leadership transfer, which may have failed. `at` is when it began, in milliseconds since the
+   * epoch. `cause` is `writers` if most appends arrived near that node, or `request` if someone asked for it.
+   */
   readonly lastTransfer: {
     readonly to: number;
     readonly cause: "writers" | "request";
@@ -98,9 +101,16 @@ export interface ClusterMember {
   readonly id: number;
   /** The member's location hint. */
   readonly region: string;
-  /** A `learner` receives the log but does not vote yet. An `outgoing` member votes until the membership change is complete. */
+  /**
+   * A `learner` receives the log but does not vote yet. An `outgoing` member votes until the membership
+   * change is complete.
+   */
   readonly suffrage: "voter" | "learner" | "outgoing";
-  /** A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` one has no storage, or belongs to a split that will never start it. A `damaged` one has found a bad checksum, and takes no further part. The leader replaces `absent` and `damaged` members. */
+  /**
+   * A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` one has no storage,
+   * or belongs to a split that will never start it. A `damaged` one has found a bad checksum, and takes no
+   * further part. The leader replaces `absent` and `damaged` members.
+   */
   readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
   /** The platform's error message, if the member is `unreachable`. */
   readonly error?: string | undefined;
@@ -120,7 +130,10 @@ export interface ClusterMember {
   readonly snapshotIndex?: number | undefined;
   /** The newest entry format that the member understands. Older versions report a lower number. */
   readonly format?: number | undefined;
-  /** The member's clock when it answered, in milliseconds since the epoch. Timestamps, leases and expiry follow the leader's clock. */
+  /**
+   * The member's clock when it answered, in milliseconds since the epoch. Timestamps, leases and expiry
+   * follow the leader's clock.
+   */
   readonly clock?: number | undefined;
   /** The alarms fired, calls made to peers, and rows written since the Durable Object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;

@@ -11,7 +11,9 @@ export interface MembersChange {
   /** The ids of the members to remove. @default [] */
   readonly remove?: readonly number[];
   /**
-   * Make the change only if this is still the `configuration.index` from the status. Otherwise the call throws `stale-configuration`, which includes the current configuration. Pass it if you can, because the client can't safely retry a change without it.
+   * Make the change only if this is still the `configuration.index` from the status. Otherwise the call
+   * throws `stale-configuration`, which includes the current configuration. Pass it if you can, because the
+   * client can't safely retry a change without it.
    * @default no condition
    */
   readonly expectedIndex?: number;
@@ -55,7 +57,10 @@ export interface InShard extends Signalled {
   readonly shard?: string | undefined;
 }
 
-/** Manages the nodes and tenants of a cluster. Every method throws a `TimberlineError` on failure, which is an `OutcomeUnknownError` if a change may have taken effect. */
+/**
+ * Manages the nodes and tenants of a cluster. Every method throws a `TimberlineError` on failure, which is an
+ * `OutcomeUnknownError` if a change may have taken effect.
+ */
 export class Cluster {
   readonly #connection: Connection;
 
@@ -65,7 +70,9 @@ export class Cluster {
 
   /**
    * Returns the state of the cluster and of each member, without waking the cluster.
-   * @param options A member that does not answer within `timeoutMs` (10,000 by default) is reported as `unreachable`. Pass `shard` to ask only that shard. Otherwise you get the first shard's status, and if there are several shards, a summary of each in `shards`.
+   * @param options A member that does not answer within `timeoutMs` (10,000 by default) is reported as
+   *   `unreachable`. Pass `shard` to ask only that shard. Otherwise you get the first shard's status, and if
+   *   there are several shards, a summary of each in `shards`.
    * @example const { leader, members } = await cluster.status();
    */
   status({
@@ -110,7 +117,9 @@ export class Cluster {
   }
 
   /**
-   * Adds, removes or replaces members without downtime. New members catch up before they vote, so the change may still be running when this returns. Throws `members-change-in-progress` if another change is in the way, and `cluster-size` if the shard would have too many members.
+   * Adds, removes or replaces members without downtime. New members catch up before they vote, so the change
+   * may still be running when this returns. Throws `members-change-in-progress` if another change is in the
+   * way, and `cluster-size` if the shard would have too many members.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
   changeMembers(change: MembersChange, { shard, signal }: InShard = {}): Promise<MembersChanged> {
@@ -125,7 +134,8 @@ export class Cluster {
   }
 
   /**
-   * Transfers leadership to a member. Appends wait for a moment, but none are lost. Throws `node-not-found` if there is no such member.
+   * Transfers leadership to a member. Appends wait for a moment, but none are lost. Throws `node-not-found`
+   * if there is no such member.
    * @example await cluster.transfer(2);
    */
   transfer(node: number, { shard, signal }: InShard = {}): Promise<Leadership> {
@@ -138,7 +148,9 @@ export class Cluster {
   }
 
   /**
-   * Starts moving about half of a shard's logs to a new shard, without downtime. The split continues in the background, and appears in the status as `split`. **Shards can't be merged again.** Throws `split-refused`, with the reason, if the shard can't split now.
+   * Starts moving about half of a shard's logs to a new shard, without downtime. The split continues in the
+   * background, and appears in the status as `split`. **Shards can't be merged again.** Throws
+   * `split-refused`, with the reason, if the shard can't split now.
    * @example const { into } = await cluster.split();
    */
   split({ shard = "0", signal }: InShard = {}): Promise<SplitPlanned> {
@@ -157,7 +169,9 @@ export class Cluster {
   }
 
   /**
-   * Erases an old cluster and its archive, after you have changed `TIMBERLINE_CLUSTER` to a new name. **This can't be undone.** Backups are kept. Throws `cluster-in-use` for the Worker's current cluster. If a purge fails halfway, call it again.
+   * Erases an old cluster and its archive, after you have changed `TIMBERLINE_CLUSTER` to a new name. **This
+   * can't be undone.** Backups are kept. Throws `cluster-in-use` for the Worker's current cluster. If a purge
+   * fails halfway, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */
   purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
@@ -174,7 +188,10 @@ export class Cluster {
 export interface Limits {
   /** Each batch counts as one append. All appends of one second may come in a burst. */
   readonly appendsPerSecond: number | null;
-  /** The maximum storage in bytes. It counts readable records, snapshots and remembered producers, plus 1 KiB for each log, consumer and snapshot. */
+  /**
+   * The maximum storage in bytes. It counts readable records, snapshots and remembered producers, plus 1 KiB
+   * for each log, consumer and snapshot.
+   */
   readonly bytes: number | null;
   /** The maximum number of logs. */
   readonly logs: number | null;

@@ -1,21 +1,31 @@
-// Converts records and snapshots between the client's types and the API's JSON, and validates values against the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
+// Converts records and snapshots between the client's types and the API's JSON, and validates values against
+// the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
 
-/** A record that was read from a log. Its content is in exactly one of `json`, `data` and `bytes`, depending on how it was appended. */
+/**
+ * A record that was read from a log. Its content is in exactly one of `json`, `data` and `bytes`, depending
+ * on how it was appended.
+ */
 export interface LogRecord<Json = unknown> {
   /** The record's position in the log. Sequence numbers count from 0 without gaps. */
   readonly seq: number;
-  /** When the record was appended, by the leader's clock, in milliseconds since the epoch. Timestamps never decrease within a log. */
+  /**
+   * When the record was appended, by the leader's clock, in milliseconds since the epoch. Timestamps never
+   * decrease within a log.
+   */
   readonly timestamp: number;
   /** The headers as they were appended; `{}` if there were none. */
   readonly headers: Readonly<Record<string, string>>;
   /** The JSON value, or `undefined` if the record holds text or bytes. */
   readonly json: Json;
-  /** The original text of a JSON record, which preserves numbers that are too large for `json`. This property is not enumerable, so `{ ...record }` leaves it out. */
+  /**
+   * The original text of a JSON record, which preserves numbers that are too large for `json`. This property
+   * is not enumerable, so `{ ...record }` leaves it out.
+   */
   readonly jsonText?: string;
   /** The content of a text record. */
   readonly data?: string;
@@ -28,7 +38,10 @@ interface WithHeaders {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** A record to append: a JSON value, text or bytes. A log with a schema accepts only JSON. Use `jsonText` to store JSON exactly as written, such as `'{"id":674342688083283970}'`. */
+/**
+ * A record to append: a JSON value, text or bytes. A log with a schema accepts only JSON. Use `jsonText` to
+ * store JSON exactly as written, such as `'{"id":674342688083283970}'`.
+ */
 export type RecordInput<Json = unknown> = WithHeaders &
   (
     | { readonly json: Json }
@@ -64,7 +77,10 @@ export function parseRecord(text: string): WireRecord {
   return record;
 }
 
-/** An application's state at a position in its log. Its content is in one of `json`, `data` and `bytes`, depending on how it was saved. */
+/**
+ * An application's state at a position in its log. Its content is in one of `json`, `data` and `bytes`,
+ * depending on how it was saved.
+ */
 export interface Snapshot<State = unknown> extends Pick<LogRecord<State>, "json" | "data" | "bytes"> {
   /** Distinguishes a snapshot from a record. */
   readonly isSnapshot: true;
@@ -101,7 +117,9 @@ export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Sn
   };
 }
 
-/** The optional schema of a log, which validates values both when they are appended and when they are read. */
+/**
+ * The optional schema of a log, which validates values both when they are appended and when they are read.
+ */
 export type Schema<In, Out = unknown> = StandardSchemaV1<In, Out> | undefined;
 
 /** Validates a batch, and returns the JSON text of each record. Throws the problem `invalid-value`. */
@@ -113,21 +131,30 @@ export async function encodeBatch<In>(
   return records.map((record) => encoded(record as Partial<LogRecord>));
 }
 
-/** Validates and encodes one record synchronously, so that a producer keeps the order of its calls. Throws `invalid-value`, or a `TypeError` if the schema is asynchronous. */
+/**
+ * Validates and encodes one record synchronously, so that a producer keeps the order of its calls. Throws
+ * `invalid-value`, or a `TypeError` if the schema is asynchronous.
+ */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
   const result = schema?.["~standard"].validate(asRead(record));
-  if (result instanceof Promise) throw new TypeError("A producer needs a schema that is not asynchronous.");
+  if (result instanceof Promise) throw new TypeError("A producer needs a synchronous schema.");
   if (result !== undefined) checked(result, null);
   return encoded(record as Partial<LogRecord>);
 }
 
-/** Returns a value as readers will see it, after a round trip through JSON. Without this, a `Date` would pass `z.date()` at the writer, and then fail at every reader as a string. */
+/**
+ * Returns a value as readers will see it, after a round trip through JSON. Without this, a `Date` would pass
+ * `z.date()` at the writer, and then fail at every reader as a string.
+ */
 function asRead(record: Parameters<typeof jsonOf>[0]): unknown {
   const text: string | undefined = JSON.stringify(jsonOf(record));
   return text && JSON.parse(text);
 }
 
-/** Returns a record's JSON value. Throws a `TypeError` unless `jsonText` is exactly one value: the text is spliced into the request, so `1},{"json":2` would inject a second record. */
+/**
+ * Returns a record's JSON value. Throws a `TypeError` unless `jsonText` is exactly one value: the text is
+ * spliced into the request, so `1},{"json":2` would inject a second record.
+ */
 function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers">): unknown {
   if (record.json !== undefined || record.jsonText === undefined) return record.json;
   const rule = "jsonText must be the text of one JSON value, in well-formed Unicode.";
@@ -168,7 +195,10 @@ export async function* decodePages<Out>(
   }
 }
 
-/** Encodes a record as JSON. Fields such as `seq` are dropped, so a record that was read can be appended again. A malformed record throws a `TypeError` here, because the API's error would use other field names. */
+/**
+ * Encodes a record as JSON. Fields such as `seq` are dropped, so a record that was read can be appended
+ * again. A malformed record throws a `TypeError` here, because the API's error would use other field names.
+ */
 function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");

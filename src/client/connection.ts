@@ -2,7 +2,9 @@
 //
 // Invariants:
 // - A write that may have taken effect is retried only if it is marked `isRepeatable`.
-// - After such an attempt, a failure becomes an `OutcomeUnknownError`, unless it also settles that attempt. Suppose that an append is stored but its response is lost, and the retry is refused because the token has expired. Reporting `unauthorized` would tell the caller that nothing was stored.
+// - After such an attempt, a failure becomes an `OutcomeUnknownError`, unless it also settles that attempt.
+//   Suppose that an append is stored but its response is lost, and the retry is refused because the token has
+//   expired. Reporting `unauthorized` would tell the caller that nothing was stored.
 
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
@@ -19,7 +21,10 @@ import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
 /** How long an attempt waits for a response to begin. This is longer than the server looks for a leader. */
 const ATTEMPT_MS = 15_000;
-/** The slowest upload that an attempt allows for, in bytes per millisecond. The server allows the same rate for its largest body. */
+/**
+ * The slowest upload that an attempt allows for, in bytes per millisecond. The server allows the same rate
+ * for its largest body.
+ */
 const UPLOAD_RATE = 32;
 const RETRY_FOR_MS = 60_000;
 /** The page size for lists. */
@@ -82,10 +87,13 @@ export class Connection {
     this.#root = rootOf(String(options.url));
   }
 
-  /** Throws if the URL is relative and there is no page to resolve it against. The constructor must not throw for that, because server-side rendering also runs the module that creates a page's client. */
+  /**
+   * Throws if the URL is relative and there is no page to resolve it against. The constructor must not throw
+   * for that, because server-side rendering also runs the module that creates a page's client.
+   */
   #requireRoot(): string {
     if (this.#root !== null) return this.#root;
-    throw new TypeError(`Outside of a page, "${this.options.url}" must begin with http:// or https://.`);
+    throw new TypeError(`Outside a browser, "${this.options.url}" must begin with http:// or https://.`);
   }
 
   /** A read with this `min_index` sees all that this client appended or read before. */
@@ -239,7 +247,10 @@ export class Connection {
   }
 }
 
-/** Returns the absolute base URL without a trailing slash, or null for a relative URL outside a browser. Throws a `TypeError` if the URL is unusable. */
+/**
+ * Returns the absolute base URL without a trailing slash, or null for a relative URL outside a browser.
+ * Throws a `TypeError` if the URL is unusable.
+ */
 function rootOf(url: string): string | null {
   const isPath = /^\.{0,2}\//.test(url);
   if (!isPath && !/^https?:/.test(url))
@@ -249,9 +260,9 @@ function rootOf(url: string): string | null {
   const { username, password, origin, pathname, search, hash } = new URL(url, page);
   // A relative URL inherits any credentials in the page's own URL. That is harmless, as `origin` drops them.
   if (!isPath && username + password !== "")
-    throw new TypeError("The address has a user name or a password, but Timberline takes a token.");
+    throw new TypeError("The URL contains a user name or a password. Use a token instead.");
   if (search + hash !== "")
-    throw new TypeError(`Leave ${search}${hash} out of the address: the API is below it.`);
+    throw new TypeError(`Remove ${search}${hash} from the URL. It can't have a query or a fragment.`);
   return (origin + pathname).replace(/\/+$/, "");
 }
 

@@ -8,7 +8,10 @@ export interface ConsumerState {
   readonly position: number;
   /** Increases with every write, including one that only acquires the lease. */
   readonly version: number;
-  /** The worker that holds the lease, and when the lease ends by the leader's clock, in milliseconds since the epoch. An expired lease may still be shown. */
+  /**
+   * The worker that holds the lease, and when the lease ends by the leader's clock, in milliseconds since the
+   * epoch. An expired lease may still be shown.
+   */
   readonly lease: { readonly holder: string; readonly until: number } | null;
 }
 
@@ -20,7 +23,10 @@ export interface ConsumerChange {
   readonly lease?: { readonly holder: string; readonly ttl_ms: number };
 }
 
-/** Inspects and changes a consumer's stored position. To process records, use `Log.consume`. Every method throws a `TimberlineError` on failure. */
+/**
+ * Inspects and changes a consumer's stored position. To process records, use `Log.consume`. Every method
+ * throws a `TimberlineError` on failure.
+ */
 export class Consumer {
   readonly name: string;
   readonly #connection: Connection;
@@ -42,7 +48,8 @@ export class Consumer {
   }
 
   /**
-   * Moves the consumer forward or back to a sequence number, and creates the consumer if necessary. Throws `lease-held` while a worker holds the lease.
+   * Moves the consumer forward or back to a sequence number, and creates the consumer if necessary. Throws
+   * `lease-held` while a worker holds the lease.
    * @example await consumer.move(0);
    */
   move(position: number, options: Signalled = {}): Promise<ConsumerState> {
@@ -58,7 +65,9 @@ export class Consumer {
   }
 
   /**
-   * Changes the consumer if it still has this `version`, and throws `version-mismatch` otherwise. Version 0 means that it must not exist yet. Without a version, the request is not retried after a lost response, because another worker may have written in between.
+   * Changes the consumer if it still has this `version`, and throws `version-mismatch` otherwise. Version 0
+   * means that it must not exist yet. Without a version, the request is not retried after a lost response,
+   * because another worker may have written in between.
    * @example
    * const { position, version } = await consumer.get();
    * await consumer.write({ position: position + 1 }, version);

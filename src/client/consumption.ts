@@ -3,7 +3,8 @@
 // Invariants:
 // - A record is handed to the loop only while the worker's lease is valid.
 // - The stored position never passes a record that is not done.
-// - Each write expects the version that the previous write returned. So if a worker stalls and another takes over, the first one's late write is refused, and can't move the position back.
+// - Each write expects the version that the previous write returned. So if a worker stalls and another takes
+//   over, the first one's late write is refused, and can't move the position back.
 
 import { advanced } from "../core/soft-invariant.ts";
 import { randomId } from "./appending.ts";
@@ -19,7 +20,9 @@ const LEASE_MS_MIN = 1_000;
 /** How a worker shares a consumer with others. */
 export interface ConsumeOptions {
   /**
-   * How long other workers wait before they take over from this one if it dies. The minimum is one second. The lease is renewed while this worker is alive, however long a record takes. That costs about three writes per lease period, so choose minutes if records are rare.
+   * How long other workers wait before they take over from this one if it dies. The minimum is one second.
+   * The lease is renewed while this worker is alive, however long a record takes. That costs about three
+   * writes per lease period, so choose minutes if records are rare.
    * @default "30s"
    */
   readonly lease?: Duration;
@@ -43,7 +46,10 @@ type Follow<Json> = (options: {
   readonly signal: AbortSignal;
 }) => AsyncIterable<LogRecord<Json>>;
 
-/** Iterates over the records that a consumer has not processed yet. Use it in a single `for await`. Only one worker per consumer receives records, while the others wait to take over. */
+/**
+ * Iterates over the records that a consumer has not processed yet. Use it in a single `for await`. Only one
+ * worker per consumer receives records, while the others wait to take over.
+ */
 export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   readonly #consumer: Consumer;
   readonly #follow: Follow<Json>;
@@ -74,7 +80,8 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   }
 
   /**
-   * Marks the current record and all earlier ones as done, and waits until that is stored. Returns false if another worker has taken over, which then continues from the last stored position.
+   * Marks the current record and all earlier ones as done, and waits until that is stored. Returns false if
+   * another worker has taken over, which then continues from the last stored position.
    * @example
    * const records = log.consume("export", { commit: "manual" });
    * for await (const { seq } of records) if (seq % 100 === 99) await records.commit();
@@ -115,7 +122,10 @@ class Lease {
   readonly #ended = new AbortController();
   #timer: ReturnType<typeof setInterval> | undefined;
   #version = 0;
-  /** When the lease expires unless it is renewed. We count from sending the request and the server from receiving it, so we stop first. This uses `Date.now`, which keeps running while the machine is suspended. */
+  /**
+   * When the lease expires unless it is renewed. We count from sending the request and the server from
+   * receiving it, so we stop first. This uses `Date.now`, which keeps running while the machine is suspended.
+   */
   #until = 0;
   /** One after the current record. */
   #next = 0;
@@ -131,7 +141,10 @@ class Lease {
     this.#ms = ms;
   }
 
-  /** Waits for the lease, acquires it, and returns the stored position. If the very first request gets no answer, this throws. Once the server has answered (`isKnown`), it keeps trying through outages. */
+  /**
+   * Waits for the lease, acquires it, and returns the stored position. If the very first request gets no
+   * answer, this throws. Once the server has answered (`isKnown`), it keeps trying through outages.
+   */
   async take(isKnown: boolean): Promise<number> {
     for (let mayWait = isKnown; ; mayWait = true) {
       try {
@@ -153,7 +166,10 @@ class Lease {
     }
   }
 
-  /** Called before a record is handed to the loop. If the lease may have expired, for example while the process was suspended, this renews it first. Throws the abort reason if the lease is lost. */
+  /**
+   * Called before a record is handed to the loop. If the lease may have expired, for example while the
+   * process was suspended, this renews it first. Throws the abort reason if the lease is lost.
+   */
   async deliver(seq: number): Promise<void> {
     while (Date.now() >= this.#until) await unlessAborted(this.#save(this.#ms), this.signal);
     this.signal.throwIfAborted();
@@ -166,7 +182,10 @@ class Lease {
     if (this.#unsaved >= UNSAVED_MAX) void this.#save(this.#ms);
   }
 
-  /** Calls `done`, and waits until the position is stored. Returns false if another worker has taken over, and throws if the work has ended for any other reason. */
+  /**
+   * Calls `done`, and waits until the position is stored. Returns false if another worker has taken over, and
+   * throws if the work has ended for any other reason.
+   */
   async commit(): Promise<boolean> {
     // A worker that is still waiting for the lease has no position, and would move the consumer back to 0.
     if (this.#position === undefined) return false;
@@ -197,7 +216,7 @@ class Lease {
 
   #saveIfDue(): void {
     const isRenewalDue = Date.now() > this.#until - (this.#ms * 2) / 3;
-if (this.#unsaved > 0 || isRenewalDue) void this.#save(this.#ms);
+    if (this.#unsaved > 0 || isRenewalDue) void this.#save(this.#ms);
   }
 
   /** Stores the position and renews the lease for `ms`, or joins a write in flight. Never rejects. */

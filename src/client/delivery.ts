@@ -1,8 +1,12 @@
 // Sends a producer's batches in order, each exactly once.
 //
-// The fast path is a session: a WebSocket with many batches in flight. If anything goes wrong, the session is dropped, and the oldest batch is sent alone over HTTP until its outcome is known. The next session then resends the others under the same numbers, so the log recognizes any that it already has.
+// The fast path is a session: a WebSocket with many batches in flight. If anything goes wrong, the session is
+// dropped, and the oldest batch is sent alone over HTTP until its outcome is known. The next session then
+// resends the others under the same numbers, so the log recognizes any that it already has.
 //
-// The log accepts the batches of an epoch only without gaps. So if batch 5 is refused for good, batch 6 can't have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old epoch that arrives late.
+// The log accepts the batches of an epoch only without gaps. So if batch 5 is refused for good, batch 6 can't
+// have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old
+// epoch that arrives late.
 
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
@@ -214,10 +218,14 @@ export class Delivery {
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }
 
-  /** Throws if the log reports a duplicate for a batch that we sent only once. Another producer must then be using our name and epoch, and our records were not stored. Only a session can detect this, because over HTTP the Worker itself may have sent the batch twice. */
+  /**
+   * Throws if the log reports a duplicate for a batch that we sent only once. Another producer must then be
+   * using our name and epoch, and our records were not stored. Only a session can detect this, because over
+   * HTTP the Worker itself may have sent the batch twice.
+   */
   #assertOwn({ duplicate }: Appended): void {
     if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
-    const detail = "Another producer of this name has the same epoch.";
+    const detail = "Another producer with this name has the same epoch.";
     const { epoch } = this.#sequencer.batch(0);
     throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
@@ -230,17 +238,17 @@ export class Delivery {
     const { socket } = session;
     let oldest: PendingBatch | undefined;
     let received = 0;
-let waitedMs = 0;
-let silentMs = 0;
+    let waitedMs = 0;
+    let silentMs = 0;
     return setInterval(() => {
       const sent = this.backlog.batches.slice(0, session.sent);
       waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + CHECK_MS : 0;
       silentMs = waitedMs > 0 && socket.received === received ? silentMs + CHECK_MS : 0;
       oldest = sent[0];
-received = socket.received;
+      received = socket.received;
       const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / BYTES_PER_MS_MIN;
       const isPongOverdue = silentMs + CHECK_MS > SILENCE_MS + uploadMs;
-if (waitedMs >= BATCH_TIMEOUT_MS || isPongOverdue) socket.close();
+      if (waitedMs >= BATCH_TIMEOUT_MS || isPongOverdue) socket.close();
       else if (silentMs === CHECK_MS) socket.send(PING);
     }, CHECK_MS);
   }
@@ -283,7 +291,8 @@ if (waitedMs >= BATCH_TIMEOUT_MS || isPongOverdue) socket.close();
       // The log has forgotten the producer: it was deleted and created again, or trimmed long ago.
       sequencer.renew();
     } else if (isProblem(error, "log-not-found") && sequencer.batch(0).seq > 0) {
-      // The cluster may have been wiped. Only batch 0 can create a log, so start a new epoch. If the log was deleted instead, that batch is refused too, and the producer ends.
+      // The cluster may have been wiped. Only batch 0 can create a log, so start a new epoch. If the log was
+      // deleted instead, that batch is refused too, and the producer ends.
       sequencer.renew();
     } else if (isProblem(error, "stale-producer-epoch") && sequencer.isOfPredecessor(error.problem.epoch)) {
       sequencer.takeOver(error.problem.epoch);

@@ -1,6 +1,8 @@
 // Downloads a backup, and resumes after lost connections.
 //
-// A backup is a sequence of sections, shard by shard. A section is written only if it continues what the destination already has, and the position advances only after the write. So an interrupted download can be resumed, and is refused if the existing data belongs to another backup.
+// A backup is a sequence of sections, shard by shard. A section is written only if it continues what the
+// destination already has, and the position advances only after the write. So an interrupted download can be
+// resumed, and is refused if the existing data belongs to another backup.
 
 import { BackupError, framesOf } from "../core/backup/frames.ts";
 import {
@@ -16,7 +18,10 @@ import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { failureIn, unreachable } from "./failure.ts";
 import { backoffMs, pause } from "./pause.ts";
 
-/** How long a response may be silent before it counts as cut off. A salvage gets longer, because it first waits for a leader and then for silent nodes. */
+/**
+ * How long a response may be silent before it counts as cut off. A salvage gets longer, because it first
+ * waits for a leader and then for silent nodes.
+ */
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The download gives up after this many consecutive attempts without progress. */
 const ATTEMPTS_MAX = 10;
@@ -84,11 +89,14 @@ async function downloadShard(
     if (position.after > after) attempt = 0;
     else if (attempt < ATTEMPTS_MAX) await pause(backoffMs(attempt));
     else if (lost instanceof TimberlineError) throw lost;
-    else throw new BackupError("truncated", "The backup makes no progress. Try again later.");
+    else throw new BackupError("truncated", "The backup is not making progress. Try again later.");
   }
 }
 
-/** Yields the sections that continue `position`, until the response ends or is cut off. Throws only if a retry would be pointless, and passes other errors to `onLost`. `isKnown` says that this is not the first attempt. */
+/**
+ * Yields the sections that continue `position`, until the response ends or is cut off. Throws only if a retry
+ * would be pointless, and passes other errors to `onLost`. `isKnown` says that this is not the first attempt.
+ */
 async function* received(
   sections: AsyncIterable<Received>,
   position: BackupPosition,

@@ -1,11 +1,13 @@
-// The client's errors. A failed request throws a `TimberlineError` with a typed problem. The subclass `OutcomeUnknownError` separates "it may have happened" from "it did not happen".
+// The client's errors. A failed request throws a `TimberlineError` with a typed problem. The subclass
+// `OutcomeUnknownError` separates "it may have happened" from "it did not happen".
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import type { AccountLimit, ClusterConfiguration } from "./cluster-status.ts";
 
 /**
- * Thrown when a request fails. `problem.kind` says why, and a `switch` on it narrows `problem` to the fields of that kind.
+ * Thrown when a request fails. `problem.kind` says why, and a `switch` on it narrows `problem` to the fields
+ * of that kind.
  * @example if (isProblem(error, "trimmed")) console.log(error.problem.status, error.problem.earliest);
  */
 export class TimberlineError extends Error {
@@ -19,7 +21,10 @@ export class TimberlineError extends Error {
   }
 }
 
-/** Thrown when a write may have happened, or may still happen. The client has already retried for as long as it safely could. `cause` is the last error. */
+/**
+ * Thrown when a write may have happened, or may still happen. The client has already retried for as long as
+ * it safely could. `cause` is the last error.
+ */
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
 
@@ -40,7 +45,10 @@ export function isProblem<Kind extends Problem["kind"]>(
   return error instanceof TimberlineError && kinds.some((kind) => kind === error.problem.kind);
 }
 
-/** Whether Timberline itself has refused a request, so that a retry won't help. A 4xx from a proxy, such as a hotel's login page, does not count, because it may go away. */
+/**
+ * Whether Timberline itself has refused a request, so that a retry won't help. A 4xx from a proxy, such as a
+ * hotel's login page, does not count, because it may go away.
+ */
 export function isRefusal(error: unknown): boolean {
   if (!(error instanceof TimberlineError) || error.problem.kind === "unexpected-answer") return false;
   const { status } = error.problem;
@@ -66,7 +74,10 @@ interface Facts {
   /** `deleted` is set if a log with this name used to exist. Only writes report it. */
   "log-not-found": { readonly deleted?: true };
   "account-limit": { readonly accountLimit: AccountLimit };
-  /** `accountLimit` is set if that limit interrupted the write. Look for it in the `cause` of the `OutcomeUnknownError`. */
+  /**
+   * `accountLimit` is set if that limit interrupted the write. Look for it in the `cause` of the
+   * `OutcomeUnknownError`.
+   */
   "outcome-unknown": { readonly accountLimit?: AccountLimit };
   "sequence-mismatch": {
     readonly expectedSeq: number;
@@ -89,7 +100,10 @@ interface Facts {
     readonly closed: boolean;
     readonly producerSeq: number;
   };
-  /** The exceeded limit is in `bytesMax` or `recordsMax`. If a single record is too large, `record` is its position in the batch. */
+  /**
+   * The exceeded limit is in `bytesMax` or `recordsMax`. If a single record is too large, `record` is its
+   * position in the batch.
+   */
   "too-large": Readonly<Partial<Record<"bytes" | "bytesMax" | "recordsMax" | "record", number>>>;
   "fork-too-deep": { readonly depthMax: number };
   "members-change-in-progress": Configured;
@@ -115,7 +129,10 @@ interface ProblemBase<Kind> {
   readonly detail: string;
 }
 
-/** Why a request failed (RFC 9457). `kind` is the last segment of the problem's `type`, and any cluster explains it at `GET /problems/KIND`. The union covers every problem of this version's server and client. */
+/**
+ * Why a request failed (RFC 9457). `kind` is the last segment of the problem's `type`, and any cluster
+ * explains it at `GET /problems/KIND`. The union covers every problem of this version's server and client.
+ */
 export type Problem = {
   [Kind in ProblemName | OwnProblemName]: ProblemBase<Kind> &
     (Kind extends keyof Facts ? Facts[Kind] : unknown);
@@ -123,7 +140,10 @@ export type Problem = {
 
 export type ProblemKind = Problem["kind"];
 
-/** Recursively renames the API's fields, so that `fencing_token` becomes `fencingToken`. Don't use this on records, whose field names belong to the user. */
+/**
+ * Recursively renames the API's fields, so that `fencing_token` becomes `fencingToken`. Don't use this on
+ * records, whose field names belong to the user.
+ */
 export const camelCased = <T>(value: unknown): T =>
   withNames(value, (name) => name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase()));
 

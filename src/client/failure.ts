@@ -1,4 +1,5 @@
-// Reads the response to one HTTP attempt, and classifies a failure: can the request have taken effect, and can a retry help? connection.ts acts on the result.
+// Reads the response to one HTTP attempt, and classifies a failure: can the request have taken effect, and
+// can a retry help? connection.ts acts on the result.
 
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
 import { isProblem, type Problem, problemIn, TimberlineError } from "./errors.ts";
@@ -17,10 +18,16 @@ export interface AttemptFailure {
   readonly retryAfterMs: number;
 }
 
-/** The delay before a retry when the Cloudflare account has reached a limit. Such limits last for hours, so the delay is long enough that the default `retryForMs` allows no retry. */
+/**
+ * The delay before a retry when the Cloudflare account has reached a limit. Such limits last for hours, so
+ * the delay is long enough that the default `retryForMs` allows no retry.
+ */
 const LIMIT_PAUSE_MS = 60_000;
 
-/** Classifies an error response. Timberline's own problems say whether the request may have happened. A proxy's 5xx does not, even with `Retry-After`, because the proxy may have forwarded the request first. */
+/**
+ * Classifies an error response. Timberline's own problems say whether the request may have happened. A
+ * proxy's 5xx does not, even with `Retry-After`, because the proxy may have forwarded the request first.
+ */
 export function failureIn(answer: BufferedResponse): AttemptFailure {
   const { status, headers, text } = answer;
   const retryAfter = headers.get("Retry-After");
@@ -47,13 +54,19 @@ export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" 
   return { kind: "account-limit", status, detail, accountLimit: { name: "requests", until, detail } };
 }
 
-/** Classifies a 2xx response that can't be parsed. It is retried only if Timberline is known to be at this URL (`isKnown`), because otherwise the URL is probably wrong. */
+/**
+ * Classifies a 2xx response that can't be parsed. It is retried only if Timberline is known to be at this URL
+ * (`isKnown`), because otherwise the URL is probably wrong.
+ */
 export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolean): AttemptFailure {
   const retryAfterMs = isKnown ? 0 : Number.POSITIVE_INFINITY;
   return { fate: "unknown", error: unexpected(answer, cause), retryAfterMs };
 }
 
-/** Classifies an attempt that got no response. A failure to connect is retried only if Timberline is known to be at this URL (`isKnown`), so that a mistyped URL fails at once. */
+/**
+ * Classifies an attempt that got no response. A failure to connect is retried only if Timberline is known to
+ * be at this URL (`isKnown`), so that a mistyped URL fails at once.
+ */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";
   return { fate, error: unreachable(url, cause), retryAfterMs: 0 };
@@ -70,8 +83,8 @@ function unexpected({ status, headers, text }: BufferedResponse, cause?: unknown
   const location = headers.get("Location");
   const detail =
     location === null
-      ? `The answer ${status} is not of Timberline: ${JSON.stringify(text.slice(0, 200))}.`
-      : `The address leads to another one (${status}): ${location}`;
+      ? `The answer ${status} did not come from Timberline: ${JSON.stringify(text.slice(0, 200))}.`
+      : `The URL redirects elsewhere (${status}): ${location}`;
   return new TimberlineError({ kind: "unexpected-answer", status, detail }, cause);
 }
 
@@ -116,7 +129,10 @@ export interface BufferedResponse {
 /** The longest allowed pause within a response body. */
 const SILENCE_MS = 15_000;
 
-/** Sends a request and reads the whole response. It must begin within `timeoutMs`, but may then take any time as long as data keeps arriving. Rejects on a timeout or a network error, or with the signal's reason. */
+/**
+ * Sends a request and reads the whole response. It must begin within `timeoutMs`, but may then take any time
+ * as long as data keeps arriving. Rejects on a timeout or a network error, or with the signal's reason.
+ */
 export async function fetchBuffered(
   send: (signal: AbortSignal) => Promise<Response>,
   timeoutMs: number,

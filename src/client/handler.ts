@@ -1,4 +1,5 @@
-// The client's API for operating handlers. The server does large operations one page at a time, so several methods here send more than one request, and are not atomic.
+// The client's API for operating handlers. The server does large operations one page at a time, so several
+// methods here send more than one request, and are not atomic.
 
 import { decode, type LogRecord, parseRecord } from "./codec.ts";
 import type { Connection } from "./connection.ts";
@@ -62,7 +63,11 @@ type Page<Fields> = Fields & { readonly cursor: string | null };
 /** The maximum number of requests spent on counting the records of a replay. */
 const COUNT_PAGES_MAX = 10;
 
-/** Inspects and controls a handler. The token must cover all logs, with `read` to inspect and `admin` to make changes. The methods throw `handler-not-found` for an unknown name, and `log-not-found` if `log` is not one of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs. */
+/**
+ * Inspects and controls a handler. The token must cover all logs, with `read` to inspect and `admin` to make
+ * changes. The methods throw `handler-not-found` for an unknown name, and `log-not-found` if `log` is not one
+ * of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs.
+ */
 export class Handler {
   /** The name under which the handler is declared. */
   readonly name: string;
@@ -100,7 +105,8 @@ export class Handler {
   }
 
   /**
-   * Delivers records to the handler again, with the same ids. A paused handler stays paused. If the response is lost, this throws an `OutcomeUnknownError` instead of retrying, which could replay the records twice.
+   * Delivers records to the handler again, with the same ids. A paused handler stays paused. If the response
+   * is lost, this throws an `OutcomeUnknownError` instead of retrying, which could replay the records twice.
    * @example const { records } = await client.handler("invoicing").replay({ from: new Date("2026-01-31") });
    */
   async replay({ log, from = "earliest", emit, dryRun, signal }: ReplayOptions = {}): Promise<ReplayCount> {
@@ -145,7 +151,8 @@ export class Handler {
   }
 
   /**
-   * Retries each selected dead letter once, in the background. A success closes it, and a failure leaves it open with the new error. Throws `dead-letter-not-found` if `seq` has no dead letter.
+   * Retries each selected dead letter once, in the background. A success closes it, and a failure leaves it
+   * open with the new error. Throws `dead-letter-not-found` if `seq` has no dead letter.
    * @returns how many dead letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */

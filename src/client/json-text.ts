@@ -1,5 +1,6 @@
-// Preserves JSON exactly as it was written. `JSON.parse` rounds a number such as 674342688083283970, so reading a record and appending it elsewhere would corrupt it. Each record therefore also carries its original text, which is what gets appended.
-
+// Preserves JSON exactly as it was written. `JSON.parse` rounds a number such as 674342688083283970, so
+// reading a record and appending it elsewhere would corrupt it. Each record therefore also carries its
+// original text, which is what gets appended.
 
 /** A base class whose constructor returns `target`, so that a subclass adds its private fields to that. */
 class Existing {
@@ -9,7 +10,10 @@ class Existing {
   }
 }
 
-/** Attaches the text to a record in a private field. All records can then share one getter and still be plain objects, which Workers RPC requires. A getter per record, or a `WeakMap`, would slow down every reader. */
+/**
+ * Attaches the text to a record in a private field. All records can then share one getter and still be plain
+ * objects, which Workers RPC requires. A getter per record, or a `WeakMap`, would slow down every reader.
+ */
 class LazyText extends Existing {
   readonly #text: () => string | undefined;
 

@@ -1,8 +1,11 @@
 // Implements `Log.tail`, over a WebSocket, server-sent events or long polls.
 //
-// Invariant: every connection starts at the first record that has not been delivered, so the caller gets each record once and in order, however often the reader reconnects.
+// Invariant: every connection starts at the first record that has not been delivered, so the caller gets each
+// record once and in order, however often the reader reconnects.
 //
-// The reader begins with an ordinary request for a page, and sends another after each lost connection. That request returns the next records, or a proper error. So the reader never needs to know why a connection ended or failed to open, which a browser's WebSocket would not reveal anyway.
+// The reader begins with an ordinary request for a page, and sends another after each lost connection. That
+// request returns the next records, or a proper error. So the reader never needs to know why a connection
+// ended or failed to open, which a browser's WebSocket would not reveal anyway.
 
 import { advanced } from "../core/soft-invariant.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
@@ -29,7 +32,8 @@ export interface TailOptions<From = Position>
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
   /**
-   * Called once, when your loop has handled all records that existed when it started. It is also called for an empty log.
+   * Called once, when your loop has handled all records that existed when it started. It is also called for
+   * an empty log.
    * @default none
    */
   readonly onCaughtUp?: () => void;
@@ -40,7 +44,8 @@ export interface TailOptions<From = Position>
   readonly onStatus?: (status: "connecting" | "live") => void;
   /**
    * Forces one transport, with no fallback. Use it if you know that a proxy breaks the others.
-   * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the log has very many readers
+   * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the
+   *   log has very many readers
    */
   readonly via?: Transport;
 }
@@ -54,7 +59,10 @@ type Pages<End> = AsyncGenerator<Pick<WirePage, "records" | "snapshot">, End, un
 const PAGE_BYTES = 65_536;
 /** The longest wait of a long poll, in milliseconds. */
 const POLL_MS = 30_000;
-/** A connection or an empty long poll that ends sooner than this counts as a failure. The server always waits longer, even if the log's time to live is only a second. */
+/**
+ * A connection or an empty long poll that ends sooner than this counts as a failure. The server always waits
+ * longer, even if the log's time to live is only a second.
+ */
 const SHORT_MS = 400;
 /** How long to wait before trying a better transport again, in case the network has changed. */
 const RETRY_MS = 600_000;
@@ -81,10 +89,16 @@ export class LiveReader {
   #failures = 0;
   /** The log's tail when this live reader began. Infinite once the caller has caught up with it. */
   #catchUpTo = 0;
-  /** The position at which the status becomes `live`: the tail in the first page after connecting. It is null until that page has arrived. */
+  /**
+   * The position at which the status becomes `live`: the tail in the first page after connecting. It is null
+   * until that page has arrived.
+   */
   #liveAt: number | null = null;
   #isLive = false;
-  /** When the server last said that the log is "crowded", which asks its readers to share cached pages instead of each holding a connection. The reader then polls through the cache for `RETRY_MS`. */
+  /**
+   * When the server last said that the log is "crowded", which asks its readers to share cached pages instead
+   * of each holding a connection. The reader then polls through the cache for `RETRY_MS`.
+   */
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
@@ -94,7 +108,7 @@ export class LiveReader {
     this.#options = options;
     this.#signal = signal;
     const hasSocket = webSocketOf(connection.options) !== null;
-    if (options.via === "websocket" && !hasSocket) throw new TypeError("There is no WebSocket here.");
+    if (options.via === "websocket" && !hasSocket) throw new TypeError("This runtime has no WebSocket.");
     this.#transports = hasSocket ? ["websocket", "events"] : ["events"];
   }
 
@@ -117,7 +131,10 @@ export class LiveReader {
     }
   }
 
-  /** A live reader delivers the same records at any consistency, only sooner or later. So it follows the server's hint to use the cache, unless the caller has chosen a consistency. */
+  /**
+   * A live reader delivers the same records at any consistency, only sooner or later. So it follows the
+   * server's hint to use the cache, unless the caller has chosen a consistency.
+   */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
     const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < RETRY_MS;
@@ -184,7 +201,10 @@ export class LiveReader {
     return page;
   }
 
-  /** A long poll that keeps `onStatus` accurate. Automatic retries would hide an outage, so there are none. After a failure we ask without waiting, because a long poll would hide the recovery for up to `POLL_MS`. */
+  /**
+   * A long poll that keeps `onStatus` accurate. Automatic retries would hide an outage, so there are none.
+   * After a failure we ask without waiting, because a long poll would hide the recovery for up to `POLL_MS`.
+   */
   async #pollOnce(): Promise<WirePage> {
     try {
       return await this.#page({ from: this.#next, waitMs: POLL_MS, retryForMs: 0 });
@@ -220,7 +240,8 @@ export class LiveReader {
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
-      // A lagging node may not have a new log yet, or the record that we last got from another node. So confirm its refusal with a linearizable read.
+      // A lagging node may not have a new log yet, or the record that we last got from another node. So
+      // confirm its refusal with a linearizable read.
       if (consistency === "local" && isRefusal(error))
         return pageOfLoop(this.#connection, this.#path, from, all);
       throw error;
@@ -231,7 +252,10 @@ export class LiveReader {
 /** What a connection delivers: a possibly empty list of records, or the end of the log. */
 type Update = readonly WireRecord[] | "closed" | "deleted";
 
-/** A connection that follows a log. Its first item, which may be empty, shows that it has opened. When the connection is lost, the generator returns instead of throwing, and the next page request finds out why. */
+/**
+ * A connection that follows a log. Its first item, which may be empty, shows that it has opened. When the
+ * connection is lost, the generator returns instead of throwing, and the next page request finds out why.
+ */
 type Live = AsyncGenerator<Update, void, undefined>;
 
 /**
@@ -254,7 +278,10 @@ interface Message {
   readonly bytes?: number;
 }
 
-/** Follows a log over a WebSocket (docs/reference/sessions.md). The server gets new credit only as the caller consumes records, so a slow loop does not fill up memory. */
+/**
+ * Follows a log over a WebSocket (docs/reference/sessions.md). The server gets new credit only as the caller
+ * consumes records, so a slow loop does not fill up memory.
+ */
 async function* followSocket(
   connection: Connection,
   path: string,
@@ -290,7 +317,10 @@ async function* followSocket(
 /** Caps the interval between renewals, because timers overflow at 2^31 ms. */
 const RENEWAL_MS_MAX = 86_400_000;
 
-/** Renews a log's time to live with empty reads until the returned function is called. Polls and event streams renew it automatically, but an idle socket does not, because its node is asleep. */
+/**
+ * Renews a log's time to live with empty reads until the returned function is called. Polls and event streams
+ * renew it automatically, but an idle socket does not, because its node is asleep.
+ */
 function keepRenewing(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
   const over = new AbortController();
   const release = whenAborted(signal, () => over.abort());
@@ -349,7 +379,10 @@ async function* followEvents(
   }
 }
 
-/** Parses complete events into records, followed by the end of the log if it has come. This relies on our server giving each event a name and a single data line. */
+/**
+ * Parses complete events into records, followed by the end of the log if it has come. This relies on our
+ * server giving each event a name and a single data line.
+ */
 function updatesOf(events: string): readonly Update[] {
   const records: WireRecord[] = [];
   let name = "";

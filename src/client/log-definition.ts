@@ -14,7 +14,8 @@ export interface LogFamily<Param extends string = string, In = unknown, Out = In
   readonly pattern: string;
   readonly schema: StandardSchemaV1<In, Out>;
   /**
-   * Returns one log of the family. Each value must begin with a letter or a digit, and contain only letters, digits and `._~:-`, or this throws a `TypeError`. So user input can't select a log outside the family.
+   * Returns one log of the family. Each value must begin with a letter or a digit, and contain only letters,
+   * digits and `._~:-`, or this throws a `TypeError`. So user input can't select a log outside the family.
    * @example const mine = defineLog("users/:id/feed", z.string()).of({ id: "ada" });
    */
   of(params: Readonly<Record<Param, string | number>>): LogDefinition<In, Out>;
@@ -34,7 +35,9 @@ const NAME_PART_RULE = "must begin with a letter or a digit, and have only lette
 export const paramIn = (part: string): string | undefined => /^:([A-Za-z]\w*)$/.exec(part)?.[1];
 
 /**
- * Defines a log, or a family of logs, for use with `client.log`, `handle`, `emit` and `useLog`. These infer their types from the schema, and validate each value with it. No request is sent. Throws a `TypeError` if the name is invalid.
+ * Defines a log, or a family of logs, for use with `client.log`, `handle`, `emit` and `useLog`. These infer
+ * their types from the schema, and validate each value with it. No request is sent. Throws a `TypeError` if
+ * the name is invalid.
  * @param name a log's name, or a pattern such as `users/:id/feed` to define a family
  * @param schema a Standard Schema, such as Zod's, for each record's `json`
  * @example

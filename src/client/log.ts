@@ -1,4 +1,5 @@
-// The public API of one log. The work is done in appending.ts and producer.ts for writes, in reading.ts and live-reader.ts for reads, and in consumption.ts for consumers.
+// The public API of one log. The work is done in appending.ts and producer.ts for writes, in reading.ts and
+// live-reader.ts for reads, and in consumption.ts for consumers.
 
 import {
   type Appended,
@@ -44,7 +45,11 @@ import {
 /** The state of a log after a change. */
 export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "fencingToken">;
 
-/** A handle to one log. `In` is the type of the JSON values that you append, and `Out` the type of those that you read. A failed request throws a `TimberlineError`, which is an `OutcomeUnknownError` if a write may have taken effect. */
+/**
+ * A handle to one log. `In` is the type of the JSON values that you append, and `Out` the type of those that
+ * you read. A failed request throws a `TimberlineError`, which is an `OutcomeUnknownError` if a write may
+ * have taken effect.
+ */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
   /** Checks each value that is appended or read. */
@@ -60,11 +65,14 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Appends a record, or a batch of records atomically. The client retries after failures, and the records are never stored twice. They get the sequence numbers from `start` up to, but not including, `end`.
+   * Appends a record, or a batch of records atomically. The client retries after failures, and the records
+   * are never stored twice. They get the sequence numbers from `start` up to, but not including, `end`.
    *
-   * The first append creates the log. If that append contains only JSON, the log gets the type `application/json`, and refuses text and bytes.
+   * The first append creates the log. If that append contains only JSON, the log gets the type
+   * `application/json`, and refuses text and bytes.
    *
-   * Throws `sequence-mismatch` or `fenced` if a condition fails, `invalid-value` if the schema rejects a value, and `log-closed` or `too-large` if the log can't accept the batch.
+   * Throws `sequence-mismatch` or `fenced` if a condition fails, `invalid-value` if the schema rejects a
+   * value, and `log-closed` or `too-large` if the log can't accept the batch.
    * @example
    * const { end } = await log.append({ json: { id: 1 } });
    * await log.append([{ json: { id: 2 } }, { json: { id: 3 } }], { expectedSeq: end });
@@ -81,7 +89,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates a producer, which appends many records at high throughput, in order and each exactly once. Throws a `TypeError` if its name is invalid.
+   * Creates a producer, which appends many records at high throughput, in order and each exactly once. Throws
+   * a `TypeError` if its name is invalid.
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
@@ -89,7 +98,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Reads one page of records. Pass its `next` as `from` to get the following page. Throws `log-not-found` if there is no such log, and `trimmed` or `beyond-tail` if the sequence number `from` is outside it.
+   * Reads one page of records. Pass its `next` as `from` to get the following page. Throws `log-not-found` if
+   * there is no such log, and `trimmed` or `beyond-tail` if the sequence number `from` is outside it.
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
   async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
@@ -104,12 +114,14 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Reads the records from `from` up to, but not including, `until`. Records that are appended after the loop has started are left out. The loop throws the same problems as `page`.
+   * Reads the records from `from` up to, but not including, `until`. Records that are appended after the loop
+   * has started are left out. The loop throws the same problems as `page`.
    * @example for await (const { seq, json } of log.read({ from: 100 })) console.log(seq, json);
    */
   read(options?: ReadOptions): Records<Out>;
   /**
-   * Reads the log's snapshot, if it has one, and then the records after it. If the next records are trimmed during the loop, you get the newer snapshot instead. Throws `trimmed` if no snapshot covers them.
+   * Reads the log's snapshot, if it has one, and then the records after it. If the next records are trimmed
+   * during the loop, you get the newer snapshot instead. Throws `trimmed` if no snapshot covers them.
    * @example
    * let count = 0;
    * for await (const item of log.read<number>({ from: "snapshot" })) {
@@ -125,9 +137,12 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Follows the log: yields the records from `from` on, and then each new one, until the log is closed. It reconnects as often as needed, and leaves an unresponsive node within three seconds (longer on a slow connection).
+   * Follows the log: yields the records from `from` on, and then each new one, until the log is closed. It
+   * reconnects as often as needed, and leaves an unresponsive node within three seconds (longer on a slow
+   * connection).
    *
-   * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It also throws if the token may not read the log.
+   * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It
+   * also throws if the token may not read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;
@@ -144,7 +159,9 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Saves a snapshot of at most 1 MiB, which covers all records before the sequence number `before`. An existing snapshot at the same or a later position is kept instead. Throws `beyond-tail` if `before` is past the end of the log, and `trimmed` if records after the snapshot would be missing.
+   * Saves a snapshot of at most 1 MiB, which covers all records before the sequence number `before`. An
+   * existing snapshot at the same or a later position is kept instead. Throws `beyond-tail` if `before` is
+   * past the end of the log, and `trimmed` if records after the snapshot would be missing.
    * @example await log.saveSnapshot(1_000, { json: { count: 1_000 } }, { trim: true });
    */
   async saveSnapshot(
@@ -170,7 +187,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log's snapshot. This is not retried after a lost response, because the retry could delete a newer snapshot.
+   * Deletes the log's snapshot. This is not retried after a lost response, because the retry could delete a
+   * newer snapshot.
    * @example await log.deleteSnapshot();
    */
   deleteSnapshot(options: Signalled = {}): Promise<void> {
@@ -178,7 +196,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log. If it already exists, it keeps its records, and only `retention`, `archive` and `public` are updated, if you pass them. Throws `log-exists` if the other settings conflict.
+   * Creates the log. If it already exists, it keeps its records, and only `retention`, `archive` and `public`
+   * are updated, if you pass them.
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
@@ -188,7 +207,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Returns the log's settings and its range of sequence numbers. Throws `log-not-found` if there is no such log.
+   * Returns the log's settings and its range of sequence numbers. Throws `log-not-found` if there is no such
+   * log.
    * @example const { earliest, tail } = await log.describe();
    */
   describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
@@ -198,7 +218,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Creates the log `name` as a fork, which starts with this log's records without copying them. Throws `source-not-found` if this log does not exist.
+   * Creates the log `name` as a fork, which starts with this log's records without copying them. Throws
+   * `source-not-found` if this log does not exist.
    * @example await log.fork("orders-trial", { until: 100 });
    */
   fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
@@ -223,9 +244,11 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Sets the fencing token. From now on, appends with a different token are refused. The returned `tail` is the position at which the token took effect, even if it was already set.
+   * Sets the fencing token. From now on, appends with a different token are refused. The returned `tail` is
+   * the position at which the token took effect, even if it was already set.
    * @param token the new token, or null to remove it
-   * @param options With `expected`, the call throws `fenced` unless that is the current token. Pass null to expect no token.
+   * @param options With `expected`, the call throws `fenced` unless that is the current token. Pass null to
+   *   expect no token.
    * @example await log.fence("writer-2", { expected: "writer-1" });
    */
   fence(
@@ -237,7 +260,8 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log and its records. This is not retried after a lost response, because the retry could delete a new log with the same name.
+   * Deletes the log and its records. This is not retried after a lost response, because the retry could
+   * delete a new log with the same name.
    * @example await log.delete();
    */
   delete(options: Signalled = {}): Promise<void> {
@@ -245,9 +269,12 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Yields the records that the consumer `name` has not processed yet, each at least once. Only one worker per consumer receives records, and another takes over when it stops or dies.
+   * Yields the records that the consumer `name` has not processed yet, each at least once. Only one worker
+   * per consumer receives records, and another takes over when it stops or dies.
    *
-   * A record is done when your loop asks for the next one. If the loop ends before that, the record is delivered again. The loop throws any problem that a retry can't fix, such as `trimmed`, or the signal's reason.
+   * A record is done when your loop asks for the next one. If the loop ends before that, the record is
+   * delivered again. The loop throws any problem that a retry can't fix, such as `trimmed`, or the signal's
+   * reason.
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
@@ -293,7 +320,10 @@ export interface SnapshotOptions extends Signalled {
 export interface SnapshotSaved {
   /** The position of the log's current snapshot. */
   readonly before: number;
-  /** False if the log kept an existing snapshot at the same or a later position. That may be your own, from an earlier attempt. */
+  /**
+   * False if the log kept an existing snapshot at the same or a later position. That may be your own, from an
+   * earlier attempt.
+   */
   readonly stored: boolean;
 }
 

@@ -1,7 +1,9 @@
 /**
  * A bearer token, or a function that returns one.
  *
- * The client caches the function's result until shortly before the token's `exp` claim, so don't share a client between users. If the server refuses a token, the function is called again with that token. If the function throws, the request fails with the same error, but a live reader that has already started retries.
+ * The client caches the function's result until shortly before the token's `exp` claim, so don't share a
+ * client between users. If the server refuses a token, the function is called again with that token. If the
+ * function throws, the request fails with the same error, but a live reader that has already started retries.
  */
 export type TokenSource = string | ((refused?: string) => string | Promise<string>);
 
@@ -23,14 +25,21 @@ export interface Attempt {
 
 /** How a client reaches its cluster. */
 export interface TimberlineOptions {
-  /** The base URL of the API, such as `https://log.example` or `https://site.example/log`. In a browser it can also be a path such as `/api/log`. Elsewhere you can create a client with a path, but its requests throw a `TypeError`. */
+  /**
+   * The base URL of the API, such as `https://log.example` or `https://site.example/log`. In a browser it can
+   * also be a path such as `/api/log`. Elsewhere you can create a client with a path, but its requests throw
+   * a `TypeError`.
+   */
   readonly url: string | URL;
   /** The token for all requests. A local cluster needs none. @default no token */
   readonly token?: TokenSource | undefined;
   /**
-   * How long to keep retrying a request when that is safe, in milliseconds. Keep it above 10,000, so that a request survives an election. A lower value makes more writes end in an `OutcomeUnknownError`.
+   * How long to keep retrying a request when that is safe, in milliseconds. Keep it above 10,000, so that a
+   * request survives an election. A lower value makes more writes end in an `OutcomeUnknownError`.
    *
-   * If you don't set this, the client suspects a wrong URL until Timberline has responded once. Until then, a request fails immediately if another server responds, or if it can't connect (which only Node and Bun report).
+   * If you don't set this, the client suspects a wrong URL until Timberline has responded once. Until then, a
+   * request fails immediately if another server responds, or if it can't connect (which only Node and Bun
+   * report).
    * @default 60_000
    */
   readonly retryForMs?: number;
@@ -51,7 +60,8 @@ export interface TimberlineOptions {
    */
   readonly fetch?: (url: string, init: RequestInit) => Response | Promise<Response>;
   /**
-   * The WebSocket class to use. With null, live readers use server-sent events, and a producer sends one batch at a time, which is slower.
+   * The WebSocket class to use. With null, live readers use server-sent events, and a producer sends one
+   * batch at a time, which is slower.
    * @default the global WebSocket
    */
   readonly WebSocket?: typeof WebSocket | null;
@@ -60,7 +70,8 @@ export interface TimberlineOptions {
 /** The option that every request accepts. */
 export interface Signalled {
   /**
-   * Aborts the request, which then rejects with the signal's reason. A write that was already sent may still take effect.
+   * Aborts the request, which then rejects with the signal's reason. A write that was already sent may still
+   * take effect.
    * @default none
    */
   readonly signal?: AbortSignal | undefined;

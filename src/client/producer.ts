@@ -18,9 +18,11 @@ export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
 const room = Promise.resolve();
 
 /**
- * Appends many records at high throughput, in the order of your calls and each exactly once. It groups them into batches, and keeps many batches in flight. Close it when you are done.
+ * Appends many records at high throughput, in the order of your calls and each exactly once. It groups them
+ * into batches, and keeps many batches in flight. Close it when you are done.
  *
- * If a value or its batch is invalid or too large, only that value or batch fails. Any other failure ends the producer, and no later record is stored.
+ * If a value or its batch is invalid or too large, only that value or batch fails. Any other failure ends the
+ * producer, and no later record is stored.
  * @example
  * await using producer = log.producer();
  * for (const id of [1, 2, 3]) producer.append({ json: { id } });
@@ -42,8 +44,11 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Queues a record, and returns a promise of its `seq` and `timestamp`. You can await the promise, or let `flush` and `close` report failures. If it rejects with `batch-trimmed`, the record was stored but has since been trimmed. Throws if the producer is closed.
-   * @param options With `close: true`, this record closes both the log and the producer. That happens even if an earlier record has failed, so call `flush` first if you need to be sure of them.
+   * Queues a record, and returns a promise of its `seq` and `timestamp`. You can await the promise, or let
+   * `flush` and `close` report failures. If it rejects with `batch-trimmed`, the record was stored but has
+   * since been trimmed. Throws if the producer is closed.
+   * @param options With `close: true`, this record closes both the log and the producer. That happens even if
+   *   an earlier record has failed, so call `flush` first if you need to be sure of them.
    * @example
    * producer.append({ json: { word: "Hello" } });
    * const { seq } = await producer.append({ json: { word: "world" } }, { close: true });
@@ -65,7 +70,8 @@ export class Producer<In = unknown> implements AsyncDisposable {
   }
 
   /**
-   * Waits until there is room for more records. Call it between appends to keep memory bounded. If a failure has ended the producer, this throws it, like `flush`.
+   * Waits until there is room for more records. Call it between appends to keep memory bounded. If a failure
+   * has ended the producer, this throws it, like `flush`.
    * @example
    * for (let id = 0; id < 1_000_000; id++) {
    *   producer.append({ json: { id } });

@@ -1,4 +1,5 @@
-// Reads a log page by page, and presents the pages as one sequence of records. The next page is requested only when the caller has consumed the current one.
+// Reads a log page by page, and presents the pages as one sequence of records. The next page is requested
+// only when the caller has consumed the current one.
 
 import {
   type LogRecord,
@@ -11,7 +12,10 @@ import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
 
-/** A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or milliseconds since the epoch). */
+/**
+ * A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or
+ * milliseconds since the epoch).
+ */
 export type Position =
   | number
   | "earliest"
@@ -41,9 +45,11 @@ export interface ReadOptions<From = Position> {
    *
    * A `linearizable` read sees every append that was acknowledged before it began.
    *
-   * A `local` read sees what the nearest node has, which saves a round trip between regions but may miss the newest appends. It always sees what this client has appended or read, except through a live reader.
+   * A `local` read sees what the nearest node has, which saves a round trip between regions but may miss the
+   * newest appends. It always sees what this client has appended or read, except through a live reader.
    *
-   * A `cached` read is at most two seconds old, and reaches no node if other readers ask for the same page. Reads of a public log without a token are always `cached`.
+   * A `cached` read is at most two seconds old, and reaches no node if other readers ask for the same page.
+   * Reads of a public log without a token are always `cached`.
    * @default "linearizable"
    */
   readonly consistency?: "linearizable" | "local" | "cached" | undefined;
@@ -56,12 +62,14 @@ export interface PageOptions extends ReadOptions<Start> {
   /** The maximum number of records in the page. @default 1_000 */
   readonly limit?: number;
   /**
-   * The maximum stored size of the page in bytes, counted in whole batches. The first batch is always included. Lower this for a slow connection.
+   * The maximum stored size of the page in bytes, counted in whole batches. The first batch is always
+   * included. Lower this for a slow connection.
    * @default 1_048_576
    */
   readonly maxBytes?: number;
   /**
-   * How long to wait if there is no record yet, in milliseconds, up to 30,000. One long wait costs less than many requests.
+   * How long to wait if there is no record yet, in milliseconds, up to 30,000. One long wait costs less than
+   * many requests.
    * @default 0
    */
   readonly waitMs?: number;
@@ -110,7 +118,10 @@ export function consistencyParameters(
   return consistency === "local" ? { consistency, min_index: connection.index } : {};
 }
 
-/** The query parameters for reading records. An explicit `linearizable` is sent too, because it is not the default for a public log. */
+/**
+ * The query parameters for reading records. An explicit `linearizable` is sent too, because it is not the
+ * default for a public log.
+ */
 export const recordsQuery = (
   connection: Connection,
   consistency: ReadOptions["consistency"],
@@ -126,7 +137,7 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
   const call = callOf(connection, path, "application/json", options);
   return connection.request(call, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
-    if (!Array.isArray(page.records)) throw new TypeError("It is not a page.");
+    if (!Array.isArray(page.records)) throw new TypeError("The response is not a page of records.");
     const ttl = headers.get("Timberline-TTL");
     return { ...page, ...hintIn(headers), ...(ttl !== null && { ttlS: Number(ttl) }) };
   });
@@ -138,7 +149,10 @@ const hintIn = (headers: Headers): Pick<WirePage, "isCrowded"> =>
 /** How old a cached page may be, in milliseconds. */
 const CACHED_MS = 2_000;
 
-/** Fetches the next page for a loop that began at `start`. If the loop began at the snapshot and its next records have been trimmed, this returns the newer snapshot instead. */
+/**
+ * Fetches the next page for a loop that began at `start`. If the loop began at the snapshot and its next
+ * records have been trimmed, this returns the newer snapshot instead.
+ */
 export async function pageOfLoop(
   connection: Connection,
   path: string,
@@ -156,13 +170,17 @@ export async function pageOfLoop(
     // A read without a token is always cached, so the page may predate the trim. Wait for it to expire.
     if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
       page = await pause(CACHED_MS, options.signal).then(read);
-    // If there is no snapshot, these records belong to a new log with the same name, and must not be applied to the loop's state.
+    // If there is no snapshot, these records belong to a new log with the same name, and must not be applied
+    // to the loop's state.
     if (!page.snapshot) throw error;
     return page;
   }
 }
 
-/** A page whose records are unparsed lines of JSON, so each value keeps its original text. If there is a snapshot, it is the first line. */
+/**
+ * A page whose records are unparsed lines of JSON, so each value keeps its original text. If there is a
+ * snapshot, it is the first line.
+ */
 export interface LinesPage extends Omit<WirePage, "records" | "complete" | "snapshot"> {
   readonly records: readonly string[];
 }
@@ -172,8 +190,8 @@ export function linesPage(connection: Connection, path: string, options: PageOpt
   const call = callOf(connection, path, "application/x-ndjson", options);
   return connection.request(call, ({ text, headers }) => {
     const next = headers.get("Timberline-Next");
-const tail = headers.get("Timberline-Tail");
-    if (next === null || tail === null) throw new TypeError("It is not a page.");
+    const tail = headers.get("Timberline-Tail");
+    if (next === null || tail === null) throw new TypeError("The response is not a page of records.");
     return {
       records: text.split("\n").slice(0, -1),
       next: Number(next),
@@ -213,7 +231,10 @@ function fromParameter(position: Start): string {
   return "last" in position ? `-${position.last}` : `time:${Number(position.time)}`;
 }
 
-/** Yields pages up to `until`, but not beyond the tail reported by the first page. So the loop ends even if writers are faster than the reader. */
+/**
+ * Yields pages up to `until`, but not beyond the tail reported by the first page. So the loop ends even if
+ * writers are faster than the reader.
+ */
 export async function* readPages<
   Options extends ReadOptions<Start>,
   Found extends Pick<Page, "next" | "tail">,
@@ -267,7 +288,10 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
 
 type Result<Item> = IteratorResult<Item, undefined>;
 
-/** Flattens pages into records. An async generator would cost several times as much per record, and its `return` could not interrupt a pending `next`. */
+/**
+ * Flattens pages into records. An async generator would cost several times as much per record, and its
+ * `return` could not interrupt a pending `next`.
+ */
 class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, undefined> {
   readonly #stop = new AbortController();
   readonly #signal: AbortSignal;

@@ -1,10 +1,14 @@
-// The WebSocket under producers and live readers. It queues incoming messages, and detects a dead connection with pings. It never reconnects: every kind of failure just ends the messages.
+// The WebSocket under producers and live readers. It queues incoming messages, and detects a dead connection
+// with pings. It never reconnects: every kind of failure just ends the messages.
 
 import { parseWithRecords, toBase64Url } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
 import type { TimberlineOptions } from "./options.ts";
 
-/** The WebSocket sub-protocol. A browser can't set headers on a WebSocket, so the token travels in a second sub-protocol (docs/guides/browsers.md). */
+/**
+ * The WebSocket sub-protocol. A browser can't set headers on a WebSocket, so the token travels in a second
+ * sub-protocol (docs/guides/browsers.md).
+ */
 const PROTOCOL = "timberline.v1";
 const TOKEN_PROTOCOL = "timberline.bearer.";
 
@@ -24,9 +28,12 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
 }
 
 /**
- * Decides when a silent socket is dead. A region that hangs closes no socket, so only pings can tell. Silence is counted in timer ticks ("beats"), so a blocked event loop or a throttled tab adds only one.
+ * Decides when a silent socket is dead. A region that hangs closes no socket, so only pings can tell. Silence
+ * is counted in timer ticks ("beats"), so a blocked event loop or a throttled tab adds only one.
  *
- * A WebSocket delivers a message only when all of it has arrived, so a large message on a slow link looks like a hang. With a fixed timeout we would reconnect, get the same message, and time out for ever. So the timeout is twice the longest recent silence, including those of earlier sockets.
+ * A WebSocket delivers a message only when all of it has arrived, so a large message on a slow link looks
+ * like a hang. With a fixed timeout we would reconnect, get the same message, and time out for ever. So the
+ * timeout is twice the longest recent silence, including those of earlier sockets.
  */
 export class Heartbeat {
   readonly intervalMs: number;

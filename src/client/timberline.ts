@@ -1,4 +1,5 @@
-// The client's main class. It owns what all handles share: the connection, the cached token, and the producer ids that make single appends safe to retry.
+// The client's main class. It owns what all handles share: the connection, the cached token, and the producer
+// ids that make single appends safe to retry.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
@@ -53,7 +54,9 @@ const POOLS_MAX = 1_000;
 const IDLE_WAIT_MS = 20_000;
 
 /**
- * A client for one cluster. Create it once and reuse it: it tracks its writes so that its reads see them, and it reuses producer ids between appends. The constructor sends no request, and throws a `TypeError` if the URL is invalid.
+ * A client for one cluster. Create it once and reuse it: it tracks its writes so that its reads see them, and
+ * it reuses producer ids between appends. The constructor sends no request, and throws a `TypeError` if the
+ * URL is invalid.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
@@ -67,7 +70,8 @@ export class Timberline {
   }
 
   /**
-   * Returns a handle to a log, given its name or a `defineLog` definition, without sending a request. A schema both types and validates the JSON values, whereas `client.log<Order>("orders")` only types them.
+   * Returns a handle to a log, given its name or a `defineLog` definition, without sending a request. A
+   * schema both types and validates the JSON values, whereas `client.log<Order>("orders")` only types them.
    * @example const orders = client.log("orders", { schema: z.object({ id: z.int() }) });
    */
   log<In = unknown, Out = In>(log: string | LogDefinition<In, Out>): Log<In, Out>;
@@ -98,7 +102,8 @@ export class Timberline {
   }
 
   /**
-   * Lists all handlers, including removed ones that still have state. This needs a token for all logs, and does not wake any shard.
+   * Lists all handlers, including removed ones that still have state. This needs a token for all logs, and
+   * does not wake any shard.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
   async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
@@ -107,7 +112,9 @@ export class Timberline {
   }
 
   /**
-   * Waits until the handlers have processed all records so far, including any that they emit. Paused handlers and dead letters are ignored. Throws `handler-failed`, with the handler's error, if a log is failing or stopped. This needs a token for all logs.
+   * Waits until the handlers have processed all records so far, including any that they emit. Paused handlers
+   * and dead letters are ignored. Throws `handler-failed`, with the handler's error, if a log is failing or
+   * stopped. This needs a token for all logs.
    *
    * It is meant for tests. While appends keep coming, it may wait until you abort `signal`.
    * @example
@@ -166,7 +173,9 @@ function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
   };
 }
 
-/** When a signed token expires, in milliseconds since the epoch. Any other token is good until it is refused. */
+/**
+ * When a signed token expires, in milliseconds since the epoch. Any other token is good until it is refused.
+ */
 function expiryOf(token: string): number {
   try {
     const [, claims = ""] = token.split(".");

@@ -1,6 +1,8 @@
-// The bookkeeping that the retry loops share: the time limit of each attempt, the backoff between attempts, and the problem to report in the end.
+// The bookkeeping that the retry loops share: the time limit of each attempt, the backoff between attempts,
+// and the problem to report in the end.
 //
-// Invariant: once an attempt may have taken effect, the only problem that `Attempts` reports is `outcome-unknown`. Any other problem would tell the client that nothing happened.
+// Invariant: once an attempt may have taken effect, the only problem that `Attempts` reports is
+// `outcome-unknown`. Any other problem would tell the client that nothing happened.
 
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { Command } from "../core/log/types.ts";
@@ -21,7 +23,10 @@ function outcomeUnknown(cause?: unknown): ProblemError {
   return new ProblemError("outcome-unknown", detail, { cause });
 }
 
-/** The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a shard that is only without a leader for the moment. */
+/**
+ * The problem for a shard whose members have all lost their storage. Its `cause` distinguishes it from a
+ * shard that is only without a leader for the moment.
+ */
 export function shardLost(shard: string): ProblemError {
   const detail = `All nodes of ${shard} have lost their storage. \`timberline status\` says what to do.`;
   return new ProblemError("no-leader", detail, { cause: new ProblemError("node-lost", detail) });
@@ -42,24 +47,24 @@ export function withLimit(problem: ProblemError, limit: AccountLimit | undefined
 
 /** The problem for a request that a limit of the Cloudflare account has blocked. */
 export const limitReached = (limit: AccountLimit | undefined): ProblemError =>
-  withLimit(new ProblemError("account-limit", "This can't be served now."), limit);
+  withLimit(new ProblemError("account-limit", "The request can't be served right now."), limit);
 
 export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): ProblemError {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
-  const noLeader = `No leader of the cluster ${cluster} answered in time. Its status shows which nodes answer.`;
+  const noLeader = `No leader of the cluster ${cluster} answered in time. Check the status of its nodes.`;
   const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
   const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
   const problems: Record<typeof reason, readonly [ProblemName, string]> = {
-    busy: ["too-many-requests", "The leader accepts no more of this tenant right now."],
-    "too-many-requests": ["too-many-requests", "The node accepts no more requests of this tenant right now."],
-    "too-many-readers": ["too-many-requests", "The nodes accept no more readers of this tenant right now."],
-    "appends-limit": ["too-many-requests", "This tenant has reached its limit of appends a second."],
-    "bytes-limit": ["quota-exceeded", "This would pass the tenant's limit of bytes. Trim or delete logs."],
+    busy: ["too-many-requests", "The leader is too busy to accept more writes from this tenant."],
+    "too-many-requests": ["too-many-requests", "The node has too many requests from this tenant right now."],
+    "too-many-readers": ["too-many-requests", "The nodes have too many readers from this tenant right now."],
+    "appends-limit": ["too-many-requests", "This tenant has reached its limit of appends per second."],
+    "bytes-limit": ["quota-exceeded", "This would exceed the tenant's storage limit. Trim or delete logs."],
     "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],
     "storage-full": ["storage-full", full],
     "upgrade-in-progress": ["upgrade-in-progress", older],
-    unreadable: ["unreadable", "The asked nodes can't find these records in their rows."],
+    unreadable: ["unreadable", "The nodes that were asked can't read these records from their storage."],
     "archive-unavailable": [
       "archive-unavailable",
       "The records are in the archive, which can't be read now.",
@@ -107,7 +112,8 @@ export class Attempts {
   /**
    * Returns the time limit of the next attempt, and throws if the deadline has passed.
    *
-   * A request that may be repeated gets half of the remaining time, so that another node can be tried if this one hangs. `waitMs`, the time that a long poll may wait for records, is not halved.
+   * A request that may be repeated gets half of the remaining time, so that another node can be tried if this
+   * one hangs. `waitMs`, the time that a long poll may wait for records, is not halved.
    */
   attemptMs(mayRepeat: boolean, waitMs = 0): number {
     const leftMs = this.leftMs();
@@ -124,14 +130,20 @@ export class Attempts {
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
 
-  /** Whether to check the shard's status now. Returns true at most once: when as many attempts have failed as the shard has members, and at least one of them reached a node with empty storage. */
+  /**
+   * Whether to check the shard's status now. Returns true at most once: when as many attempts have failed as
+   * the shard has members, and at least one of them reached a node with empty storage.
+   */
   takeStatusCheck(members: number): boolean {
     if (!this.#hasMetEmpty || this.#attempts + 1 < members || this.#hasChecked) return false;
     this.#hasChecked = true;
     return true;
   }
 
-  /** Whether to bootstrap the shard instead of backing off. Returns true at most once: when the last attempt reached a node that belongs to no shard yet. */
+  /**
+   * Whether to bootstrap the shard instead of backing off. Returns true at most once: when the last attempt
+   * reached a node that belongs to no shard yet.
+   */
   takeBootstrap(): boolean {
     if (this.#last !== "no-such-cluster" || this.#hasBootstrapped) return false;
     this.#hasBootstrapped = true;
@@ -162,13 +174,17 @@ export class Attempts {
 }
 
 /**
- * Whether a command that may have taken effect can be sent again. Two attempts must have the same effect as one, even if other commands run between them. That rules out:
+ * Whether a command that may have taken effect can be sent again. Two attempts must have the same effect as
+ * one, even if other commands run between them. That rules out:
  *
  * - A delete. Somebody may have created the log again, and the second attempt would delete the new log.
  * - An append without a producer, which would be stored twice.
- * - A compare-and-set. The first attempt changes the value, so the second is refused, and the result would still be `outcome-unknown`.
+ * - A compare-and-set. The first attempt changes the value, so the second is refused, and the result would
+ *   still be `outcome-unknown`.
  *
- * Creating, trimming, closing, fencing, leasing and restoring can be repeated, because the caller is still waiting and still wants that state. If the client has given up and something newer has happened to the log, the leader refuses the command (`isOvertaken`).
+ * Creating, trimming, closing, fencing, leasing and restoring can be repeated, because the caller is still
+ * waiting and still wants that state. If the client has given up and something newer has happened to the log,
+ * the leader refuses the command (`isOvertaken`).
  */
 export function canRepeat(command: Command): boolean {
   switch (command.kind) {

@@ -1,12 +1,14 @@
 // Turns empty Durable Objects into the members of a new shard.
 //
-// A node that has lost its storage looks just like a new one. If it were set up again, it would have forgotten its vote, and could vote twice in one term. So a bootstrap has three steps:
+// A node that has lost its storage looks just like a new one. If it were set up again, it would have
+// forgotten its vote, and could vote twice in one term. So a bootstrap has three steps:
 //
 // 1. Prepare every node, which gives it its identity. A prepared node does not vote yet.
 // 2. Write the bootstrap record, in a separate object.
 // 3. Start every node.
 //
-// Once the record exists or any node has started, an empty member must have lost its storage, and it is never prepared again.
+// Once the record exists or any node has started, an empty member must have lost its storage, and it is never
+// prepared again.
 
 import { clusterNameOf } from "../core/log/slot.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../core/raft/configuration.ts";
@@ -28,9 +30,11 @@ import {
 import type { Nodes } from "./world.ts";
 
 /**
- * Bootstraps a shard. For a cluster's first shard, this also bootstraps the other initial shards. It is idempotent: after a failure, the next call continues where the last one stopped.
+ * Bootstraps a shard. For a cluster's first shard, this also bootstraps the other initial shards. It is
+ * idempotent: after a failure, the next call continues where the last one stopped.
  *
- * Node 1 is prepared before the others, so if two callers race with different regions, one of them fails there. Node 1 of the first shard also fixes the number of shards, which is why the other shards come later.
+ * Node 1 is prepared before the others, so if two callers race with different regions, one of them fails
+ * there. Node 1 of the first shard also fixes the number of shards, which is why the other shards come later.
  *
  * @param onNew called if the first shard turns out to have neither nodes nor a bootstrap record
  * @throws the problems `node-lost` and `cluster-incomplete`
@@ -46,7 +50,8 @@ export async function bootstrap(
 }
 
 async function setUpAll(nodes: Nodes, shard: Shard, timeoutMs: number, onNew?: () => void): Promise<void> {
-  // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its slots without having their logs.
+  // Only its split may initialize a shard that was split off. If we bootstrapped it here, it would own its
+  // slots without having their logs.
   if (!shardsOf(shard).some(({ name }) => name === shard.name)) return;
   const shards = await setUp(nodes, shard, timeoutMs, onNew);
   // We are called for another shard than the first only if an earlier bootstrap did not get that far.
@@ -87,7 +92,8 @@ async function setUp(nodes: Nodes, wanted: Shard, timeoutMs: number, onNew?: () 
   // A membership change proves that the bootstrap finished. The original members may no longer exist.
   const isOver = seen.configurationIndex > 0 || present.every(({ id }) => phaseOf(seen, id) === "started");
   if (isOver) return shards;
-  // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its storage, our call would bring it back without its vote.
+  // Prepare only the nodes that we found empty. Any other node may have voted by now, and if it then lost its
+  // storage, our call would bring it back without its vote.
   const [first, ...others] = empty;
   if (first !== undefined) await prepare(nodes, shard, first);
   await Promise.all(others.map((member) => prepare(nodes, shard, member)));
@@ -105,12 +111,17 @@ function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
   return typeof answer === "object" ? answer.phase : null;
 }
 
-/** Throws the problem `node-lost` if members are still empty although the whole shard has been prepared. They are asked a second time because of a race: we find a node empty, another caller completes the bootstrap, and then we see its record. That node is not lost. */
+/**
+ * Throws the problem `node-lost` if members are still empty although the whole shard has been prepared. They
+ * are asked a second time because of a race: we find a node empty, another caller completes the bootstrap,
+ * and then we see its record. That node is not lost.
+ */
 async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly NodeAddress[]): Promise<void> {
   const again = await Promise.all(empty.map((member) => nodes.status(member)));
   const lost = empty.filter((_, at) => again[at] === null).map((member) => member.id);
   if (lost.length === 0) return;
-  const detail = `The shard ${name} was set up before, but its nodes ${lost.join(", ")} have lost their storage.`;
+  const ids = lost.join(", ");
+  const detail = `The shard ${name} was set up before, but its nodes ${ids} have lost their storage.`;
   throw new ProblemError("node-lost", detail, { members: { nodes: lost } });
 }
 
@@ -123,7 +134,7 @@ async function prepare(nodes: Nodes, shard: Shard, member: NodeAddress): Promise
 /** Starts a prepared node. Throws the problem `node-lost`. */
 export async function startPrepared(nodes: Nodes, member: NodeAddress): Promise<void> {
   if (await nodes.start(member)) return;
-  const detail = `Node ${member.id} of the shard ${member.shard} lost its storage while it was set up.`;
+  const detail = `Node ${member.id} of the shard ${member.shard} lost its storage during setup.`;
   throw new ProblemError("node-lost", detail, { members: { nodes: [member.id] } });
 }
 
@@ -133,7 +144,10 @@ const LOST_NODE_MS = 1_000;
 /**
  * Keeps a shard easy to find after a membership change.
  *
- * A new isolate knows only the shard's original nodes. If all of them had been removed and had lost their storage, it would need a slow `search`. So each such node is set up again as a tombstone, which points to the current members. A tombstone takes no part in consensus (`isTombstone`), so this is also safe in a shard that was split off.
+ * A new isolate knows only the shard's original nodes. If all of them had been removed and had lost their
+ * storage, it would need a slow `search`. So each such node is set up again as a tombstone, which points to
+ * the current members. A tombstone takes no part in consensus (`isTombstone`), so this is also safe in a
+ * shard that was split off.
  *
  * The bootstrap record is updated with the highest node id, including the nodes that are being `added`.
  */
@@ -161,4 +175,4 @@ export async function leaveTombstones(
 
 /** The problem if the variables have changed since the bootstrap began. */
 const settingsChanged = ({ name }: Shard): ProblemError =>
-  new ProblemError("cluster-incomplete", `The bootstrap of ${name} began with other regions or shards.`);
+  new ProblemError("cluster-incomplete", `The bootstrap of ${name} began with different regions or shards.`);

@@ -1,4 +1,6 @@
-// The entry to routing for the Worker's HTTP handlers. `ask` runs a query and `execute` runs a command, in whichever shard and at whichever node can serve it. This file also renews the time to live of logs that are being read.
+// The entry to routing for the Worker's HTTP handlers. `ask` runs a query and `execute` runs a command, in
+// whichever shard and at whichever node can serve it. This file also renews the time to live of logs that are
+// being read.
 
 import { type DoneOutcome, isRefused, type Refusal, type Refused } from "../core/log/outcome.ts";
 import type { Settings } from "../core/log/settings.ts";
@@ -39,7 +41,9 @@ const jurisdictions = new WeakMap<Api, string>();
 /**
  * Returns the cluster's first shard. Throws the problem `misconfigured`.
  *
- * An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It already knows the other shards, so it would go straight to their names in the new jurisdiction, where the objects are empty. Only the first shard's original nodes detect a wrong jurisdiction, so they are asked whenever the variable changes.
+ * An isolate can outlive a change of `TIMBERLINE_JURISDICTION`. It already knows the other shards, so it
+ * would go straight to their names in the new jurisdiction, where the objects are empty. Only the first
+ * shard's original nodes detect a wrong jurisdiction, so they are asked whenever the variable changes.
  */
 export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Shard> {
   const shard = firstShard(env);
@@ -56,7 +60,10 @@ export async function firstShardFor(api: Api, { env, nodes }: Call): Promise<Sha
 export const leftMs = ({ api, call }: Pick<RequestContext, "api" | "call">): number =>
   call.deadline - api.world.now();
 
-/** The routing state that all requests of one isolate share. It is keyed by shard name, so nothing carries over when `TIMBERLINE_CLUSTER` changes. */
+/**
+ * The routing state that all requests of one isolate share. It is keyed by shard name, so nothing carries
+ * over when `TIMBERLINE_CLUSTER` changes.
+ */
 export interface Api {
   readonly world: World;
   readonly router: Router;
@@ -95,7 +102,10 @@ export function ask<Q extends LogQuery>(
   return api.shards.query(call, shard, query.name, () => request);
 }
 
-/** Runs a query about all logs of the context's shard. Use `inEachShard` to cover the whole cluster. Throws the problems of `Router.query`. */
+/**
+ * Runs a query about all logs of the context's shard. Use `inEachShard` to cover the whole cluster. Throws
+ * the problems of `Router.query`.
+ */
 export function askShard<Q extends Exclude<Query, LogQuery>>(
   { api, call, shard }: RequestContext,
   query: Q,
@@ -118,7 +128,9 @@ export const requestOf = <Q extends Query>(
 /**
  * Runs `work` in every shard concurrently, and returns the results in slot order.
  *
- * `work` must call a node of its shard. That node's answer reveals any shards that have split off, and `work` then runs in those too. So a concurrent split can't hide a log, but the log may appear in the results of both shards.
+ * `work` must call a node of its shard. That node's answer reveals any shards that have split off, and `work`
+ * then runs in those too. So a concurrent split can't hide a log, but the log may appear in the results of
+ * both shards.
  */
 export function inEachShard<T>(
   ctx: RequestContext,
@@ -146,7 +158,10 @@ async function inEach<Key, T>(
   }
 }
 
-/** Unwraps the result of a query. Throws the problem `log-not-found` or `log-gone` if there is no such log. Inside a node, where nothing follows redirects, it can also throw `moved`. */
+/**
+ * Unwraps the result of a query. Throws the problem `log-not-found` or `log-gone` if there is no such log.
+ * Inside a node, where nothing follows redirects, it can also throw `moved`.
+ */
 export function found<R extends QueryResult>({ result }: QueryAnswer<R | NoLog | Moved>, log: string): R {
   if (!isNoLog(result)) return result;
   throw refusalProblem(
@@ -159,7 +174,9 @@ function isNoLog(result: QueryResult): result is NoLog | Moved {
   return result.kind === "log-not-found" || result.kind === "log-gone" || result.kind === "moved";
 }
 
-/** Sends a command to its log's leader. Throws a refusal as a problem, and whatever `Router.command` throws. */
+/**
+ * Sends a command to its log's leader. Throws a refusal as a problem, and whatever `Router.command` throws.
+ */
 export async function execute<C extends Command>(
   { api, call, shard }: RequestContext,
   command: C,
@@ -172,7 +189,8 @@ export async function execute<C extends Command>(
 }
 
 /**
- * If a log can expire, asks the leader whether it has. Only the leader's clock decides that, so even a local read has to ask.
+ * If a log can expire, asks the leader whether it has. Only the leader's clock decides that, so even a local
+ * read has to ask.
  *
  * @param touch whether the log is being read, which restarts its time to live
  * @throws the problems `log-not-found` and `log-gone`, and those of `Router.command`
@@ -198,7 +216,10 @@ export function waitWithin({ ttlS }: Settings, waitMs: number): number {
  */
 export const RENEWALS_MAX = 8;
 
-/** Caps the duration of a live read, in milliseconds, so that it needs at most `RENEWALS_MAX` renewals. The read ends soon after its last renewal, which leaves the reader most of the time to live to reconnect. */
+/**
+ * Caps the duration of a live read, in milliseconds, so that it needs at most `RENEWALS_MAX` renewals. The
+ * read ends soon after its last renewal, which leaves the reader most of the time to live to reconnect.
+ */
 export const lastsWithin = (settings: Settings, ms: number): number =>
   Math.min(ms, Math.round((RENEWALS_MAX - 0.8) * waitWithin(settings, ms)));
 

@@ -1,6 +1,8 @@
 // Detects nodes that hang (decision 33).
 //
-// A call to a region that hangs gives no error, so waiting for one would use up the request's deadline. Instead, a call that takes unusually long is reported as slow, and the caller hedges: it asks another node too. The slow node is then "silent" until it answers again, and later requests try it last.
+// A call to a region that hangs gives no error, so waiting for one would use up the request's deadline.
+// Instead, a call that takes unusually long is reported as slow, and the caller hedges: it asks another node
+// too. The slow node is then "silent" until it answers again, and later requests try it last.
 //
 // Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
 
@@ -10,11 +12,18 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
 import { ELECTION_TIMEOUT_MS, isDistant, type SlowCall } from "../protocol/transport/time.ts";
 import type { Shard } from "./shard.ts";
 
-/** The hedge delay: how long to wait for a node before asking another one too. The default is 400 ms, which is two round trips between continents. A local cluster waits much longer, because its nodes share one thread: if one is slow, all of them are busy. */
+/**
+ * The hedge delay: how long to wait for a node before asking another one too. The default is 400 ms, which is
+ * two round trips between continents. A local cluster waits much longer, because its nodes share one thread:
+ * if one is slow, all of them are busy.
+ */
 export const hedgeMsOf = (env: Env): number =>
   isDistant(env) ? Number(env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS) / 5 : 3_000;
 
-/** The interval between pings on the socket that the Worker holds to a node for each waiting reader. The default is one second. */
+/**
+ * The interval between pings on the socket that the Worker holds to a node for each waiting reader. The
+ * default is one second.
+ */
 export const keepAliveMsOf = (env: Env): number => 2.5 * hedgeMsOf(env);
 
 /**
@@ -68,7 +77,10 @@ export class HedgedCalls<T> {
 
 /** The interval between probes of a silent node or region. */
 const PROBE_EVERY_MS = 1_000;
-/** How long all known members must be silent or leaderless before a request looks for other members. An election or a deployment would have finished by then. */
+/**
+ * How long all known members must be silent or leaderless before a request looks for other members. An
+ * election or a deployment would have finished by then.
+ */
 const STATUS_CHECK_MS = 5_000;
 
 /** The evidence that a node is alive. All times are in milliseconds. */
@@ -88,11 +100,18 @@ interface WatchedCall {
   readonly waitMs: number;
   readonly now: () => number;
   readonly onSlow: () => void;
-  /** Asks the node a question that no rate limit delays, and resolves to true if it answers and knows a leader. It is omitted if no rate limit can delay the watched call either. */
+  /**
+   * Asks the node a question that no rate limit delays, and resolves to true if it answers and knows a
+   * leader. It is omitted if no rate limit can delay the watched call either.
+   */
   readonly probe?: (() => Promise<boolean>) | undefined;
 }
 
-/** Tracks the nodes that did not answer their last call. Their regions are tracked too, so that each shard need not discover the same outage. Requests prefer other nodes, and background probes find out when a silent node is back, so no client waits for that. */
+/**
+ * Tracks the nodes that did not answer their last call. Their regions are tracked too, so that each shard
+ * need not discover the same outage. Requests prefer other nodes, and background probes find out when a
+ * silent node is back, so no client waits for that.
+ */
 export class SilentNodes {
   /** When the next probe is due, by the name of a node or a region. */
   readonly #probeAt = new Map<string, number>();
@@ -123,7 +142,10 @@ export class SilentNodes {
     else this.#leaderless.delete(name);
   }
 
-  /** Records that a node has served a request that needs a leader, which proves that its shard has one. `tookMs` is capped at `hedgeMs`, or else one outage would inflate the average and delay later hedges. */
+  /**
+   * Records that a node has served a request that needs a leader, which proves that its shard has one.
+   * `tookMs` is capped at `hedgeMs`, or else one outage would inflate the average and delay later hedges.
+   */
   served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
     for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
     const liveness = this.#livenessOf(node);
@@ -132,9 +154,12 @@ export class SilentNodes {
   }
 
   /**
-   * Watches a call, and reports it as slow after the hedge delay or twice the node's usual latency, whichever is longer. The returned `notify` checks the call, and returns the milliseconds until the next check.
+   * Watches a call, and reports it as slow after the hedge delay or twice the node's usual latency, whichever
+   * is longer. The returned `notify` checks the call, and returns the milliseconds until the next check.
    *
-   * A call is not slow while its node serves other requests or answers probes. Suppose that a node is only busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets one probe at a time instead.
+   * A call is not slow while its node serves other requests or answers probes. Suppose that a node is only
+   * busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets
+   * one probe at a time instead.
    */
   watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
@@ -183,7 +208,10 @@ export class SilentNodes {
     return this.#probeAt.size > 0 && (this.has(node) || this.#probeAt.has(node.region));
   }
 
-  /** The members that are suspect or know no leader. Requests carry this list, so that a node whose leader is on it pings that leader, and starts an election if the ping fails. */
+  /**
+   * The members that are suspect or know no leader. Requests carry this list, so that a node whose leader is
+   * on it pings that leader, and starts an election if the ping fails.
+   */
   suspectsIn({ members }: Shard): readonly NodeId[] {
     if (this.#probeAt.size + this.#leaderless.size === 0) return [];
     return members
@@ -191,7 +219,10 @@ export class SilentNodes {
       .map(({ id }) => id);
   }
 
-  /** Whether to probe a node now. Returns true once per `PROBE_EVERY_MS` for a whole silent region, or for a silent node whose region answers. */
+  /**
+   * Whether to probe a node now. Returns true once per `PROBE_EVERY_MS` for a whole silent region, or for a
+   * silent node whose region answers.
+   */
   takeProbe(node: NodeAddress, now: number): boolean {
     if (!this.isSuspect(node)) return false;
     const key = this.#probeAt.has(node.region) ? node.region : nameOf(node);
@@ -200,7 +231,10 @@ export class SilentNodes {
     return true;
   }
 
-  /** Whether to check a shard's status now. Returns true once per `STATUS_CHECK_MS` for as long as all its members are silent or leaderless. The first call in such a period only starts the clock. */
+  /**
+   * Whether to check a shard's status now. Returns true once per `STATUS_CHECK_MS` for as long as all its
+   * members are silent or leaderless. The first call in such a period only starts the clock.
+   */
   takeStatusCheck({ name, members }: Shard, now: number): boolean {
     if (!members.every((member) => this.has(member) || this.#leaderless.has(nameOf(member)))) {
       this.#statusCheckAt.delete(name);

@@ -22,7 +22,10 @@ import { checkSetup } from "./setup.ts";
 import { firstShard } from "./shard.ts";
 import type { Nodes, World } from "./world.ts";
 
-/** Reaches the nodes through their Durable Object binding. `status` and `prepare` also throw the problem `misconfigured`, which stops a bootstrap from creating the cluster again in another jurisdiction. */
+/**
+ * Reaches the nodes through their Durable Object binding. `status` and `prepare` also throw the problem
+ * `misconfigured`, which stops a bootstrap from creating the cluster again in another jurisdiction.
+ */
 export function objectNodes(env: NodesEnv): Nodes {
   const namespace = nodesOf(env);
   return {
@@ -65,7 +68,11 @@ export const isolate: World = {
     }),
 };
 
-/** Returns a function with which a Durable Object can append to any log of its cluster. Each append needs a producer, because it may be sent twice. The calls stay in the object's own jurisdiction, whatever `TIMBERLINE_JURISDICTION` says now. */
+/**
+ * Returns a function with which a Durable Object can append to any log of its cluster. Each append needs a
+ * producer, because it may be sent twice. The calls stay in the object's own jurisdiction, whatever
+ * `TIMBERLINE_JURISDICTION` says now.
+ */
 export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env, timeoutMs: number) {
   const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
   const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
@@ -77,7 +84,11 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
   };
 }
 
-/** Calls nodes over links (stubs) that are kept until they fail. A new stub is one call deeper than the object's latest event, and Cloudflare refuses the 16th call in a chain. Two leaders that append to each other's logs in turn would soon reach that depth if each call used a new stub. */
+/**
+ * Calls nodes over links (stubs) that are kept until they fail. A new stub is one call deeper than the
+ * object's latest event, and Cloudflare refuses the 16th call in a chain. Two leaders that append to each
+ * other's logs in turn would soon reach that depth if each call used a new stub.
+ */
 function overKeptLinks(namespace: DurableObjectNamespace): Nodes["ask"] {
   const links = new Map<string, NodeLink>();
   return async (address, request, { mayForward, slow, timeoutMs, knownIndex }) => {

@@ -1,6 +1,9 @@
 // Keeps a cluster in the jurisdiction in which it was created (decision 28).
 //
-// The same name leads to a different Durable Object in each jurisdiction. If somebody changed `TIMBERLINE_JURISDICTION`, the Worker would find empty nodes and bootstrap a second cluster, and all logs would seem to be gone. So the bootstrap pins the jurisdiction: it stores the name in objects outside any jurisdiction, which the Worker can find whatever the variable says.
+// The same name leads to a different Durable Object in each jurisdiction. If somebody changed
+// `TIMBERLINE_JURISDICTION`, the Worker would find empty nodes and bootstrap a second cluster, and all logs
+// would seem to be gone. So the bootstrap pins the jurisdiction: it stores the name in objects outside any
+// jurisdiction, which the Worker can find whatever the variable says.
 
 import { firstSlotOf } from "../core/log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -31,22 +34,32 @@ export function inJurisdiction(env: Vars, objects: DurableObjectNamespace): Dura
   }
 }
 
-/** The pin is stored under the names of these nodes of the first shard, outside any jurisdiction. There are three copies in case one object loses its storage. */
+/**
+ * The pin is stored under the names of these nodes of the first shard, outside any jurisdiction. There are
+ * three copies in case one object loses its storage.
+ */
 const pinHolders = [1, 2, 3];
 
-/** Throws the problem `misconfigured` if a node is only empty because the cluster is in another jurisdiction. Throws `TransportError` if the pin can't be read. */
+/**
+ * Throws the problem `misconfigured` if a node is only empty because the cluster is in another jurisdiction.
+ * Throws `TransportError` if the pin can't be read.
+ */
 export async function assertSameJurisdiction(env: NodesEnv, empty: NodeAddress): Promise<void> {
   if (firstSlotOf(empty.shard) === 0 && pinHolders.includes(empty.id)) await checkPin(env, empty, false);
 }
 
-/** Pins the jurisdiction if `node` is the first node of its cluster. A cluster without a jurisdiction needs no pin, because the pin holders are its own nodes. Throws the same errors as `assertSameJurisdiction`. */
+/**
+ * Pins the jurisdiction if `node` is the first node of its cluster. A cluster without a jurisdiction needs no
+ * pin, because the pin holders are its own nodes. Throws the same errors as `assertSameJurisdiction`.
+ */
 export async function pinJurisdiction(env: NodesEnv, node: NodeAddress): Promise<void> {
   if (firstSlotOf(node.shard) !== 0 || node.id !== 1 || inForce(env) === "") return;
-  // A cluster may already exist without a jurisdiction. Its bootstrap record (id 0) shows that, even if its original nodes have lost their storage.
+  // A cluster may already exist without a jurisdiction. Its bootstrap record (id 0) shows that, even if its
+  // original nodes have lost their storage.
   await checkPin(env, { ...node, id: 0 }, false);
   // Check every holder before writing to any, since an empty one may be a lost member of a live cluster.
   for (const id of pinHolders) await checkPin(env, { ...node, id }, false);
-for (const id of pinHolders) await checkPin(env, { ...node, id }, true);
+  for (const id of pinHolders) await checkPin(env, { ...node, id }, true);
 }
 
 /** Erases the pins of a purged cluster. Throws `TransportError`. */
@@ -66,7 +79,14 @@ async function checkPin(env: NodesEnv, holder: NodeAddress, pins: boolean): Prom
   const own = inForce(env);
   const found = await jurisdictionAt(env.TIMBERLINE_NODES, holder, pins ? own : null);
   if (found === null || found === own) return;
-const origin = found === "" ? "without a jurisdiction" : `in the jurisdiction ${found}`;
-const fix = found === "" ? `Remove TIMBERLINE_JURISDICTION = "${own}"` : `Set TIMBERLINE_JURISDICTION = "${found}" again`;
-throw new ProblemError("misconfigured", `The cluster ${holder.shard} was created ${origin}. ${fix} to keep using it. ` + "To move it, restore a backup in a new Worker.");
+  const origin = found === "" ? "without a jurisdiction" : `in the jurisdiction ${found}`;
+  const fix =
+    found === ""
+      ? `Remove TIMBERLINE_JURISDICTION = "${own}"`
+      : `Set TIMBERLINE_JURISDICTION = "${found}" again`;
+  throw new ProblemError(
+    "misconfigured",
+    `The cluster ${holder.shard} was created ${origin}. ${fix} to keep using it. ` +
+      "To move it, restore a backup in a new Worker.",
+  );
 }

@@ -15,18 +15,27 @@ export interface Target {
 interface Hint {
   /** The last known leader. */
   readonly leader: number | null;
-  /** Whether a command got no answer, so the leader may be down. The followers may not have noticed, and would keep redirecting us to it. So the next command lets them forward it, which is how they find out. */
+  /**
+   * Whether a command got no answer, so the leader may be down. The followers may not have noticed, and would
+   * keep redirecting us to it. So the next command lets them forward it, which is how they find out.
+   */
   readonly isDoubtful: boolean;
   /** The leader's deduplication window (see `RecentRequests`), and when we learned it. */
   readonly window?: { readonly id: string; readonly at: number } | undefined;
 }
 
-/** How long a deduplication window is used. An idle leader loses its memory after ten seconds, and naming a window that it no longer has costs a round trip. */
+/**
+ * How long a deduplication window is used. An idle leader loses its memory after ten seconds, and naming a
+ * window that it no longer has costs a round trip.
+ */
 const WINDOW_MS = 5_000;
 
 const noHint: Hint = { leader: null, isDoubtful: false };
 
-/** Remembers the last known leader of each shard. This is only a hint: a node that no longer leads refuses the command, and names the leader if it knows one. */
+/**
+ * Remembers the last known leader of each shard. This is only a hint: a node that no longer leads refuses the
+ * command, and names the leader if it knows one.
+ */
 export class LeaderHints {
   readonly #hints = new Map<string, Hint>();
   readonly #silent: SilentNodes;
@@ -55,7 +64,10 @@ export class LeaderHints {
     return window !== undefined && now - window.at < WINDOW_MS ? window.id : null;
   }
 
-  /** Records that a target has served a command. That proves it to be the leader only if it was not allowed to forward the command. */
+  /**
+   * Records that a target has served a command. That proves it to be the leader only if it was not allowed to
+   * forward the command.
+   */
   answered(shard: Shard, { node, mayForward }: Target, heard: Answer["window"], now: number): void {
     const before = this.#of(shard);
     const leader = heard?.leader ?? (mayForward ? null : node.id);
@@ -72,7 +84,10 @@ export class LeaderHints {
     this.#hints.set(shard.name, { leader, isDoubtful: this.#of(shard).isDoubtful });
   }
 
-  /** Records a failure and returns the next target. That is the leader named in the failure, unless a command was lost and that leader is silent. Otherwise it is the next node in `order`, which may forward. */
+  /**
+   * Records a failure and returns the next target. That is the leader named in the failure, unless a command
+   * was lost and that leader is silent. Otherwise it is the next node in `order`, which may forward.
+   */
   failed(shard: Shard, order: readonly NodeAddress[], target: Target, failure: Failure): Target {
     const isLost = failure.reason === "outcome-unknown";
     const isDoubtful = isLost || this.#of(shard).isDoubtful;

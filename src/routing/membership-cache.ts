@@ -8,14 +8,20 @@ import { type Shard, shardsOf, splitOff } from "./shard.ts";
 /**
  * Caches which shards a cluster has, and the members of each.
  *
- * Every request says which configuration its caller knows, and a node that knows a newer one includes it in the reply. Removed nodes do that too. So a caller can start at any former member, and find the current members step by step.
+ * Every request says which configuration its caller knows, and a node that knows a newer one includes it in
+ * the reply. Removed nodes do that too. So a caller can start at any former member, and find the current
+ * members step by step.
  */
 export class MembershipCache {
   readonly #newest = new Map<string, { readonly shard: Shard; readonly index: Index }>();
   /** The shards of a cluster in the order of their slots, by the name of any of them. */
   readonly #shards = new Map<string, readonly Shard[]>();
 
-  /** The known shards of a cluster in slot order, or null if no node has answered yet. A shard may have split since, which its next answer will reveal. The array is replaced only when it changes, so callers can detect a change with `===`. */
+  /**
+   * The known shards of a cluster in slot order, or null if no node has answered yet. A shard may have split
+   * since, which its next answer will reveal. The array is replaced only when it changes, so callers can
+   * detect a change with `===`.
+   */
   shards(shard: Shard): readonly Shard[] | null {
     return this.#shards.get(shard.name) ?? null;
   }
@@ -43,7 +49,10 @@ export class MembershipCache {
     for (const { name } of shards) this.#shards.set(name, shards);
   }
 
-  /** Returns the shard with its newest known members. Each membership change produces a new object, so callers can detect it with `===`. */
+  /**
+   * Returns the shard with its newest known members. Each membership change produces a new object, so callers
+   * can detect it with `===`.
+   */
   present(shard: Shard): Shard {
     return this.#newest.get(shard.name)?.shard ?? shard;
   }
@@ -71,7 +80,9 @@ export class MembershipCache {
 
   /** Records the members that a node's status reports. */
   learnFromStatus(shard: Shard, status: Status): void {
-    // Suppose that a deposed leader has an uncommitted configuration at index 100, while its successor commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we only trust the index as far as `lowestConfigurationIndex` does.
+    // Suppose that a deposed leader has an uncommitted configuration at index 100, while its successor
+    // commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we only
+    // trust the index as far as `lowestConfigurationIndex` does.
     const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
     this.learn(shard, { members: votersIn(status.configuration), configurationIndex });
   }

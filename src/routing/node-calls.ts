@@ -1,4 +1,5 @@
-// The lowest layer of routing: one call to one node, with no retries. Each answer, or the lack of one, updates what the isolate knows about members, shards and silent nodes.
+// The lowest layer of routing: one call to one node, with no retries. Each answer, or the lack of one,
+// updates what the isolate knows about members, shards and silent nodes.
 
 import { distance } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
@@ -44,7 +45,10 @@ export class NodeCalls {
     return this.state.membership.present(this.shard);
   }
 
-  /** Asks one node. A transport error is returned as `lostAnswer`, because the request may have taken effect. `onSlow` is called repeatedly while the node seems to hang. */
+  /**
+   * Asks one node. A transport error is returned as `lostAnswer`, because the request may have taken effect.
+   * `onSlow` is called repeatedly while the node seems to hang.
+   */
   async ask<R extends Request>(
     { node, mayForward }: Target,
     request: R,
@@ -56,8 +60,9 @@ export class NodeCalls {
     const { world, membership, silent } = this.state;
     const now = (): number => world.now();
     const sentAt = now();
-const hedgeMs = hedgeMsOf(call.env);
-    // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all nodes ping that leader, the sooner they replace it.
+    const hedgeMs = hedgeMsOf(call.env);
+    // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all
+    // nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
@@ -77,8 +82,7 @@ const hedgeMs = hedgeMsOf(call.env);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints }: Answer = answer;
       const revealsShards = shards !== undefined || splitPoints !== undefined || answer.kind !== "failure";
-if (revealsShards)
-        membership.learnShards(shard, shards ?? 1, splitPoints);
+      if (revealsShards) membership.learnShards(shard, shards ?? 1, splitPoints);
       if (isLeaderless(answer)) void this.discover();
       return answer;
     } catch (error) {
@@ -90,9 +94,11 @@ if (revealsShards)
   }
 
   /**
-   * Looks for other members if only one is known, at most once per request. Resolves as soon as it finds any, and never throws.
+   * Looks for other members if only one is known, at most once per request. Resolves as soon as it finds any,
+   * and never throws.
    *
-   * Suppose that a shard began with one node and has grown to three, and then the first node's region goes down. A new isolate knows only that node, so it needs the bootstrap record to find the other two.
+   * Suppose that a shard began with one node and has grown to three, and then the first node's region goes
+   * down. A new isolate knows only that node, so it needs the bootstrap record to find the other two.
    */
   async discover(): Promise<void> {
     const [only, second] = this.present.members;
@@ -144,13 +150,20 @@ if (revealsShards)
     );
   }
 
-  /** Probes silent members in the background, to find out whether they are back. The runtime cancels a probe when the client's request ends. That leaves enough time for any node nearer than the one that serves the request, and those are the only nodes that we would rather use. */
+  /**
+   * Probes silent members in the background, to find out whether they are back. The runtime cancels a probe
+   * when the client's request ends. That leaves enough time for any node nearer than the one that serves the
+   * request, and those are the only nodes that we would rather use.
+   */
   probeSilent(): void {
     const { silent, world } = this.state;
     for (const node of this.present.members) if (silent.takeProbe(node, world.now())) void this.probe(node);
   }
 
-  /** Whether a request should look for other members first. The known ones may all have been removed without learning who replaced them. */
+  /**
+   * Whether a request should look for other members first. The known ones may all have been removed without
+   * learning who replaced them.
+   */
   takeStatusCheck(): boolean {
     return this.state.silent.takeStatusCheck(this.present, this.state.world.now());
   }

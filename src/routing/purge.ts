@@ -1,6 +1,7 @@
 // Erases a cluster that no Worker serves any more. This needs no leader, and keeps no state of its own.
 //
-// Invariant: an object that points to others is erased after them. A purge that fails halfway can therefore be repeated, and still finds everything that is left.
+// Invariant: an object that points to others is erased after them. A purge that fails halfway can therefore
+// be repeated, and still finds everything that is left.
 
 import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../core/log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
@@ -19,7 +20,10 @@ export interface PurgeResult {
   readonly segments: number;
 }
 
-/** Erases the Durable Objects and the archive of a cluster. Throws `TransportError`, or the problem `misconfigured` if the cluster is in another jurisdiction. */
+/**
+ * Erases the Durable Objects and the archive of a cluster. Throws `TransportError`, or the problem
+ * `misconfigured` if the cluster is in another jurisdiction.
+ */
 export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeResult> {
   const { env } = call;
   const erased = await new Eraser(call, cluster).eraseAll();
@@ -31,11 +35,17 @@ export async function eraseCluster(call: Call, cluster: Shard): Promise<PurgeRes
   return { ...erased, segments };
 }
 
-/** Erases the nodes and bootstrap records of all shards. The nodes may still be running, so a leader can add a member or split its shard in the meantime. */
+/**
+ * Erases the nodes and bootstrap records of all shards. The nodes may still be running, so a leader can add a
+ * member or split its shard in the meantime.
+ */
 class Eraser {
   readonly #call: Call;
   readonly #cluster: Shard;
-  /** The highest known node id of each shard, keyed by its first slot. The map starts with all the usual split points, because the nodes that knew about a split may be lost. */
+  /**
+   * The highest known node id of each shard, keyed by its first slot. The map starts with all the usual split
+   * points, because the nodes that knew about a split may be lost.
+   */
   readonly #lastIds = new Map(Array.from({ length: SHARDS_MAX }, (_, at) => [(at * SLOTS) / SHARDS_MAX, 0]));
   /** The shards that the present round has begun to erase, by their first slots. */
   readonly #begun = new Map<number, Promise<void>>();
@@ -86,7 +96,10 @@ class Eraser {
     await erase([recordAddress]);
   }
 
-  /** Finds the existing nodes of a shard. The search goes past the highest known id, because a new node is set up before any configuration lists it. */
+  /**
+   * Finds the existing nodes of a shard. The search goes past the highest known id, because a new node is set
+   * up before any configuration lists it.
+   */
   async #find(shard: Shard, recordedId: number) {
     const slot = firstSlotOf(shard.name);
     const found: NodeAddress[] = [];
@@ -110,7 +123,10 @@ class Eraser {
   }
 }
 
-/** The addresses of the `length` nodes that follow the id `after`. The original members keep their location hints, because the first call to an object decides where it lives, and ours may be the first. */
+/**
+ * The addresses of the `length` nodes that follow the id `after`. The original members keep their location
+ * hints, because the first call to an object decides where it lives, and ours may be the first.
+ */
 const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
   Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });
 

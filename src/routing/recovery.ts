@@ -1,4 +1,6 @@
-// What routing does when the known members of a shard don't serve. Usually it only backs off. But an empty node can mean three things, which this file tells apart: the shard is new and needs a bootstrap, its members have been replaced, or it has lost its storage.
+// What routing does when the known members of a shard don't serve. Usually it only backs off. But an empty
+// node can mean three things, which this file tells apart: the shard is new and needs a bootstrap, its
+// members have been replaced, or it has lost its storage.
 
 import { firstSlotOf } from "../core/log/slot.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -20,9 +22,14 @@ import {
 } from "./shard-status.ts";
 
 /** Backs off before a retry. If nodes were empty, bootstraps the shard or checks its status instead. */
-export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isRedirected: boolean): Promise<void> {
+export async function beforeRetry(
+  calls: NodeCalls,
+  attempts: Attempts,
+  isRedirected: boolean,
+): Promise<void> {
   const { shard, state } = calls;
-  // Create a further shard only after a node has reported how many there are. If we trusted a changed `TIMBERLINE_SHARDS`, we could create a shard for slots that already have an owner.
+  // Create a further shard only after a node has reported how many there are. If we trusted a changed
+  // `TIMBERLINE_SHARDS`, we could create a shard for slots that already have an owner.
   const mayCreate = firstSlotOf(shard.name) === 0 || state.membership.shards(shard) !== null;
   if (mayCreate && !shard.isSplitOff && attempts.takeBootstrap()) return tryBootstrap(calls, attempts);
   if (!attempts.takeStatusCheck(calls.present.members.length)) return attempts.pause(isRedirected);
@@ -32,7 +39,10 @@ export async function beforeRetry(calls: NodeCalls, attempts: Attempts, isRedire
   throw attempts.problem(shardLost(shard.name));
 }
 
-/** Checks whether a test has wiped the whole cluster, in which case the first shard is new again. We then forget the splits, and `Shards` routes the request afresh. */
+/**
+ * Checks whether a test has wiped the whole cluster, in which case the first shard is new again. We then
+ * forget the splits, and `Shards` routes the request afresh.
+ */
 async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number): Promise<void> {
   const [first] = state.membership.shards(shard) ?? [];
   if (first === undefined) return;
@@ -41,7 +51,10 @@ async function noticeWipe({ state, call, shard }: NodeCalls, timeoutMs: number):
   if (found?.seen.emptiness === "new") state.membership.forgetChanges(first);
 }
 
-/** Bootstraps a shard if it is new. This gets only half of the remaining time: it needs every node, but if one is lost or hangs, the others may still be able to serve the request. */
+/**
+ * Bootstraps a shard if it is new. This gets only half of the remaining time: it needs every node, but if one
+ * is lost or hangs, the others may still be able to serve the request.
+ */
 async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempts): Promise<void> {
   const { membership } = state;
   // If we have seen the cluster change and it now turns out to be new, it was wiped in the meantime.
@@ -61,7 +74,8 @@ async function tryBootstrap({ state, call, shard }: NodeCalls, attempts: Attempt
  * Collects the status of a shard, and updates the membership cache from it. The check widens in steps:
  *
  * 1. Ask the known members.
- * 2. If they show no leader with a majority, also ask the original nodes and all nodes in the bootstrap record.
+ * 2. If they show no leader with a majority, also ask the original nodes and all nodes in the bootstrap
+ *    record.
  * 3. If there is still no leader, and some node is empty, `search` the shard.
  */
 export async function checkStatus(
@@ -80,7 +94,8 @@ export async function checkStatus(
   const { members } = calls.present;
   // If we know only one node, don't wait long for it: no other node can name the members added since.
   const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
-  // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data is on nodes that we don't know yet.
+  // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data
+  // is on nodes that we don't know yet.
   const discover: NodeDiscovery = async (ask, asked, found) => {
     await orElse(patienceMs, asked, null);
     if (isLed(found)) return;

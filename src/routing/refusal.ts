@@ -31,21 +31,22 @@ type Detail<R> = (refusal: R, log: string) => string;
 
 const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
   "log-not-found": ({ deleted }, log) =>
-    `There is no log ${log}${deleted ? ": it was deleted, or its time is over" : ""}.`,
+    `There is no log ${log}${deleted ? ": it was deleted, or has expired" : ""}.`,
   "log-gone": (_, log) => `The log ${log} is deleted, but has forks.`,
-  "log-exists": (_, log) => `The log ${log} exists with other settings.`,
+  "log-exists": (_, log) => `The log ${log} already exists with different settings.`,
   moved: (_, log) => `The log ${log} is in another shard.`,
-  "name-taken": (_, log) => `The name ${log} was used in another shard than the source of this fork.`,
+  "name-taken": (_, log) =>
+    `The name ${log} has already been used in a different shard from this fork's source.`,
   "log-incomplete": (_, log) => `The log ${log} is being restored.`,
-  overtaken: (_, log) => `Something newer happened to the log ${log} while this was on its way.`,
+  overtaken: (_, log) => `The log ${log} changed while this request was in flight.`,
   "log-closed": (_, log) => `The log ${log} is closed.`,
-  "source-not-found": (_, log) => `The log that ${log} would be a fork of does not exist.`,
-  "source-gone": (_, log) => `The log that ${log} would be a fork of is deleted.`,
-  "fork-too-deep": ({ depthMax }) => `A fork is at most ${depthMax} logs from the first.`,
-  "batch-too-large": ({ bytes, bytesMax }) => `The batch has ${bytes} bytes; it may have ${bytesMax}.`,
+  "source-not-found": (_, log) => `The source log of the fork ${log} does not exist.`,
+  "source-gone": (_, log) => `The source log of the fork ${log} has been deleted.`,
+  "fork-too-deep": ({ depthMax }) => `Forks can be nested at most ${depthMax} levels deep.`,
+  "batch-too-large": ({ bytes, bytesMax }) => `The batch has ${bytes} bytes, but the limit is ${bytesMax}.`,
   "beyond-tail": ({ tail }) => `The log ends before that: its next sequence number is ${tail}.`,
   trimmed: ({ earliest }) => `Records before ${earliest} are trimmed: the log begins there now.`,
-  "stale-producer-epoch": ({ epoch }) => `The producer has appended in epoch ${epoch}.`,
+  "stale-producer-epoch": ({ epoch }) => `The producer has moved on to epoch ${epoch}.`,
   "producer-sequence-gap": ({ expectedSeq, receivedSeq }) =>
     `The producer's next batch is ${expectedSeq}, not ${receivedSeq}.`,
   "batch-trimmed": () =>
@@ -58,10 +59,10 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
   fenced: ({ fencingToken }) =>
     fencingToken === null
       ? "The log has no fencing token."
-      : "The log has another fencing token: another writer has taken over.",
+      : "The log has a different fencing token: another writer has taken over.",
   "version-mismatch": ({ version }) => `The consumer's version is ${version}, not the expected one.`,
   "lease-held": ({ lease }) =>
-    lease === null ? "The lease is over: take it again." : `${lease.holder} holds the lease.`,
+    lease === null ? "The lease has ended. Acquire it again." : `${lease.holder} holds the lease.`,
 };
 
 /** The problem for a node id that is not a member of the shard. */

@@ -1,7 +1,8 @@
 // Routing has three layers, and each retries for one reason only:
 //
 // - shards.ts picks the shard, and retries when the log turns out to be in another one.
-// - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in to-leader.ts, and those for reads and sockets are in to-any.ts.
+// - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in
+//   to-leader.ts, and those for reads and sockets are in to-any.ts.
 // - node-calls.ts calls one node, and never retries.
 
 import type { OutcomeOf } from "../core/log/outcome.ts";
@@ -29,7 +30,10 @@ import { socketToAny, toAny } from "./to-any.ts";
 import { LeaderCall, type RoutedRequest } from "./to-leader.ts";
 import type { Call, World } from "./world.ts";
 
-/** Sends requests to the nodes of one shard until one answers or the deadline passes. If the log is in another shard, it throws the problem `moved` for `Shards` to handle. */
+/**
+ * Sends requests to the nodes of one shard until one answers or the deadline passes. If the log is in another
+ * shard, it throws the problem `moved` for `Shards` to handle.
+ */
 export class Router {
   readonly #state: RoutingState;
 
@@ -48,15 +52,20 @@ export class Router {
   }
 
   /**
-   * Sends a request to the leader. If the request has several commands, each one's failure is returned among the answers.
+   * Sends a request to the leader. If the request has several commands, each one's failure is returned among
+   * the answers.
    *
-   * @throws the problems `no-leader`, `too-many-requests`, `outcome-unknown` and `moved`, and `node-not-found` for a leadership transfer
+   * @throws the problems `no-leader`, `too-many-requests`, `outcome-unknown` and `moved`, and
+   *   `node-not-found` for a leadership transfer
    */
   toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
     return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();
   }
 
-  /** Asks the nearest node that can answer. `build` creates the request for each attempt. Throws the same problems as `toAny`. */
+  /**
+   * Asks the nearest node that can answer. `build` creates the request for each attempt. Throws the same
+   * problems as `toAny`.
+   */
   async query<Q extends Query>(
     call: Call,
     shard: Shard,
@@ -80,7 +89,10 @@ export class Router {
     return socketToAny(new NodeCalls(this.#state, call, shard), opening);
   }
 
-  /** Asks one particular node, once. The node must already exist, because the call has no location hint. Throws the node's failure as a problem, or `no-leader` if it does not answer. */
+  /**
+   * Asks one particular node, once. The node must already exist, because the call has no location hint.
+   * Throws the node's failure as a problem, or `no-leader` if it does not answer.
+   */
   async toNode<R extends Request>(call: Call, shard: Shard, id: NodeId, request: R): Promise<DoneAnswer<R>> {
     const target = { node: { shard: shard.name, id, region: "" }, mayForward: false };
     const timeoutMs = call.deadline - this.#state.world.now();

@@ -1,5 +1,5 @@
-// Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong binding would look like an outage, and each request would be retried until its deadline.
-
+// Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
+// binding would look like an outage, and each request would be retried until its deadline.
 
 import { declarations } from "../protocol/handlers/declarations.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
@@ -12,10 +12,16 @@ import { inJurisdiction } from "./jurisdiction.ts";
 /** How long an object may take to report its class. After that it gets the benefit of the doubt. */
 const PROBE_MS = 2_000;
 
-/** The node bindings that have passed the check, and whether that check included the runners. When the variables change, the Worker gets new binding objects, so it checks again. */
+/**
+ * The node bindings that have passed the check, and whether that check included the runners. When the
+ * variables change, the Worker gets new binding objects, so it checks again.
+ */
 const checked = new WeakMap<object, boolean>();
 
-/** The namespaces that have passed a probe. Tracing tools wrap the bindings afresh for each request, which defeats `checked`, so every request would otherwise send a probe. */
+/**
+ * The namespaces that have passed a probe. Tracing tools wrap the bindings afresh for each request, which
+ * defeats `checked`, so every request would otherwise send a probe.
+ */
 const probed = new Set<string>();
 
 let trustsExports = true;
@@ -46,7 +52,8 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
     const detail = `The Worker has no Durable Object binding ${binding}. ${howToBind(binding)}`;
     throw new ProblemError("misconfigured", detail);
   }
-  // Usually the binding is the Worker's own export, which we can see without a call. We need a probe only if the class is exported under another name, or by another Worker.
+  // Usually the binding is the Worker's own export, which we can see without a call. We need a probe only if
+  // the class is exported under another name, or by another Worker.
   if (trustsExports && id === sampleId(Reflect.get(exports, classOf[binding]))) return;
   if (probed.has(binding + id)) return;
   const fault = await probe(inJurisdiction(env, objects), binding);
@@ -60,10 +67,13 @@ function sampleId(objects: DurableObjectNamespace | undefined): string | null {
   return objects.idFromName("").toString();
 }
 
-/** Asks an object for its class, and returns an error message, or null if nothing is known to be wrong. It uses a new object, which is created nearby and stores nothing. */
+/**
+ * Asks an object for its class, and returns an error message, or null if nothing is known to be wrong. It
+ * uses a new object, which is created nearby and stores nothing.
+ */
 async function probe(objects: DurableObjectNamespace, binding: BindingName): Promise<string | null> {
   const name = classOf[binding];
-  const wrongClass = `${binding} is bound to another class than ${name}. ${howToBind(binding)}`;
+  const wrongClass = `${binding} is bound to a class other than ${name}. ${howToBind(binding)}`;
   const ask = async (signal: AbortSignal): Promise<string> =>
     (await objects.get(objects.newUniqueId()).fetch(CLASS_URL, { signal })).text();
   try {
@@ -73,7 +83,9 @@ async function probe(objects: DurableObjectNamespace, binding: BindingName): Pro
     if (text.includes(NO_SQLITE)) return NO_SQLITE;
     if (/(export|define|implement)s? a `?fetch/.test(text)) return wrongClass;
     if (text.includes(name) && /does not (export|define)/.test(text))
-      return `The Worker does not export ${name}. Add to its main file: export { ${name} } from "timberline";`;
+      return (
+        `The Worker does not export ${name}. ` + `Add to its main file: export { ${name} } from "timberline";`
+      );
     // Anything else may be an outage, which routing deals with.
     return null;
   }

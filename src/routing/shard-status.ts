@@ -1,6 +1,7 @@
 // Builds a picture of a shard by asking its nodes directly, so it works without a leader.
 //
-// Nodes can disagree, because some are stale or were removed without knowing it. And a node that does not answer is never treated as empty: only answers can show that a shard is new or has lost its storage.
+// Nodes can disagree, because some are stale or were removed without knowing it. And a node that does not
+// answer is never treated as empty: only answers can show that a shard is new or has lost its storage.
 
 import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
@@ -37,7 +38,10 @@ export interface ShardStatus {
   readonly emptiness?: "new" | "lost";
 }
 
-/** Adds nodes to a running status check by calling `ask`. `asked` resolves when the check's initial calls have finished, and `found` fills up as their answers arrive. */
+/**
+ * Adds nodes to a running status check by calling `ask`. `asked` resolves when the check's initial calls have
+ * finished, and `found` fills up as their answers arrive.
+ */
 export type NodeDiscovery = (
   ask: (members: readonly NodeAddress[], timeoutMs: number) => Promise<unknown>,
   asked: Promise<unknown>,
@@ -80,7 +84,8 @@ export async function shardStatus(
   const afterElection = async (): Promise<unknown> => {
     if (graceMs === undefined) return all;
     if ((await orElse(1.5 * graceMs, Promise.race([all, majority.promise]), null)) !== null) return all;
-    // No majority agrees yet, but the nodes may have answered during an election. Ask them again, rather than wait out the time limit for a node that hangs.
+    // No majority agrees yet, but the nodes may have answered during an election. Ask them again, rather than
+    // wait out the time limit for a node that hangs.
     const again = members.filter(({ id }) => typeof found.get(id) === "object");
     for (const status of await Promise.all(again.map((one) => fetchNodeStatus(nodes, one, graceMs))))
       if (typeof status === "object") found.set(status.identity.id, status);
@@ -97,7 +102,11 @@ export async function shardStatus(
   return { found: new Map(found), errors, limit, statuses, leader, configuration, configurationIndex };
 }
 
-/** Whether `node` shows that the configuration of `stale` is obsolete, even if its index is higher. A deposed leader can be left with a configuration that never committed. We disregard it if `node` has entries from a later term, or a committed configuration from which `stale` was removed. */
+/**
+ * Whether `node` shows that the configuration of `stale` is obsolete, even if its index is higher. A deposed
+ * leader can be left with a configuration that never committed. We disregard it if `node` has entries from a
+ * later term, or a committed configuration from which `stale` was removed.
+ */
 function overtakes(node: Status, stale: Status): boolean {
   const isCommitted = ({ configurationIndex, commitIndex, identity }: Status): boolean =>
     configurationIndex <= Math.max(commitIndex, identity.configurationIndex);
@@ -116,7 +125,10 @@ function agreesWith({ leader, configuration: { voters } }: Status, found: ShardS
   return leader !== null && agreeing.length > voters.length / 2;
 }
 
-/** Whether a leader and a majority of its voters have answered in the same term. A leader's own claim is not enough, because it may have been replaced and removed while it was asleep. */
+/**
+ * Whether a leader and a majority of its voters have answered in the same term. A leader's own claim is not
+ * enough, because it may have been replaced and removed while it was asleep.
+ */
 export function isLed(found: ShardStatus["found"]): boolean {
   return [...found.values()].some((one) => {
     if (typeof one === "string" || one.role !== "leader") return false;
@@ -129,7 +141,10 @@ export function isLed(found: ShardStatus["found"]): boolean {
   });
 }
 
-/** Whether every member answered that it is empty. An unreachable node that is newer than the known configuration makes this false, because it may be a member that has the data. */
+/**
+ * Whether every member answered that it is empty. An unreachable node that is newer than the known
+ * configuration makes this false, because it may be a member that has the data.
+ */
 export function isUninitialized({ found, configuration }: ShardStatus): boolean {
   const ids = configuration === null ? [...found.keys()] : membersOf(configuration);
   const later = [...found.keys()].filter((id) => id >= (configuration?.nextId ?? 0));
@@ -190,7 +205,10 @@ export async function orElse<T, O>(timeoutMs: number, work: Promise<T>, otherwis
   }
 }
 
-/** Every node that a shard has ever had, according to its bootstrap record. These objects already exist, so their addresses need no location hint. */
+/**
+ * Every node that a shard has ever had, according to its bootstrap record. These objects already exist, so
+ * their addresses need no location hint.
+ */
 export function nodesSeenBy(
   record: BootstrapRecord | null | "unreachable",
   { name }: Shard,
@@ -199,16 +217,26 @@ export function nodesSeenBy(
   return Array.from({ length }, (_, at) => ({ shard: name, id: at + 1, region: "" }));
 }
 
-/** How long a search waits for one node. This is independent of the caller's time limit, because a short limit would make the search skip a node that is only slow. */
+/**
+ * How long a search waits for one node. This is independent of the caller's time limit, because a short limit
+ * would make the search skip a node that is only slow.
+ */
 const SEARCH_STEP_MS = 3_000;
 
-/** A search stops after this many unreachable nodes. They may be the current members, in which case the ids after them are unused and should not be called. */
+/**
+ * A search stops after this many unreachable nodes. They may be the current members, in which case the ids
+ * after them are unused and should not be called.
+ */
 const SILENT_MAX = 3;
 
 /**
- * Looks for the current members of a shard whose `known` members have no leader and include an empty node. They may be former members that don't know their successors.
+ * Looks for the current members of a shard whose `known` members have no leader and include an empty node.
+ * They may be former members that don't know their successors.
  *
- * The search first asks the original nodes and all nodes in the bootstrap record. If those are empty, the record may have missed a membership change, so it tries the following ids. It tries them one at a time, because the first call to an object decides where it lives: calling an unused id would put a future member in the wrong region.
+ * The search first asks the original nodes and all nodes in the bootstrap record. If those are empty, the
+ * record may have missed a membership change, so it tries the following ids. It tries them one at a time,
+ * because the first call to an object decides where it lives: calling an unused id would put a future member
+ * in the wrong region.
  *
  * @param onStatus receives each status as it arrives
  * @returns the status, and the cluster's initial number of shards, which is null if the shard may be new
@@ -224,9 +252,11 @@ export async function search(
   const discover: NodeDiscovery = async (ask) => ask(await later, SEARCH_STEP_MS);
   let seen = await shardStatus(nodes, [...known, ...shard.members], SEARCH_STEP_MS, onStatus, discover);
   const record = await asking;
-const asked = [...known, ...shard.members, ...(await later)];
-  // We may have found the nodes empty just before another caller prepared them and wrote the record. Only a node that is empty after we have seen the record has lost its storage, so ask again.
-  if (record !== null && isUninitialized(seen)) seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, onStatus);
+  const asked = [...known, ...shard.members, ...(await later)];
+  // We may have found the nodes empty just before another caller prepared them and wrote the record. Only a
+  // node that is empty after we have seen the record has lost its storage, so ask again.
+  if (record !== null && isUninitialized(seen))
+    seen = await shardStatus(nodes, asked, SEARCH_STEP_MS, onStatus);
   // A shard that was split off gets no requests before it is initialized, so it can't be new.
   const mayBeNew = !shard.isSplitOff;
   if (mayBeNew && record === null && isUninitialized(seen))

@@ -1,4 +1,5 @@
-// Names and addresses of shards and their nodes. They are derived from the Worker's configuration alone, so a new isolate can reach a cluster without looking anything up.
+// Names and addresses of shards and their nodes. They are derived from the Worker's configuration alone, so a
+// new isolate can reach a cluster without looking anything up.
 
 import { clusterNameOf, SLOTS, shardNameAt } from "../core/log/slot.ts";
 import type { SplitPoint } from "../core/log/splits.ts";
@@ -15,7 +16,10 @@ import type { NodeAddress } from "../protocol/transport/requests.ts";
  */
 export interface Shard {
   readonly name: string;
-  /** The cluster's initial number of shards. This may be just the configured value, which can have changed since the bootstrap. `MembershipCache.exact` corrects it. */
+  /**
+   * The cluster's initial number of shards. This may be just the configured value, which can have changed
+   * since the bootstrap. `MembershipCache.exact` corrects it.
+   */
   readonly shards: number;
   /** Set if a split created the shard. Its nodes are then initialized from the old shard, never empty. */
   readonly isSplitOff?: true;
@@ -42,7 +46,10 @@ export function splitOff({ name, shards }: Shard, { at, regions }: SplitPoint): 
   return { ...shardOf(shardNameAt(clusterNameOf(name), at), regions, shards), isSplitOff: true };
 }
 
-/** The address of a shard's bootstrap record (decision 3). It lives in a neighbouring region, because the original nodes may all be in one region and lose their storage together. */
+/**
+ * The address of a shard's bootstrap record (decision 3). It lives in a neighbouring region, because the
+ * original nodes may all be in one region and lose their storage together.
+ */
 export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAddress {
   return { shard: name, id: 0, region: neighbourOf(first) };
 }
@@ -50,7 +57,10 @@ export function recordAddressOf({ name, regions: [first = ""] }: Shard): NodeAdd
 /** The `shards` field of a node's identity, which is omitted for a single shard. */
 export const inIdentity = (shards: number): Pick<Identity, "shards"> => (shards === 1 ? {} : { shards });
 
-/** The cluster's regions, if they are set in code. This is module state because the Durable Objects need the regions too, and they run the same module code when they start. */
+/**
+ * The cluster's regions, if they are set in code. This is module state because the Durable Objects need the
+ * regions too, and they run the same module code when they start.
+ */
 let regionsInCode: readonly string[] | null = null;
 
 /** Sets the regions of the cluster. They override the variable `TIMBERLINE_REGIONS`. */
@@ -63,11 +73,14 @@ export const ownRegions = (env: Env): readonly string[] => regionsOf(env, region
 
 let last: { readonly variables: string; readonly shard: Shard } | null = null;
 
-/** Returns this Worker's first shard, with its original members. The result is cached, because almost every request needs it. Throws the problem `misconfigured`. */
+/**
+ * Returns this Worker's first shard, with its original members. The result is cached, because almost every
+ * request needs it. Throws the problem `misconfigured`.
+ */
 export function firstShard(env: Env): Shard {
   const name = clusterNameFrom(env);
   const regions = regionsInCode ?? env.TIMBERLINE_REGIONS;
-const variables = `${name}|${regions}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
+  const variables = `${name}|${regions}|${env.TIMBERLINE_SHARDS}|${env.TIMBERLINE_JURISDICTION}`;
   if (last?.variables !== variables)
     last = { variables, shard: shardOf(name, ownRegions(env), configuredShards(env)) };
   return last.shard;

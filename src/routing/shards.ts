@@ -1,8 +1,11 @@
 // Finds the shard that holds a log (decision 24).
 //
-// A log's name hashes to a slot, and each shard owns a range of slots. Forks are the exception: a fork shares records with its source, so it must live in the source's shard. The shard that owns the fork's name then stores an alias, which points to the source's slot.
+// A log's name hashes to a slot, and each shard owns a range of slots. Forks are the exception: a fork shares
+// records with its source, so it must live in the source's shard. The shard that owns the fork's name then
+// stores an alias, which points to the source's slot.
 //
-// What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs of other shards, so a stale entry costs a redirect, and nothing more.
+// What the isolate remembers about splits and aliases is only a cache. A node refuses requests for the logs
+// of other shards, so a stale entry costs a redirect, and nothing more.
 
 import { ALIASES_LOG, systemLogs } from "../core/log/limits.ts";
 import { isRefused, type Outcome, type OutcomeOf, type Refusal, type Refused } from "../core/log/outcome.ts";
@@ -64,7 +67,10 @@ export class Shards {
     this.#membership = membership;
   }
 
-  /** Sends a command to the leader of its log's shard. A new fork is created in the shard of its source. Throws the problems of `Router.command`, except `moved`. */
+  /**
+   * Sends a command to the leader of its log's shard. A new fork is created in the shard of its source.
+   * Throws the problems of `Router.command`, except `moved`.
+   */
   async command<C extends Command>(call: Call, cluster: Shard, command: C): Promise<OutcomeOf<C>> {
     const source = sourceOf(command);
     if (source !== undefined) return this.#fork(call, cluster, command, source);
@@ -76,7 +82,10 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Asks a node of the log's shard. `build` creates the request for each attempt. Throws the problems of `Router.query`, except `moved`. */
+  /**
+   * Asks a node of the log's shard. `build` creates the request for each attempt. Throws the problems of
+   * `Router.query`, except `moved`.
+   */
   async query<Q extends LogQuery>(
     call: Call,
     cluster: Shard,
@@ -92,7 +101,10 @@ export class Shards {
     return Object.assign(answer, location) as Found<Q>;
   }
 
-  /** Calls `send` with the log's shard, and again whenever a split or an alias shows that the log is elsewhere. `isRepeatable` says whether that is also safe after an unknown outcome (see `canRepeat`). */
+  /**
+   * Calls `send` with the log's shard, and again whenever a split or an alias shows that the log is
+   * elsewhere. `isRepeatable` says whether that is also safe after an unknown outcome (see `canRepeat`).
+   */
   async #toShard<A extends Outcome | QueryAnswer>(
     first: Call,
     cluster: Shard,
@@ -114,17 +126,22 @@ export class Shards {
         // The refusal came with the shard's splits and the number of shards, so `locate` now knows better.
         if (isProblem(error, "moved")) continue;
         if (this.locate(cluster, name).shard.name === shard.name) throw error;
-        // The shard is lost, but its bootstrap record has revealed other shards, and the log is in one of them.
+        // The shard is lost, but its bootstrap record has revealed other shards, and the log is in one of
+        // them.
         if (isShardLost(error)) continue;
         if (!isRepeatable || !isProblem(error, "outcome-unknown")) throw error;
-        // The command may have run just before a split. The new shard has taken over the log's whole state, so it can recognize a duplicate. But we must not forget that the first attempt is in doubt.
+        // The command may have run just before a split. The new shard has taken over the log's whole state,
+        // so it can recognize a duplicate. But we must not forget that the first attempt is in doubt.
         call = { ...call, mayHaveHappened: true };
       }
     }
     throw new Error(`no shard has answered for ${name} after ${HOPS_MAX} calls`);
   }
 
-  /** Returns the best guess of where a log lives. The guess can change at any `await`, because the alias cache may be cleared. Each shard has its own system logs, so those resolve to the given shard. */
+  /**
+   * Returns the best guess of where a log lives. The guess can change at any `await`, because the alias cache
+   * may be cleared. Each shard has its own system logs, so those resolve to the given shard.
+   */
   locate(cluster: Shard, name: string): LogLocation {
     const shards = this.#membership.shards(cluster);
     if (shards === null || systemLogs.includes(name)) return { shard: cluster, alias: null };
@@ -139,7 +156,11 @@ export class Shards {
     this.#aliases.set(keyOf(cluster, name), slot);
   }
 
-  /** Whether a local read may have missed a log only because its node lags. Suppose that a client creates a fork, and reads it with the `minIndex` that it got back. That index belongs to the fork's shard. A follower in the name's shard may be past it without having the alias yet, and would report no such log. */
+  /**
+   * Whether a local read may have missed a log only because its node lags. Suppose that a client creates a
+   * fork, and reads it with the `minIndex` that it got back. That index belongs to the fork's shard. A
+   * follower in the name's shard may be past it without having the alias yet, and would report no such log.
+   */
   #mayLackAlias(cluster: Shard, { consistency, minIndex }: QueryRequest): boolean {
     return consistency === "local" && minIndex > 0 && this.#membership.hasSeveral(cluster);
   }
@@ -178,7 +199,11 @@ export class Shards {
     }
   }
 
-  /** Writes an alias from the fork's name to `slot`, and returns a refusal if the fork can't be created. A name that was used before, or already has an alias, is left alone and gives null: the next attempt of the fork will show where it leads. */
+  /**
+   * Writes an alias from the fork's name to `slot`, and returns a refusal if the fork can't be created. A
+   * name that was used before, or already has an alias, is left alone and gives null: the next attempt of the
+   * fork will show where it leads.
+   */
   async #writeAlias(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     const { name } = fork;
     const home = this.#shardAt(cluster, slotOf(name));
@@ -186,7 +211,8 @@ export class Shards {
     try {
       const foreseen = await this.#dryRun(call, cluster, fork, slot);
       if (foreseen !== null) return foreseen;
-      // The alias log is shared, so it is created outside any tenant's limits, and without the start time by which commands overtake each other.
+      // The alias log is shared, so it is created outside any tenant's limits, and without the start time by
+      // which commands overtake each other.
       await this.#router.command({ ...call, header: {}, beganAt: null }, home, createCommand(ALIASES_LOG));
       const refusal = refusalIn(await this.#router.command(call, home, aliasCommand(name, slot)));
       if (refusal === null) this.learn(cluster, name, slot);
@@ -197,7 +223,10 @@ export class Shards {
     }
   }
 
-  /** Returns the reason why the shard of `slot` would refuse the fork, or null if it would accept it. We ask first because an alias is never removed, so a refused fork would leave one behind for good. */
+  /**
+   * Returns the reason why the shard of `slot` would refuse the fork, or null if it would accept it. We ask
+   * first because an alias is never removed, so a refused fork would leave one behind for good.
+   */
   async #dryRun(call: Call, cluster: Shard, fork: Command, slot: number): Promise<Refusal | null> {
     // A restore needs no dry run. If it fails it will be run again, and will need the alias then.
     if (fork.kind !== "create") return null;

@@ -1,4 +1,5 @@
-// Routes the requests that any member can serve: reads, the question of who leads, and WebSockets. They change no log, so they can be retried and hedged freely.
+// Routes the requests that any member can serve: reads, the question of who leads, and WebSockets. They
+// change no log, so they can be retried and hedged freely.
 
 import { clusterNameOf } from "../core/log/slot.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -16,7 +17,10 @@ interface Answered<A> {
   readonly node: NodeAddress;
 }
 
-/** Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`. */
+/**
+ * Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws
+ * the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`.
+ */
 export async function toAny<R extends QueryRequest | { readonly kind: "leader" }>(
   calls: NodeCalls,
   attempts: Attempts,
@@ -26,7 +30,8 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   let { present } = calls;
   let order = readOrder(calls);
   let at = 0;
-  // Set when a node is overloaded or the archive is down. Retries would only add load then, so each node is asked just once.
+  // Set when a node is overloaded or the archive is down. Retries would only add load then, so each node is
+  // asked just once.
   let isLastRound = false;
   let ifLost: FailureReason = "timeout";
 
@@ -70,7 +75,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     const hasNewMembers = calls.present !== present;
     isLastRound = isFinal(answer) || reason === "archive-unavailable";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
-if (willRetry) await beforeRetry(calls, attempts, hasNewMembers);
+    if (willRetry) await beforeRetry(calls, attempts, hasNewMembers);
   }
 }
 
@@ -83,13 +88,16 @@ function readOrder(calls: NodeCalls): readonly NodeAddress[] {
 /** How long one node may take to accept a socket. */
 const OPENING_MS_MAX = 2_000;
 
-/** Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only once. If a slower node accepts too, its socket is closed. */
+/**
+ * Opens a WebSocket to the first node that accepts it. This hedges like `toAny`, but asks each node only
+ * once. If a slower node accepts too, its socket is closed.
+ */
 export async function socketToAny(calls: NodeCalls, opening: string): Promise<Response> {
   const { call, shard } = calls;
   const { silent, world } = calls.state;
   const hedged = new HedgedCalls<Response | null>();
   let isFull = false;
-let isOpen = false;
+  let isOpen = false;
   const open = async (node: NodeAddress, timeoutMs: number, onSlow: () => void): Promise<Response | null> => {
     const slow = silent.watch(node, {
       hedgeMs: hedgeMsOf(call.env),
@@ -131,7 +139,10 @@ function nullIfLost(error: unknown): null {
   return null;
 }
 
-/** The order of `readOrder`, if the client has a location or a preferred node. Otherwise sockets are spread randomly over the followers, which have less to do than the leader. */
+/**
+ * The order of `readOrder`, if the client has a location or a preferred node. Otherwise sockets are spread
+ * randomly over the followers, which have less to do than the leader.
+ */
 function socketOrder(calls: NodeCalls): readonly NodeAddress[] {
   const { call, present, state } = calls;
   if (call.location !== null || call.preferred !== undefined) return readOrder(calls);

@@ -2,10 +2,13 @@
 //
 // Invariants:
 // - A request that may have taken effect is sent again only if it can't take effect twice.
-// - A request that can't be repeated is not sent until the leader is known. If we tried it at any node and that node hung, its outcome would be unknown although the leader is healthy.
+// - A request that can't be repeated is not sent until the leader is known. If we tried it at any node and
+//   that node hung, its outcome would be unknown although the leader is healthy.
 // - While an attempt is in doubt, the caller is never told that nothing happened.
 //
-// An append may be sent twice, first through a follower and then directly. Both copies have the same id, which the leader remembers in a "window": an in-memory table with a random id of its own. An append that names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
+// An append may be sent twice, first through a follower and then directly. Both copies have the same id,
+// which the leader remembers in a "window": an in-memory table with a random id of its own. An append that
+// names a window runs only at the instance that has it, so a new or restarted leader can't run it again.
 
 import type { AppendCommand, Command } from "../core/log/types.ts";
 import type { NodeId } from "../core/raft/types.ts";
@@ -42,7 +45,10 @@ export type RoutedRequest =
   | HandlerRequest
   | IdleRequest;
 
-/** A request that can't be repeated waits at least this many hedge delays, even if another node leads by now. Giving up means `outcome-unknown`, and the old leader's answer may still arrive. */
+/**
+ * A request that can't be repeated waits at least this many hedge delays, even if another node leads by now.
+ * Giving up means `outcome-unknown`, and the old leader's answer may still arrive.
+ */
 const HEDGE_DELAYS_MIN = 3;
 
 /** One request on its way to the leader of a shard. */
@@ -62,7 +68,10 @@ export class LeaderCall<R extends RoutedRequest> {
     this.#beganAt = call.beganAt ?? state.world.now();
   }
 
-  /** Returns the leader's answer, or throws the problems listed at `Router.toLeader`. Every result passes through here, so this is where a refusal becomes `outcome-unknown` if an earlier attempt is in doubt. */
+  /**
+   * Returns the leader's answer, or throws the problems listed at `Router.toLeader`. Every result passes
+   * through here, so this is where a refusal becomes `outcome-unknown` if an earlier attempt is in doubt.
+   */
   async send(): Promise<DoneAnswer<R>> {
     const attempts = this.#attempts;
     try {
@@ -85,7 +94,7 @@ export class LeaderCall<R extends RoutedRequest> {
   /** Tries one node after another until the leader has answered. */
   async #untilAnswered(): Promise<DoneAnswer<R>> {
     const calls = this.#calls;
-const attempts = this.#attempts;
+    const attempts = this.#attempts;
     const { hints, world } = calls.state;
     if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
@@ -119,13 +128,14 @@ const attempts = this.#attempts;
   /** Chooses the next target after a failure, or throws if the request should not be retried. */
   async #nextTarget(failure: Failure, target: Target, wasShortcut: boolean): Promise<Target> {
     const calls = this.#calls;
-const attempts = this.#attempts;
+    const attempts = this.#attempts;
     const request: RoutedRequest = this.#request;
     const { hints } = calls.state;
     const { reason, limit } = failure;
     if (reason === "no-such-peer" && request.kind === "transfer")
       throw nodeNotFound(calls.shard.name, request.to);
-    // A node reports `timeout` only for a command that it never accepted. That reason's message is about reads, so report the lack of a leader instead.
+    // A node reports `timeout` only for a command that it never accepted. That reason's message is about
+    // reads, so report the lack of a leader instead.
     attempts.note(reason === "timeout" ? "not-leader" : reason, limit);
     // If an earlier attempt may have run before the split, this throws `outcome-unknown` instead of `moved`.
     if (reason === "moved") throw attempts.problem();
@@ -141,15 +151,18 @@ const attempts = this.#attempts;
     if (isFinal(failure)) throw attempts.problem();
     if (reason === "outcome-unknown" && !this.#isRepeatable) {
       // This request is over, but if the leader died in its sleep, the next one needs an election.
-const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
-if (mayHaveLostLeader) await calls.wake(next.node);
+      const mayHaveLostLeader = !target.mayForward && next.mayForward && next.node !== target.node;
+      if (mayHaveLostLeader) await calls.wake(next.node);
       throw attempts.problem();
     }
     await beforeRetry(calls, attempts, !next.mayForward);
     return next;
   }
 
-  /** Asks the members who leads. If our last call to that leader failed, the request goes through the member that answered, which may still be able to reach it. */
+  /**
+   * Asks the members who leads. If our last call to that leader failed, the request goes through the member
+   * that answered, which may still be able to reach it.
+   */
   async #findLeader(): Promise<Target> {
     const calls = this.#calls;
     const { hints, silent } = calls.state;
@@ -161,9 +174,12 @@ if (mayHaveLostLeader) await calls.wake(next.node);
   }
 
   /**
-   * Returns a follower through which an append is faster than at the leader, at most once per request. With three voters, a follower near the client can commit after one round trip to the leader (decision 32).
+   * Returns a follower through which an append is faster than at the leader, at most once per request. With
+   * three voters, a follower near the client can commit after one round trip to the leader (decision 32).
    *
-   * That follower may hang, and forward its copy long after we have sent another one. So if an append `needsWindow` and we know none, it goes straight to the leader, whose answer brings a window for next time.
+   * That follower may hang, and forward its copy long after we have sent another one. So if an append
+   * `needsWindow` and we know none, it goes straight to the leader, whose answer brings a window for next
+   * time.
    */
   #takeShortcut(target: Target): NodeAddress | null {
     const request: RoutedRequest = this.#request;
@@ -195,7 +211,11 @@ if (mayHaveLostLeader) await calls.wake(next.node);
     });
   }
 
-  /** Asks the presumed leader. If the call is slow, asks the other members who leads, which makes them ping the leader and replace it if it is down. The call is abandoned only once another node leads, so a leader that is merely slow gets no second copy. */
+  /**
+   * Asks the presumed leader. If the call is slow, asks the other members who leads, which makes them ping
+   * the leader and replace it if it is down. The call is abandoned only once another node leads, so a leader
+   * that is merely slow gets no second copy.
+   */
   #askLeader(target: Target): Promise<AnswerOf<R>> {
     const sentAt = this.#calls.state.world.now();
     let state: "waiting" | "watching" | "over" = "waiting";
@@ -211,7 +231,8 @@ if (mayHaveLostLeader) await calls.wake(next.node);
       };
       this.#ask(target, () => void watch().catch(reject)).then((answer) => {
         state = "over";
-        // A follower whose forwarded call was lost still names the leader that did not answer. Drop that hint, or the retry would go straight there.
+        // A follower whose forwarded call was lost still names the leader that did not answer. Drop that
+        // hint, or the retry would go straight there.
         resolve(
           answer.kind === "failure" && answer.reason === "outcome-unknown"
             ? { ...answer, leader: null }
@@ -231,7 +252,8 @@ if (mayHaveLostLeader) await calls.wake(next.node);
       if (isOver()) throw attempts.problem();
       return whoLeads();
     };
-    // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node only, so make the others start their pings now too.
+    // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node
+    // only, so make the others start their pings now too.
     const others = calls.nearestFirst().filter(({ id }) => id !== slow.id);
     for (const node of others.slice(1)) void calls.probe(node);
     const found = await toAny(calls, attempts, build).catch(nullIfProblem);
@@ -260,7 +282,10 @@ if (mayHaveLostLeader) await calls.wake(next.node);
 
 const whoLeads = () => ({ kind: "leader" }) as const;
 
-/** Whether a request that may have taken effect can be sent again. A membership change can only if it is empty, because the leader refuses an empty change anyway. */
+/**
+ * Whether a request that may have taken effect can be sent again. A membership change can only if it is
+ * empty, because the leader refuses an empty change anyway.
+ */
 function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
@@ -269,12 +294,20 @@ function mayRepeat(request: RoutedRequest): boolean {
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }
 
-/** Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a producer, it would be stored twice. With a condition, it could succeed after we have reported a refusal: one copy expects position 1 of an empty log and is refused, another writer appends, and then the late copy arrives and matches. */
+/**
+ * Whether a late copy of an append could do harm at a leader that has forgotten the other copy. Without a
+ * producer, it would be stored twice. With a condition, it could succeed after we have reported a refusal:
+ * one copy expects position 1 of an empty log and is refused, another writer appends, and then the late copy
+ * arrives and matches.
+ */
 function needsWindow({ producer, expectedSeq, fencingToken }: AppendCommand): boolean {
   return producer === null || expectedSeq !== null || fencingToken !== null;
 }
 
-/** Whether a refusal may be reported even while an earlier attempt is in doubt, because no caller takes it to mean that nothing happened. A renewal, for example, is only a side effect of a read. */
+/**
+ * Whether a refusal may be reported even while an earlier attempt is in doubt, because no caller takes it to
+ * mean that nothing happened. A renewal, for example, is only a side effect of a read.
+ */
 function isHarmless(request: RoutedRequest): boolean {
   if (request.kind === "members") return mayRepeat(request);
   if (request.kind !== "command") return false;

@@ -1,4 +1,5 @@
-// The interfaces through which routing reaches nodes, time and randomness. isolate.ts implements them for production, and tests substitute their own.
+// The interfaces through which routing reaches nodes, time and randomness. isolate.ts implements them for
+// production, and tests substitute their own.
 
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
@@ -13,7 +14,10 @@ import type { SlowCall } from "../protocol/transport/time.ts";
 /** What the Worker needs from the world around it. */
 export interface World {
   nodes(env: Env): Nodes;
-  /** Checks the variables and bindings, and rejects with the problem `misconfigured`. Returns null if they have already passed. */
+  /**
+   * Checks the variables and bindings, and rejects with the problem `misconfigured`. Returns null if they
+   * have already passed.
+   */
   checkSetup?(env: Env, execution: () => ExecutionContext | undefined): Promise<void> | null;
   /** This isolate's clock, in milliseconds since the Unix epoch. */
   now(): number;
@@ -39,7 +43,10 @@ export interface Call {
   readonly header?: RequestHeader;
   /** Accounts for the memory of the pages that this call receives. */
   readonly workingSet?: { add(bytes: number): void } | undefined;
-  /** How long a status check waits for the remaining nodes once a majority agrees (see `shardStatus`). By default it waits until the deadline. */
+  /**
+   * How long a status check waits for the remaining nodes once a majority agrees (see `shardStatus`). By
+   * default it waits until the deadline.
+   */
   readonly graceMs?: number;
   /** Set if an earlier attempt may have taken effect in another shard, before a split. */
   readonly mayHaveHappened?: true;

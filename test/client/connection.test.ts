@@ -234,16 +234,16 @@ describe("a request", () => {
       problem: { kind: "unreachable", detail: expect.stringMatching(/ECONNREFUSED.*Nothing was sent/) },
     });
     const broken = (url: string) => () => new Timberline({ url });
-    expect(broken("https://anna:secret@log.test")).toThrow(/^The address has a user name.*takes a token/);
-    expect(broken("https://log.test/#/logs/orders")).toThrow("Leave #/logs/orders out");
+    expect(broken("https://anna:secret@log.test")).toThrow(/^The URL contains a user name.*Use a token/);
+    expect(broken("https://log.test/#/logs/orders")).toThrow("Remove #/logs/orders from");
 
     const moved = clientOf([new Response(null, { status: 308, headers: { Location: "https://new.test/" } })]);
     await expect(moved.log.append({ json: 1 })).rejects.toThrow(
-      "leads to another one (308): https://new.test/",
+      "redirects elsewhere (308): https://new.test/",
     );
     for (const page of ["<h1>Sign in</h1>", "{}"]) {
       const foreign = clientOf([new Response(page), new Response(page)]);
-      await expect(foreign.log.page()).rejects.toThrow("The answer 200 is not of Timberline");
+      await expect(foreign.log.page()).rejects.toThrow("The answer 200 did not come from Timberline");
       await expect(foreign.log.append({ json: 1 })).rejects.toBeInstanceOf(OutcomeUnknownError);
       expect(foreign.requests).toHaveLength(2);
     }

@@ -84,8 +84,8 @@ describe("a client whose address is a path", () => {
 
   it("can be made without a page, as in server rendering, and fails when it is used", async () => {
     const log = new Timberline({ url: "/api/log" }).log("a");
-    await expect(log.append({ json: 1 })).rejects.toThrow("Outside of a page");
-    await expect(log.producer().append({ json: 1 })).rejects.toThrow("Outside of a page");
+    await expect(log.append({ json: 1 })).rejects.toThrow("Outside a browser");
+    await expect(log.producer().append({ json: 1 })).rejects.toThrow("Outside a browser");
   });
 });
 

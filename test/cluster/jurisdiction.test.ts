@@ -141,7 +141,7 @@ describe("a Worker with a jurisdiction", () => {
 
 describe("a Worker without a jurisdiction", () => {
   const local = useCluster({ entryPoint, onLog: () => {}, vars: { ...anywhere, ...timing } });
-  const reason = "made without a jurisdiction. Remove TIMBERLINE_JURISDICTION";
+  const reason = "created without a jurisdiction. Remove TIMBERLINE_JURISDICTION";
 
   test("shows none, and refuses to serve with one, even if its first node is lost", async () => {
     expect(await new Timberline({ url: local.url }).cluster().status()).not.toHaveProperty("jurisdiction");

@@ -1,6 +1,9 @@
 // Stores one answer of a model in a log of its own, so that any server can stream it or stop it.
 //
-// The server that calls the model is the answer's writer, and the clients that stream it are its viewers. Each value in the log is a piece of the answer, or `null` as a keep-alive. The answer has ended exactly when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused, and a viewer closes the log if the writer has died.
+// The server that calls the model is the answer's writer, and the clients that stream it are its viewers.
+// Each value in the log is a piece of the answer, or `null` as a keep-alive. The answer has ended exactly
+// when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused,
+// and a viewer closes the log if the writer has died.
 
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { isProblem } from "../errors.ts";
@@ -15,12 +18,15 @@ export interface AnswerOptions {
   /** An answer is deleted when nobody has read it for this long. @default "1d" */
   readonly keep?: Duration;
   /**
-   * How long to collect pieces for one append. A longer time costs less, but the text arrives in larger steps.
+   * How long to collect pieces for one append. A longer time costs less, but the text arrives in larger
+   * steps.
    * @default 100
    */
   readonly linger?: Duration;
   /**
-   * If the writing server has been silent for this long, it is presumed dead, and its answer ends with an error. A healthy server writes at least four times in this period. Keep it above 10 seconds, so that an answer survives an election in the cluster.
+   * If the writing server has been silent for this long, it is presumed dead, and its answer ends with an
+   * error. A healthy server writes at least four times in this period. Keep it above 10 seconds, so that an
+   * answer survives an election in the cluster.
    * @default "20s"
    */
   readonly silence?: Duration;
@@ -30,9 +36,12 @@ export interface AnswerOptions {
 
 /** `stopped` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
 export const stopped = { type: "abort" };
-export const broken = { type: "error", errorText: "The answer broke off." };
+export const broken = { type: "error", errorText: "The answer was interrupted." };
 
-/** An append creates a missing log, unless it carries a fencing token. Writers always send this one, so that a late append can't bring a deleted answer back. */
+/**
+ * An append creates a missing log, unless it carries a fencing token. Writers always send this one, so that a
+ * late append can't bring a deleted answer back.
+ */
 const FENCING_TOKEN = "answer";
 
 /** Whether somebody else has ended or deleted the answer. */
@@ -57,7 +66,8 @@ export class AnswerLog {
   }
 
   /**
-   * Creates the log, and returns its first sequence number. That is above 0 if an earlier log with this name has expired.
+   * Creates the log, and returns its first sequence number. That is above 0 if an earlier log with this name
+   * has expired.
    * @param ttlS the time to live in seconds, or null to keep the log until it is deleted
    */
   async create(ttlS: number | null = this.ttlS): Promise<number> {
@@ -96,9 +106,13 @@ export class AnswerLog {
     });
   }
 
-  /** Yields the records from `from` to the end of the answer. If the writer is silent for too long, this ends the answer with an error, for every viewer. */
+  /**
+   * Yields the records from `from` to the end of the answer. If the writer is silent for too long, this ends
+   * the answer with an error, for every viewer.
+   */
   async *follow(from: number, signal?: AbortSignal): AsyncGenerator<LogRecord, void, undefined> {
-    // The silence may be our own fault, if this reader lags behind a healthy writer. So the log is closed only if it still ends at `next`. If the request fails, the next tick tries again.
+    // The silence may be our own fault, if this reader lags behind a healthy writer. So the log is closed
+    // only if it still ends at `next`. If the request fails, the next tick tries again.
     const watch = (next: number) =>
       setInterval(() => this.endWith([broken], next).catch(() => {}), this.#timing.silenceMs);
     let timer = watch(from);
@@ -113,7 +127,10 @@ export class AnswerLog {
     }
   }
 
-  /** Whether the answer's writer is still alive. This waits for its next record instead of looking at the age of the last one, which would mean comparing the clocks of two machines. */
+  /**
+   * Whether the answer's writer is still alive. This waits for its next record instead of looking at the age
+   * of the last one, which would mean comparing the clocks of two machines.
+   */
   async isRunning(): Promise<boolean> {
     const state = await this.state();
     if (state?.closed !== false) return false;
@@ -228,7 +245,10 @@ export class Writer {
   }
 }
 
-/** Appends a record at exactly `seq`, and returns false if another caller got there first. Racing to create the log would not do: if the winner's response is lost, its retry reports `created: false` too. */
+/**
+ * Appends a record at exactly `seq`, and returns false if another caller got there first. Racing to create
+ * the log would not do: if the winner's response is lost, its retry reports `created: false` too.
+ */
 export async function claim(log: Log, seq: number, record: RecordInput): Promise<boolean> {
   try {
     await log.append(record, { expectedSeq: seq });

@@ -1,6 +1,8 @@
 // Resumable answers for servers that don't use the AI SDK.
 //
-// Each answer has its own log, `CHAT/answers/ID`, and the log `CHAT/answers` lists their ids. A server starts an answer by appending its id to that list at an expected position. So if two servers start at the same time, only one of them calls the model.
+// Each answer has its own log, `CHAT/answers/ID`, and the log `CHAT/answers` lists their ids. A server starts
+// an answer by appending its id to that list at an expected position. So if two servers start at the same
+// time, only one of them calls the model.
 
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
@@ -11,7 +13,8 @@ import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
   /**
-   * Keeps the server running until an answer is written, even after its request has ended. In Next.js, pass `after`.
+   * Keeps the server running until an answer is written, even after its request has ended. In Next.js, pass
+   * `after`.
    * @default none, which is right for a server that keeps running
    */
   readonly waitUntil?: (work: Promise<void>) => void;
@@ -20,16 +23,25 @@ export interface AnswersOptions extends AnswerOptions {
 /** The pieces of an answer, as the model streams them. */
 export type Pieces = AsyncIterable<unknown> | ReadableStream<unknown>;
 
-/** Calls a model and returns the pieces of its answer, which can be any JSON values except `null`, of any size. Pass the signal on to the model: it aborts when the answer is stopped or has failed. */
+/**
+ * Calls a model and returns the pieces of its answer, which can be any JSON values except `null`, of any
+ * size. Pass the signal on to the model: it aborts when the answer is stopped or has failed.
+ */
 export type AskModel = (abortSignal: AbortSignal) => Pieces | Promise<Pieces>;
 
-/** How long to keep draining the model's stream after a stop. The AI SDK calls `onEnd` only if its stream is read to the end. */
+/**
+ * How long to keep draining the model's stream after a stop. The AI SDK calls `onEnd` only if its stream is
+ * read to the end.
+ */
 const DRAIN_MS = 1_000;
 
 /**
- * Stores and streams the answers in chats. If you use the AI SDK, use `chatRoute` instead. A chat has at most one running answer, which any server can stream or stop.
+ * Stores and streams the answers in chats. If you use the AI SDK, use `chatRoute` instead. A chat has at most
+ * one running answer, which any server can stream or stop.
  *
- * `chat` is a log name of at most 222 characters. These methods don't check who is asking, so include the user in the name. The client's token needs the actions `read`, `append` and `admin`. If a request to the cluster fails, the methods throw a `TimberlineError`.
+ * `chat` is a log name of at most 222 characters. These methods don't check who is asking, so include the
+ * user in the name. The client's token needs the actions `read`, `append` and `admin`. If a request to the
+ * cluster fails, the methods throw a `TimberlineError`.
  * @example
  * const answers = new Answers(client);
  * export const GET = (request: Request) => answers.resume(`chats/${userOf(request)}/1`, request);
@@ -44,7 +56,8 @@ export class Answers {
   }
 
   /**
-   * Starts the chat's next answer, and responds with server-sent events. The answer continues even if the viewer leaves. If another answer is still running, the response is 409 and `ask` is not called.
+   * Starts the chat's next answer, and responds with server-sent events. The answer continues even if the
+   * viewer leaves. If another answer is still running, the response is 409 and `ask` is not called.
    * @example
    * await answers.start("chats/ann/1", (abortSignal) => askModel(question, abortSignal));
    */
@@ -68,7 +81,9 @@ export class Answers {
   }
 
   /**
-   * Streams the chat's running answer from its beginning, or responds with 204 if there is none. With `?answer=newest`, it also streams an answer that has ended. If the request has an event id in `Last-Event-ID` or `?answer=`, it gets the rest of that event's answer.
+   * Streams the chat's running answer from its beginning, or responds with 204 if there is none. With
+   * `?answer=newest`, it also streams an answer that has ended. If the request has an event id in
+   * `Last-Event-ID` or `?answer=`, it gets the rest of that event's answer.
    * @example await answers.resume("chats/ann/1", request);
    */
   resume(chat: string, request: Request): Promise<Response> {
@@ -76,7 +91,8 @@ export class Answers {
   }
 
   /**
-   * Stops the newest answer, or the one whose event id is in the request (see `resume`). Its viewers receive the piece `{ type: "abort" }`. The response is 204, even if the answer had already ended.
+   * Stops the newest answer, or the one whose event id is in the request (see `resume`). Its viewers receive
+   * the piece `{ type: "abort" }`. The response is 204, even if the answer had already ended.
    * @example await answers.stop("chats/ann/1", request);
    */
   stop(chat: string, request: Request): Promise<Response> {
@@ -111,7 +127,10 @@ export class Answers {
     return record === undefined ? null : { id: String(record.json), next: record.seq + 1 };
   }
 
-  /** The log that lists a chat's answers. Its name never ends with an id, so no choice of `chat` can make it collide with an answer of another chat. */
+  /**
+   * The log that lists a chat's answers. Its name never ends with an id, so no choice of `chat` can make it
+   * collide with an answer of another chat.
+   */
   #list(chat: string): Log {
     return this.#client.log(`${chat}/answers`);
   }

@@ -1,6 +1,8 @@
 // The server side of one AI SDK chat: a history of messages (history.ts), and a log for each answer.
 //
-// Nothing is saved when an answer ends, because the server may crash before that. Instead, the newest message is always rebuilt from its answer's log, and the next turn moves it into the history. So the chat contains what its viewers saw, even after a stop or a crash.
+// Nothing is saved when an answer ends, because the server may crash before that. Instead, the newest message
+// is always rebuilt from its answer's log, and the next turn moves it into the history. So the chat contains
+// what its viewers saw, even after a stop or a crash.
 //
 // In this folder, a "page" is the web page that shows the chat.
 
@@ -18,7 +20,10 @@ import { merged, type Submission } from "./submission.ts";
 
 /** How a chat's answers are written and read. */
 export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
-  /** Pass `readUIMessageStream` from the `ai` package, so that the server builds messages with the same code as the browser. */
+  /**
+   * Pass `readUIMessageStream` from the `ai` package, so that the server builds messages with the same code
+   * as the browser.
+   */
   readonly readUIMessageStream: (options: never) => AsyncIterable<ChatMessage>;
 }
 
@@ -28,7 +33,10 @@ type Ask = (turn: {
   abortSignal: AbortSignal;
 }) => Pieces | Promise<Pieces>;
 
-/** Marks an answer as interrupted. If it is stopped right after a tool call, a page that uses `sendAutomaticallyWhen` would otherwise continue it at once. */
+/**
+ * Marks an answer as interrupted. If it is stopped right after a tool call, a page that uses
+ * `sendAutomaticallyWhen` would otherwise continue it at once.
+ */
 const interrupted = { type: "finish", finishReason: "interrupted" };
 
 /** One chat. The caller has already checked that the request may use it. */
@@ -91,7 +99,8 @@ export class Chat {
     if (last === null) return resumed(answer, position);
     // An answer would be out of place in a page that lacks its question.
     if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
-    // The answer may have ended while the page was loading, so even a finished one is replayed. But skip that if the page already has all of it, because a replay would run the page's tools again.
+    // The answer may have ended while the page was loading, so even a finished one is replayed. But skip that
+    // if the page already has all of it, because a replay would run the page's tools again.
     const hasAll =
       (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
     return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });

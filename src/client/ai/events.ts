@@ -1,11 +1,16 @@
-// The protocol between the server and `resumableTransport`. An answer travels as server-sent events in the AI SDK's format. Each event id is a position to resume from, `ANSWER:SEQ`: the answer's id, and the sequence number of its next record.
+// The protocol between the server and `resumableTransport`. An answer travels as server-sent events in the AI
+// SDK's format. Each event id is a position to resume from, `ANSWER:SEQ`: the answer's id, and the sequence
+// number of its next record.
 
 import type { ChatMessage } from "./messages.ts";
 
 /** The response header with the position at which the events begin. */
 export const ANSWER_HEADER = "Timberline-Answer";
 
-/** The query parameter with the position to resume from. The value `newest` asks for the chat's newest answer, even if it has ended. */
+/**
+ * The query parameter with the position to resume from. The value `newest` asks for the chat's newest answer,
+ * even if it has ended.
+ */
 export const POSITION_PARAMETER = "answer";
 
 /** The query parameter that addresses the chat's messages instead of an answer. */
@@ -17,7 +22,10 @@ export const LAST_PARAMETER = "last";
 /** The field of a POST body that lists the ids of all messages that the page shows. */
 export const SHOWN_IDS_FIELD = "timberlineShownIds";
 
-/** Returns `ID:HASH`, where the hash is the 32-bit FNV-1a of the message's parts and metadata. Without a message, it returns the empty string. */
+/**
+ * Returns `ID:HASH`, where the hash is the 32-bit FNV-1a of the message's parts and metadata. Without a
+ * message, it returns the empty string.
+ */
 export function versionOf(message: ChatMessage | undefined): string {
   if (message === undefined) return "";
   const text = JSON.stringify([message.parts, message.metadata]);
@@ -29,7 +37,10 @@ export function versionOf(message: ChatMessage | undefined): string {
 /** The line that follows an answer's last piece. A stream that ends without it was cut off. */
 export const LAST_LINE = "data: [DONE]";
 
-/** Turns a generator of strings into a response body. The generator runs only when somebody reads, and its signal aborts when the reader cancels. */
+/**
+ * Turns a generator of strings into a response body. The generator runs only when somebody reads, and its
+ * signal aborts when the reader cancels.
+ */
 export function bodyOf(
   begin: (signal: AbortSignal) => AsyncGenerator<string, void, undefined>,
 ): ReadableStream {

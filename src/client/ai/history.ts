@@ -1,6 +1,7 @@
 // Stores a chat's messages as a log of edits, with one entry per turn.
 //
-// Invariant: an entry is stored only if no other complete entry has been appended since its writer read the history. So if two tabs submit at the same time, only one turn begins.
+// Invariant: an entry is stored only if no other complete entry has been appended since its writer read the
+// history. So if two tabs submit at the same time, only one turn begins.
 
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
@@ -81,17 +82,23 @@ export async function beginTurn(
   return true;
 }
 
-/** Returns the position for the next entry, or null if the log has changed since `history` was read. Fragments that an interrupted writer has left behind don't count as a change. */
+/**
+ * Returns the position for the next entry, or null if the log has changed since `history` was read. Fragments
+ * that an interrupted writer has left behind don't count as a change.
+ */
 async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
   const wasCleared = history.turn !== null && earliest === tail;
-if (from < earliest || wasCleared) return null;
+  if (from < earliest || wasCleared) return null;
   if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;
   return tail;
 }
 
-/** Deletes the history. A concurrent turn may have read the old messages, and be about to store them again. The empty entry that is appended first moves the log's tail, which makes that turn fail. */
+/**
+ * Deletes the history. A concurrent turn may have read the old messages, and be about to store them again.
+ * The empty entry that is appended first moves the log's tail, which makes that turn fail.
+ */
 export async function deleteHistory(log: Log): Promise<void> {
   await log.describe();
   await log.append({ json: { keep: 0, add: [], turn: null } satisfies Entry });

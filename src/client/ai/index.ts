@@ -1,5 +1,6 @@
 /**
- * Model answers that survive a page reload. This module works with the AI SDK, assistant-ui and `resumable-stream`, but imports none of them.
+ * Model answers that survive a page reload. This module works with the AI SDK, assistant-ui and
+ * `resumable-stream`, but imports none of them.
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";

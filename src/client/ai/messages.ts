@@ -1,5 +1,5 @@
-// Pure functions on the AI SDK's data. A message consists of parts, and is streamed as chunks. The SDK turns chunks into a message, and `chunksOf` does the reverse.
-
+// Pure functions on the AI SDK's data. A message consists of parts, and is streamed as chunks. The SDK turns
+// chunks into a message, and `chunksOf` does the reverse.
 
 /** The fields of the AI SDK's `UIMessage` that the route uses. */
 export interface ChatMessage {
@@ -24,7 +24,11 @@ interface ToolPart extends Fields {
 const isTool = (part: Fields): part is ToolPart =>
   part.type === "dynamic-tool" || part.type.startsWith("tool-");
 
-/** Merges into a stored message what only the page knows: the outputs of its client-side tools, and the user's approvals. Nothing else is copied, so a page can't change the input of a call while approving it. Returns `stored` itself if nothing is new. */
+/**
+ * Merges into a stored message what only the page knows: the outputs of its client-side tools, and the user's
+ * approvals. Nothing else is copied, so a page can't change the input of a call while approving it. Returns
+ * `stored` itself if nothing is new.
+ */
 export function withToolResults(stored: ChatMessage, sent: ChatMessage | undefined): ChatMessage {
   const sentTools = sent?.parts.filter(isTool) ?? [];
   const parts = stored.parts.map((part) => {
@@ -71,7 +75,10 @@ export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[
   });
 }
 
-/** Returns the chunks that rebuild a message from scratch. An answer that continues a message must begin with them, because a page that resumes treats the stream as the whole message. */
+/**
+ * Returns the chunks that rebuild a message from scratch. An answer that continues a message must begin with
+ * them, because a page that resumes treats the stream as the whole message.
+ */
 export function chunksOf({ id, metadata, parts }: ChatMessage): Fields[] {
   return [{ type: "start", messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)];
 }
@@ -89,7 +96,10 @@ function chunksOfPart(part: Fields, index: number): Fields[] {
   ];
 }
 
-/** A page runs its tool when it sees `tool-input-available`. So if a call already has a result, its input is replayed through other chunks, or else the tool would run twice. */
+/**
+ * A page runs its tool when it sees `tool-input-available`. So if a call already has a result, its input is
+ * replayed through other chunks, or else the tool would run twice.
+ */
 function chunksOfTool(part: ToolPart): Fields[] {
   const { type, state, toolCallId, input, rawInput, providerExecuted, title, toolMetadata } = part;
   const dynamic = type === "dynamic-tool";
@@ -129,7 +139,10 @@ function chunksOfApproval({ toolCallId, approval }: ToolPart): Fields[] {
   ];
 }
 
-/** Adds a chunk to a list, merging consecutive deltas of the same part. This saves time, because the SDK copies the whole message for each chunk that it reads. */
+/**
+ * Adds a chunk to a list, merging consecutive deltas of the same part. This saves time, because the SDK
+ * copies the whole message for each chunk that it reads.
+ */
 export function mergeChunk(chunks: Fields[], chunk: Fields): void {
   const last = chunks.at(-1);
   const [key, field] = chunk.type === "tool-input-delta" ? ["toolCallId", "inputTextDelta"] : ["id", "delta"];

@@ -17,12 +17,15 @@ export class BadRequestError extends Error {
 
 export const busy = (): BadRequestError =>
   new BadRequestError(409, "Another answer in this chat is still running.");
-const noSuchEvent = (): BadRequestError => new BadRequestError(400, "This is not the id of an event.");
+const noSuchEvent = (): BadRequestError => new BadRequestError(400, "The event id is not valid.");
 
 export const uncached = { "Cache-Control": "no-store" };
 export const noContent = (): Response => new Response(null, { status: 204, headers: uncached });
 
-/** Turns a `BadRequestError` into a response. An invalid log name becomes a 400 too, because a chat's name often comes from the browser. */
+/**
+ * Turns a `BadRequestError` into a response. An invalid log name becomes a 400 too, because a chat's name
+ * often comes from the browser.
+ */
 export function refusing(respond: () => Promise<Response>): Promise<Response> {
   return respond().catch((error: unknown) => {
     if (error instanceof BadRequestError) return new Response(error.message, { status: error.status });

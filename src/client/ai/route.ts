@@ -1,4 +1,5 @@
-// The HTTP route for AI SDK chats. Every request is first mapped to an owner, whose hash is part of the name of each log. So no chat id can reach the chats of another owner.
+// The HTTP route for AI SDK chats. Every request is first mapped to an owner, whose hash is part of the name
+// of each log. So no chat id can reach the chats of another owner.
 
 import { toBase64Url } from "../codec.ts";
 import type { Timberline } from "../timberline.ts";
@@ -32,9 +33,12 @@ export interface ChatTurn<Message> {
 /** The options of `chatRoute`. */
 export interface ChatRouteOptions<Message> extends ChatOptions {
   /**
-   * Returns the owner of the chat that a request may use, usually the id of the signed-in user. It is called for every request, and must not read the body. If it returns anything but a non-empty string, the response is 403.
+   * Returns the owner of the chat that a request may use, usually the id of the signed-in user. It is called
+   * for every request, and must not read the body. If it returns anything but a non-empty string, the
+   * response is 403.
    *
-   * Each owner has separate chats, so the same `id` means a different chat for a different owner. To share a chat, return its owner for every user who may use it.
+   * Each owner has separate chats, so the same `id` means a different chat for a different owner. To share a
+   * chat, return its owner for every user who may use it.
    */
   readonly owner: (
     request: Request,
@@ -51,25 +55,34 @@ export interface ChatRouteOptions<Message> extends ChatOptions {
 /** The chats of an application. Each function throws a `TimberlineError` if the cluster fails. */
 export interface ChatRoute<Message> {
   /**
-   * Handles a request for the chat `?id=`, whose id has up to 128 letters, digits and `._~:-`. `POST` starts an answer, `GET` resumes it, and `DELETE` stops it. With `&messages`, `GET` returns the messages as JSON, and `DELETE` clears the chat.
+   * Handles a request for the chat `?id=`, whose id has up to 128 letters, digits and `._~:-`. `POST` starts
+   * an answer, `GET` resumes it, and `DELETE` stops it. With `&messages`, `GET` returns the messages as JSON,
+   * and `DELETE` clears the chat.
    *
-   * A bad request gets 400, 403, 405, 413 or 415. The response is 409 if another answer is running, or if the page is out of date.
+   * A bad request gets 400, 403, 405, 413 or 415. The response is 409 if another answer is running, or if the
+   * page is out of date.
    */
   readonly fetch: (request: Request) => Promise<Response>;
-  /** Returns the messages to load a page with, or `[]` for a new chat. They don't include the pieces of a running answer, which the page gets by resuming. */
+  /**
+   * Returns the messages to load a page with, or `[]` for a new chat. They don't include the pieces of a
+   * running answer, which the page gets by resuming.
+   */
   readonly messages: (owner: string, id: string) => Promise<Message[]>;
   /** Deletes the chat's messages and answers, and ends a running answer. If it throws, call it again. */
   readonly clear: (owner: string, id: string) => Promise<void>;
 }
 
 /**
- * Creates the server route for AI SDK 7 chats that use `resumableTransport`. It keeps each chat's messages until the chat is cleared. The client's token needs the actions `read`, `append` and `admin`. Throws a `TypeError` if one of the three functions is missing.
+ * Creates the server route for AI SDK 7 chats that use `resumableTransport`. It keeps each chat's messages
+ * until the chat is cleared. The client's token needs the actions `read`, `append` and `admin`. Throws a
+ * `TypeError` if one of the three functions is missing.
  * @example
  * const chats = chatRoute<UIMessage>(client, {
  *   readUIMessageStream,
  *   owner: (request) => userOf(request),
  *   async answer({ messages, abortSignal }) {
- *     const { stream } = streamText({ model, messages: await convertToModelMessages(messages), abortSignal });
+ *     const prompt = await convertToModelMessages(messages);
+ *     const { stream } = streamText({ model, messages: prompt, abortSignal });
  *     return toUIMessageStream({ stream });
  *   },
  * });
@@ -86,7 +99,8 @@ export function chatRoute<Message extends ChatMessage>(
       throw new BadRequestError(403, "You may not use this chat.");
     if (!/^[\w.~:-]{1,128}$/.test(id))
       throw new BadRequestError(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
-    // The owner is hashed because `ann@example.com` is not valid in a log name, and because an owner with a slash could reach into somebody else's chats.
+    // The owner is hashed because `ann@example.com` is not valid in a log name, and because an owner with a
+    // slash could reach into somebody else's chats.
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(owner)));
     const folder = `${options.prefix ?? "chats/"}owner-${toBase64Url(new Uint8Array(hash, 0, 24))}`;
     return new Chat(client, `${folder}/chat-${id}`, options);

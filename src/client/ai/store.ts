@@ -1,6 +1,9 @@
 // Replaces Redis for the `resumable-stream` package.
 //
-// That package keeps a stream in the memory of the server that writes it, and publishes a separate copy to each viewer. Doing the same with logs would cost appends for every viewer, and would lose the stream if the writer died. So this store poses as the writer's only viewer, writes what it receives to one log, and serves the real viewers from that log.
+// That package keeps a stream in the memory of the server that writes it, and publishes a separate copy to
+// each viewer. Doing the same with logs would cost appends for every viewer, and would lose the stream if the
+// writer died. So this store poses as the writer's only viewer, writes what it receives to one log, and
+// serves the real viewers from that log.
 
 import { unlessAborted } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
@@ -16,7 +19,10 @@ export interface StoreOptions extends AnswerOptions {
 /** Asks a model. The signal is aborted when the stream is stopped or has failed. */
 export type StreamSource = (signal: AbortSignal) => ReadableStream<string> | Promise<ReadableStream<string>>;
 
-/** The `publisher` and `subscriber` to pass to `createResumableStreamContext` from `resumable-stream/generic`, plus two methods for your own code. */
+/**
+ * The `publisher` and `subscriber` to pass to `createResumableStreamContext` from `resumable-stream/generic`,
+ * plus two methods for your own code.
+ */
 export interface ResumableStreamStore {
   readonly publisher: {
     connect(): Promise<void>;
@@ -31,7 +37,8 @@ export interface ResumableStreamStore {
     unsubscribe(channel: string): Promise<void>;
   };
   /**
-   * Wraps the function that creates a new stream. Always use this, because the package does not handle a stream that fails: Node would exit with an unhandled rejection, and the viewers would never find out.
+   * Wraps the function that creates a new stream. Always use this, because the package does not handle a
+   * stream that fails: Node would exit with an unhandled rejection, and the viewers would never find out.
    * @example await context.resumableStream(id, store.source(id, (signal) => ask(signal)));
    */
   source(streamId: string, ask: StreamSource): () => ReadableStream<string>;
@@ -43,7 +50,8 @@ export interface ResumableStreamStore {
 }
 
 /**
- * Creates a store for the `resumable-stream` package. The client's token needs the actions `read`, `append` and `admin`.
+ * Creates a store for the `resumable-stream` package. The client's token needs the actions `read`, `append`
+ * and `admin`.
  * @example
  * const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
  */
@@ -178,7 +186,7 @@ interface Viewer {
 /** Parses a key or a channel name. The package's `keyPrefix` is ignored in favour of our `prefix`. */
 function parsed(name: string): { readonly kind: string; readonly id: string } {
   const [, kind, id] = /:rs:(sentinel|request|chunk):(.*)$/s.exec(name) ?? [];
-  if (kind === undefined || id === undefined) throw new Error(`${name} is not a name of resumable-stream 2.`);
+  if (kind === undefined || id === undefined) throw new Error(`${name} is not a resumable-stream 2 key.`);
   return { kind, id };
 }
 
@@ -205,7 +213,10 @@ async function show(answer: AnswerLog, { send, left }: Viewer, skip: number): Pr
   send(DONE_MESSAGE);
 }
 
-/** The package has no way to make a viewer's stream fail. But if the last piece looks like an AI SDK event, we can send one more event that says why the stream ends. */
+/**
+ * The package has no way to make a viewer's stream fail. But if the last piece looks like an AI SDK event, we
+ * can send one more event that says why the stream ends.
+ */
 function lastEvents(last: string, piece: unknown): string[] {
   return last.startsWith('data: {"type":') && last.endsWith("\n\n")
     ? [`data: ${JSON.stringify(piece)}\n\n`]

@@ -1,6 +1,7 @@
 // Validates what a page posts, and merges it into the stored history.
 //
-// The page is not trusted, and may be out of date. It can add or edit the user's messages, and supply tool results and approvals, but it can never write an assistant or system message.
+// The page is not trusted, and may be out of date. It can add or edit the user's messages, and supply tool
+// results and approvals, but it can never write an assistant or system message.
 
 import { SHOWN_IDS_FIELD } from "./events.ts";
 import { type ChatMessage, isApprovedCall, withToolResults } from "./messages.ts";
@@ -60,18 +61,26 @@ function isMessage(message: Partial<ChatMessage> | null): boolean {
 }
 
 /** Validates a part of a user's message. A bad one would stay in the history and fail every later turn. */
-function isValidUserPart({ type, text, url, mediaType, providerReference }: Record<string, unknown>): boolean {
+function isValidUserPart({
+  type,
+  text,
+  url,
+  mediaType,
+  providerReference,
+}: Record<string, unknown>): boolean {
   if (type === "file")
     return typeof mediaType === "string" && (!!providerReference || URL.canParse(String(url)));
   return type === "text" ? typeof text === "string" : String(type).startsWith("data-");
 }
 
 const stale = (): BadRequestError =>
-  new BadRequestError(409, "This chat has changed in another tab. Load the page again.");
+  new BadRequestError(409, "This chat has changed in another tab. Reload the page.");
 
 /**
- * Returns the messages for the model to answer. They end with a question, or with an assistant message that continues after a tool call. Unchanged messages remain the same objects, which `beginTurn` relies on.
- * @param isCurrent whether the page has seen all stored messages. If so, it has left messages out on purpose, for an edit. If not, they may have come from another tab, and must be kept.
+ * Returns the messages for the model to answer. They end with a question, or with an assistant message that
+ * continues after a tool call. Unchanged messages remain the same objects, which `beginTurn` relies on.
+ * @param isCurrent whether the page has seen all stored messages. If so, it has left messages out on purpose,
+ *   for an edit. If not, they may have come from another tab, and must be kept.
  */
 export function merged(
   stored: readonly ChatMessage[],
@@ -101,8 +110,9 @@ export function merged(
   }
   // Every tab that shows a tool call posts a result for it. Only the first may continue the answer.
   if (later.length > 0 || known.parts.length < own.parts.length) throw stale();
-  // An approval is stored when the turn that runs its tool begins. If it is already stored but has no output, the tool may have run just before a stop or a crash. Continuing would run it a second time.
+  // An approval is stored when the turn that runs its tool begins. If it is already stored but has no output,
+  // the tool may have run just before a stop or a crash. Continuing would run it a second time.
   if (all[index]?.parts.some((part, i) => part === own.parts[i] && isApprovedCall(part)))
-    throw new BadRequestError(409, "The approved tool may have run already. Send a new message to go on.");
+    throw new BadRequestError(409, "The approved tool may have run already. Send a new message to continue.");
   return all;
 }

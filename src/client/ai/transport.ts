@@ -1,4 +1,5 @@
-// The browser side of a resumable chat. It gives the AI SDK's transport a `fetch` that reconnects from the last event id, so that the SDK sees one unbroken stream, with each event once.
+// The browser side of a resumable chat. It gives the AI SDK's transport a `fetch` that reconnects from the
+// last event id, so that the SDK sees one unbroken stream, with each event once.
 
 import { piecesOf } from "../failure.ts";
 import { backoffMs, pause, unlessAborted, whenAborted } from "../pause.ts";
@@ -23,7 +24,8 @@ export interface ResumableOptions {
   /** The address of a `chatRoute`, with the `id` of one chat. */
   readonly api: string;
   /**
-   * The page's initial messages, as the route returned them. They let the route detect that an answer ended while the page was loading, or that the page is out of date.
+   * The page's initial messages, as the route returned them. They let the route detect that an answer ended
+   * while the page was loading, or that the page is out of date.
    * @default only a running answer is shown
    */
   readonly messages?: readonly ChatMessage[];
@@ -39,9 +41,12 @@ export interface ResumableOptions {
 }
 
 /**
- * Creates a transport for one chat from the AI SDK's `DefaultChatTransport` or assistant-ui's `AssistantChatTransport`. After a lost connection, it resumes with the next piece.
+ * Creates a transport for one chat from the AI SDK's `DefaultChatTransport` or assistant-ui's
+ * `AssistantChatTransport`. After a lost connection, it resumes with the next piece.
  *
- * The transport has two extra methods, which throw if the server refuses or can't be reached. `clear()` deletes the chat on the server, and `stop()` ends the answer for all viewers. The `stop` of `useChat` only disconnects, because it is also called when a component unmounts.
+ * The transport has two extra methods, which throw if the server refuses or can't be reached. `clear()`
+ * deletes the chat on the server, and `stop()` ends the answer for all viewers. The `stop` of `useChat` only
+ * disconnects, because it is also called when a component unmounts.
  * @example const transport = resumableTransport(DefaultChatTransport, { api: "/api/chat?id=1" });
  */
 export function resumableTransport<Class extends new (options: never) => object>(
@@ -143,7 +148,10 @@ class Viewer {
     return this.#send(withQuery(withQuery(url, this.#loaded), position), init);
   }
 
-  /** Asks for an answer to resume. If this page has shown only part of an answer, that answer is replayed from its beginning, even if it has ended since. */
+  /**
+   * Asks for an answer to resume. If this page has shown only part of an answer, that answer is replayed from
+   * its beginning, even if it has ended since.
+   */
   async #resume(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     if (shown?.isComplete === true) return this.#send(url, init);
@@ -171,14 +179,18 @@ class Viewer {
       if (response !== null && isFinal(response.status))
         throw await errorOf("The rest of the answer is not available", response);
       if (shown.position !== position) attempt = 0;
-      // The AI SDK looks for a `TypeError` with the word "network", and then resumes by itself when the page becomes visible again.
+      // The AI SDK looks for a `TypeError` with the word "network", and then resumes by itself when the page
+      // becomes visible again.
       if (attempt === ATTEMPTS_MAX)
-        throw new TypeError("The network has lost the answer.", { cause: failure });
+        throw new TypeError("A network error interrupted the answer.", { cause: failure });
       await pause(backoffMs(attempt), signal);
     }
   }
 
-  /** Sends a follow-up request with the headers and credentials of the request that found the answer. A `headers` function is called again, because its token may have expired. */
+  /**
+   * Sends a follow-up request with the headers and credentials of the request that found the answer. A
+   * `headers` function is called again, because its token may have expired.
+   */
   async #sendAgain(shown: Shown | null, init: RequestInit, query = positionQuery(shown)): Promise<Response> {
     const { headers: given, credentials: mode } = this.#options;
     const credentials = await (typeof mode === "function" ? mode() : mode);
@@ -189,11 +201,14 @@ class Viewer {
     return this.#send(url, { ...(credentials && { credentials }), ...shown?.request, headers, ...init });
   }
 
-  /** Sends a request that the caller's signal can abort only after the headers have arrived. If the user stops right after submitting, we still need the answer's id from those headers to stop it. */
+  /**
+   * Sends a request that the caller's signal can abort only after the headers have arrived. If the user stops
+   * right after submitting, we still need the answer's id from those headers to stop it.
+   */
   async #send(url: string, init: RequestInit): Promise<Response> {
     const { fetch: send = fetch } = this.#options;
     const ended = new AbortController();
-    const timer = setTimeout(() => ended.abort(new TypeError("The network does not answer.")), STALL_MS);
+    const timer = setTimeout(() => ended.abort(new TypeError("The network request timed out.")), STALL_MS);
     try {
       const response = await send(url, { ...init, signal: ended.signal });
       if (init.signal) whenAborted(init.signal, () => ended.abort());

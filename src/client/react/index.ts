@@ -23,7 +23,8 @@ export interface LiveState<State> extends LiveStatus {
 }
 
 /**
- * Reduces all records of a log to a state, and keeps it up to date. If records that the state needs have been trimmed, `status` becomes `failed`, and `error` is the problem `trimmed`.
+ * Reduces all records of a log to a state, and keeps it up to date. If records that the state needs have been
+ * trimmed, `status` becomes `failed`, and `error` is the problem `trimmed`.
  * @example
  * const { state: count } = useLog(client, "orders", { initial: 0, reduce: (count) => count + 1 });
  */
@@ -33,7 +34,8 @@ export function useLog<Json, State>(
   options: FoldOptions<Json, State>,
 ): LiveState<State>;
 /**
- * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not exist yet, and reconnects automatically. Throws a `TypeError` unless `limit` is a positive integer.
+ * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not
+ * exist yet, and reconnects automatically. Throws a `TypeError` unless `limit` is a positive integer.
  * @param client create it once, outside the component, because a new client restarts the read
  * @param log a definition or a name. With `null`, nothing is read and the status stays `connecting`.
  * @example const { records, status } = useLog(client, "orders", { limit: 20 });
@@ -50,7 +52,8 @@ export function useLog(
 ): LiveStatus {
   const definition = log === null ? null : definitionOf(log);
   const mode = "reduce" in options ? "fold" : options.limit;
-  // A component creates a new definition and new options on every render. Depending on their identity would reconnect each time.
+  // A component creates a new definition and new options on every render. Depending on their identity would
+  // reconnect each time.
   const { view, store } = useMemo(() => {
     const view = "reduce" in options ? new Fold(options) : new List(options);
     return { view, store: new LogStore<object>(definition && client.log(definition), view) };

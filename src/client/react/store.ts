@@ -1,4 +1,5 @@
-// Connects a live reader to React. It batches changes into about one render per frame, and holds them back while the reader is catching up.
+// Connects a live reader to React. It batches changes into about one render per frame, and holds them back
+// while the reader is catching up.
 
 import { TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
@@ -7,7 +8,10 @@ import type { View } from "./views.ts";
 
 /** Whether what a component shows is up to date. */
 export interface LiveStatus {
-  /** The status is `connecting` at first and during an outage. It is `live` when the data is up to date, even if the log is empty, closed or not created yet. It is `failed` once reading has stopped with `error`. */
+  /**
+   * The status is `connecting` at first and during an outage. It is `live` when the data is up to date, even
+   * if the log is empty, closed or not created yet. It is `failed` once reading has stopped with `error`.
+   */
   readonly status: "connecting" | "live" | "failed";
   /** If the status is `failed`, a `TimberlineError` or whatever your own function threw. */
   readonly error: Error | undefined;
@@ -69,7 +73,8 @@ export class LogStore<Value extends object> {
     onStatus("connecting");
     try {
       const options = { signal, onStatus, allowMissing: true };
-      // A `TypeError` before the first record can't be a bug in `reduce`. It is what a token function throws when its `fetch` fails, so it is worth a retry.
+      // A `TypeError` before the first record can't be a bug in `reduce`. It is what a token function throws
+      // when its `fetch` fails, so it is worth a retry.
       const isTemporary = (thrown: unknown) => isOutage(thrown) || (!hasRead && thrown instanceof TypeError);
       await throughOutages(() => this.#view.follow(log, options, onChange), isTemporary, signal);
     } catch (thrown) {
@@ -79,7 +84,10 @@ export class LogStore<Value extends object> {
   }
 }
 
-/** Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a page that is opened during an outage must recover. */
+/**
+ * Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a page that
+ * is opened during an outage must recover.
+ */
 async function throughOutages(
   follow: () => Promise<void>,
   isTemporary: (error: unknown) => boolean,

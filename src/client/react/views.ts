@@ -15,7 +15,10 @@ export interface ListOptions {
 export interface FoldOptions<Json, State> {
   /** The state of an empty log. It is read again only when the log or the client changes. */
   readonly initial: State;
-  /** Returns the next state without mutating the old one. If you pass a different function later, it only applies to new records. */
+  /**
+   * Returns the next state without mutating the old one. If you pass a different function later, it only
+   * applies to new records.
+   */
   readonly reduce: (state: State, record: LogRecord<Json>) => State;
   /**
    * Converts the log's snapshot to a state, so that the records before it are not needed.
@@ -89,7 +92,8 @@ export class Fold<State> implements View<{ readonly state: State }> {
       next = record.seq + 1;
     };
     let needsRecords = false;
-    // Starting at "earliest" would silently skip trimmed records and give a wrong state. Starting at "snapshot" throws `trimmed` instead, even if the log has no snapshot.
+    // Starting at "earliest" would silently skip trimmed records and give a wrong state. Starting at
+    // "snapshot" throws `trimmed` instead, even if the log has no snapshot.
     for await (const item of log.tail({ ...options, from: "snapshot" })) {
       if (!item.isSnapshot) add(item);
       else if (this.options.fromSnapshot !== undefined) {

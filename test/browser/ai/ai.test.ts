@@ -155,7 +155,7 @@ test("when the writer dies, the viewers keep the text and get an error, and the 
   // This page has the transport of the AI SDK, which does not reconnect.
   await pages.get("resumable-stream")?.reload();
   for (const page of pages.values()) {
-    await page.getByRole("alert").getByText("The answer broke off.").waitFor({ timeout: 60_000 });
+    await page.getByRole("alert").getByText("The answer was interrupted.").waitFor({ timeout: 60_000 });
     await shows([page], "Half ");
   }
   const [page] = pages.values();

@@ -21,7 +21,7 @@ beforeAll(() => {
 });
 
 const stopped = { type: "abort" };
-const broken = { type: "error", errorText: "The answer broke off." };
+const broken = { type: "error", errorText: "The answer was interrupted." };
 /** A writer with this option writes no keep-alive during a test. To a reader with `hasty` it is dead. */
 const mute = { silence: "1h" } as const;
 const hasty = { silence: 200 };

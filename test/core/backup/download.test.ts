@@ -185,5 +185,5 @@ test("a backup that is abandoned says why it does not go on", async () => {
 test("a page of another site is not called a damaged backup", async () => {
   const page = new Response("<h1>Sign in</h1>", { headers: { "Content-Type": "text/html" } });
   const file = await open();
-  await expect(download(clusterOf([page], []), file)).rejects.toThrow("not of Timberline");
+  await expect(download(clusterOf([page], []), file)).rejects.toThrow("did not come from Timberline");
 });

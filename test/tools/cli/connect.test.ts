@@ -72,7 +72,7 @@ test("an answer of another program is shown while the command tries again", asyn
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
   await connect({}).timberline.logs().next();
   expect(said.mock.calls).toEqual([
-    ['The answer 500 is not of Timberline: "Internal Server Error". Trying again.\n'],
+    ['The answer 500 did not come from Timberline: "Internal Server Error". Trying again.\n'],
   ]);
   said.mockRestore();
 });

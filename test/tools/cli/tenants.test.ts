@@ -48,7 +48,7 @@ test("the limits in a token hold over HTTP, in Durable Streams and in a session"
   await clientOf(token).log("t/1").create();
   await expect(clientOf(token).log("t/1").append({ data })).rejects.toMatchObject(problem("quota-exceeded"));
   const stream = await fetch(`${cluster.url}/v1/stream/t/2`, { method: "PUT", headers });
-  expect([stream.status, await stream.text()]).toEqual([403, expect.stringContaining("limit of bytes")]);
+  expect([stream.status, await stream.text()]).toEqual([403, expect.stringContaining("storage limit")]);
   const socket = await sessionOf(token);
   socket.send(JSON.stringify({ kind: "append", id: 1, log: "t/1", records: [{ data }] }));
   expect((await once(socket, "message"))[0].data).toContain("quota-exceeded");
