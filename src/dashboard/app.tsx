@@ -1,3 +1,4 @@
+/** The dashboard's shell: navigation, routing by URL fragment, and sign-in. */
 import type { ComponentType } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
@@ -16,9 +17,9 @@ import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 interface View {
   readonly name: string;
   readonly title: string;
-  /** A token with a prefix may not see it. */
+  /** Hides the view from tokens that are restricted to a prefix. */
   readonly needsAllLogs?: true;
-  /** `rest` is what follows the view's name in the address: `orders` in `#/logs/orders`; `""`: nothing. */
+  /** `rest` is the path after the view's name, such as `orders` in `#/logs/orders`. It may be empty. */
   readonly Content: ComponentType<{ readonly rest: string }>;
 }
 
@@ -35,8 +36,8 @@ const nodes: View = { name: "cluster", title: "Nodes", Content: ClusterView, nee
 const clusterViews: readonly View[] = [nodes, { name: "rates", title: "Rates", Content: Rates }];
 
 /**
- * The guide is not in the navigation: other views link to it. It asks the cluster for nothing, so it needs no
- * token.
+ * The incident guide is linked from other views instead of the navigation. It sends no requests, so it works
+ * without a token.
  */
 const guide: View = { name: "incidents", title: "Incidents", Content: Incidents };
 
@@ -95,7 +96,7 @@ export function App() {
         {refusal === null && <HealthBanner />}
         <main>
           {refusal === null || view === guide ? (
-            // Each address begins anew, and without the dialog of the previous address.
+            // The key resets the view on navigation, which also closes any open dialog.
             <DialogHost key={[view.name, ...rest].join("/")}>
               {!isUserActive && (
                 <p class="notice">
@@ -142,7 +143,7 @@ function TokenForm({ reason, hadToken, onEnter }: TokenFormProps) {
   const submit = submitTo(({ token = "", keep }) => onEnter(token.trim(), keep !== undefined));
   return (
     <form class="card stack token" onSubmit={submit}>
-      <h1>{hadToken ? "This token does not work" : "This cluster asks for a token"}</h1>
+      <h1>{hadToken ? "This token does not work" : "This cluster requires a token"}</h1>
       <p>{reason}</p>
       <Field label="Token" name="token" type="password" required spellcheck={false} autofocus />
       <Check label="Keep it until this tab is closed" type="checkbox" name="keep" />

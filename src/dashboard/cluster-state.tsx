@@ -1,8 +1,12 @@
+/**
+ * Polls the cluster's status once for all views, and shows its health. A stale status is never presented as
+ * current: when polls fail or stall, the badge stops saying "Healthy".
+ */
 import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { isProblem } from "../client/errors.ts";
-import { handlerTroubles } from "../client/wording/handlers.ts";
+import { handlerIssues } from "../client/wording/handlers.ts";
 import {
   down,
   type Health,
@@ -19,9 +23,9 @@ import { historyHook, type QueryState, useInterval, useQuery } from "./hooks.ts"
 import { handlerHref, messageOf, url, useSession } from "./session.ts";
 import { clockOf } from "./widgets.tsx";
 
-/** How long a node may take to say how it is, ms. A slower node counts as silent. */
+/** How long a node has to report its status before it counts as unreachable. */
 export const NODE_TIMEOUT_MS = 3_000;
-/** A status counts as old if the next status is overdue by this time, ms. */
+/** A status becomes stale once the next one is overdue by this long. */
 const LATE_MS = 5_000;
 
 /**
@@ -29,18 +33,15 @@ const LATE_MS = 5_000;
  * to show the cluster's health, or that something is live.
  */
 interface ClusterState extends QueryState<ClusterStatus> {
-  /** `value` is what the nodes say now. False: it is old, or there is none. */
+  /** Whether `value` is up to date. False if it is stale or missing. */
   readonly isCurrent: boolean;
-  /**
-   * No leader confirms what a node has, in at least one shard, so there may be newer records. False if that
-   * is not known.
-   */
+  /** Whether some shard is known to have no leader, in which case the records shown may not be the newest. */
   readonly isLeaderless: boolean;
-  /** The one verdict; null: it is not known now. */
+  /** The overall health, or null while it is unknown. */
   readonly health: Health | null;
-  /** The same verdict, if there were no handlers. */
+  /** The health of the nodes alone, ignoring handlers. */
   readonly nodeHealth: Health | null;
-  /** The lag of the handlers in the last minutes. It is collected in each view. */
+  /** The recent lag of the handlers, which is collected whichever view is open. */
   readonly lags: readonly LagSample[];
   /** The token is only for some logs, so it may not read the status. */
   readonly isForbidden: boolean;
@@ -60,7 +61,7 @@ export function useClusterState(): ClusterState {
 const useElections = historyHook(withElections);
 
 interface PollerProps {
-  /** How often the nodes are asked, ms. Asking wakes no node. Undefined: only once. */
+  /** The polling interval, or undefined to fetch only once. Polling does not wake a sleeping cluster. */
   readonly everyMs: number | undefined;
   readonly children: ComponentChildren;
 }
@@ -94,7 +95,7 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   const lags = useLagHistory(status, "");
   const verdict = (handlers: ClusterStatus["handlers"] = []): Health | null => {
     if (offlineSince !== null)
-      return down(`The API has not answered since ${clockOf(offlineSince)}. What you see is older.`);
+      return down(`The API has not answered since ${clockOf(offlineSince)}. This page may be out of date.`);
     if (isForbidden) return isOld ? null : (readiness.value ?? null);
     if (error !== undefined) return warning(`The status is not known. ${messageOf(error)}`);
     if (!isCurrent) return null;
@@ -119,12 +120,12 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   );
 }
 
-/** What everybody may know of the cluster's health. Asking wakes no node. */
+/** Health according to `/readyz`, for tokens that may not read the status. It does not wake the cluster. */
 async function readinessOf(signal: AbortSignal): Promise<Health> {
   const response = await fetch(new URL("readyz", url), { signal }).catch(() => null);
   return response?.ok
-    ? well("The cluster has a leader. This token may not see more of its health.")
-    : down("The cluster is not ready for appends. What you see here may not be the newest.");
+    ? well("The cluster has a leader. This token doesn't allow a detailed health check.")
+    : down("The cluster is not ready for appends. What you see here may be out of date.");
 }
 
 /** Chooses the shard whose nodes the views show, if the cluster has several. */
@@ -149,7 +150,7 @@ export function ShardChoice() {
 /** The class that gives each level of health its colour. */
 export const tones = { well: "well", warning: "warning", down: "bad" } as const;
 
-/** The verdict in a word or two. It is always in sight. */
+/** The health in a word or two, shown in the header of every view. */
 export function HealthBadge() {
   const { health, nodeHealth, isForbidden } = useClusterState();
   const view = health?.level === nodeHealth?.level ? "#/cluster" : "#/handlers";
@@ -165,11 +166,11 @@ export function HealthBadge() {
   );
 }
 
-/** Shows the commands in a text, which stand between backticks, as code. */
+/** Renders the parts of a text that are in backticks as code. */
 export const withCode = (text: string) =>
   text.split("`").map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 
-/** What is wrong, and what to do; nothing if all is well. */
+/** Explains what is wrong and what to do. Hidden while the cluster is healthy. */
 export function HealthBanner() {
   const { health, nodeHealth, isLeaderless } = useClusterState();
   if (health === null || health.level === "well") return null;
@@ -177,15 +178,15 @@ export function HealthBanner() {
     <p role={health.level === "down" ? "alert" : "status"} class={`banner ${tones[health.level]}`}>
       {nodeHealth?.level === health.level && withCode(nodeHealth.text)}
       {health.level === "warning" && <HandlerWarning />}
-      {isLeaderless && " What you see here may not be the newest."} <a href="#/incidents">What to do</a>
+      {isLeaderless && " What you see here may be out of date."} <a href="#/incidents">What to do</a>
     </p>
   );
 }
 
-/** The worst trouble of any handler, with a link to that handler. */
+/** The most severe handler warning, with a link to that handler. */
 function HandlerWarning() {
   const { value: status, isCurrent } = useClusterState();
-  const [worst, ...others] = handlerTroubles(status?.handlers ?? []);
+  const [worst, ...others] = handlerIssues(status?.handlers ?? []);
   if (worst === undefined || !isCurrent) return null;
   return (
     <>

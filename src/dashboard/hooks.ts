@@ -1,3 +1,7 @@
+/**
+ * Hooks for polling, history and routing. Every request is billed, so polling stops in a hidden tab and slows
+ * down while the user is idle.
+ */
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../client/errors.ts";
 import type { Timberline } from "../client/timberline.ts";
@@ -6,26 +10,24 @@ import { useSession } from "./session.ts";
 
 /** The result of `useQuery` so far. */
 export interface QueryState<T> {
-  /** The last answer; undefined: there is none yet. */
+  /** The latest result, or undefined until the first one arrives. */
   readonly value?: T;
-  /** When it came, ms since the epoch. */
+  /** When that result arrived, in milliseconds since the epoch. */
   readonly at?: number;
   /**
-   * Why the last attempt was refused or failed; undefined: no failure. `HealthBanner` reports an API that
-   * does not answer.
+   * The error of the last attempt, if it failed. An unreachable API is reported by `HealthBanner` instead.
    */
   readonly error?: unknown;
-  /** Asks again at once. */
+  /** Runs the query again immediately. */
   readonly refetch: () => void;
 }
 
-/** The pause after an attempt that did not reach the API, ms. */
+/** The pause after an attempt that did not reach the API. */
 const RETRY_MS = 1_000;
 
 /**
- * Asks when the component appears and when `subject` changes, until there is an answer. With `everyMs` it
- * asks again that long after each answer, while the dashboard is visible. A dashboard that nobody uses asks
- * less often. `isCostly` ends the polling after an answer that took too much work.
+ * Runs `ask` on mount and whenever `subject` changes, retrying while the API is unreachable. With `everyMs`,
+ * it polls again that long after each result. Polling stops if `isCostly` returns true for a result.
  */
 export function useQuery<T>(
   ask: (signal: AbortSignal) => Promise<T>,
@@ -65,9 +67,7 @@ export function useQuery<T>(
   return { ...answer, refetch: () => setRound((before) => before + 1) };
 }
 
-/**
- * Whether somebody has used the dashboard lately. `App` calls it once, and the session tells all other parts.
- */
+/** Whether the user has been active recently. `App` calls this once and shares it through the session. */
 export function useUserActivity(): boolean {
   const [isUserActive, setUserActive] = useState(true);
   useEffect(() => {
@@ -84,21 +84,21 @@ export function useUserActivity(): boolean {
   return isUserActive;
 }
 
-/** The pause between two requests: `everyMs`, or longer on a dashboard that nobody uses. */
+/** The effective polling interval: `everyMs`, or a longer one while the user is idle. */
 export function useInterval<T extends number | undefined>(everyMs: T): T | number {
   return useSession().isUserActive || everyMs === undefined ? everyMs : IDLE_POLL_MS;
 }
 
-/** An answer, and when it came: ms since the epoch. */
+/** A polled value and its arrival time, in milliseconds since the epoch. */
 export interface Polled<T> {
   readonly value: T;
   readonly at: number;
 }
 
 /**
- * Makes a hook for a history that `add` builds from each pair of successive answers. Each client has one such
- * history, so a view that is opened again continues it. A history is about one shard, and begins again for
- * another. `at` is when the answer came, which may be before its view was opened.
+ * Creates a hook that builds a history by calling `add` with each pair of successive results. The history is
+ * stored per client, so it survives leaving and reopening a view. It resets when the shard changes. `at` is
+ * when the result arrived, which may be before the view was opened.
  */
 export function historyHook<T, H>(
   add: (history: readonly H[], before: Polled<T>, now: Polled<T>) => readonly H[],

@@ -3,10 +3,10 @@
  * daily requests in nine hours.
  */
 
-/** How often the nodes are asked how they are, ms: in the view that shows them, and in the other views. */
+/** The polling interval for the status, in the Nodes view and in all other views. */
 export const statusPollMs = { nodes: 1_000, others: 5_000 };
 
-/** The dashboard counts as used for this long after the last key or move of the pointer. */
+/** The user counts as idle after this long without keyboard or pointer input. */
 export const IDLE_AFTER_MS = 600_000;
 
 /** How often an idle dashboard repeats its requests. */

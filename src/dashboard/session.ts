@@ -1,3 +1,7 @@
+/**
+ * The dashboard's client, and what it knows about its token and its connection. Permissions are only used to
+ * hide buttons: the server enforces them.
+ */
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { isProblem, TimberlineError } from "../client/errors.ts";
@@ -10,19 +14,19 @@ export const url = new URL("..", import.meta.url);
 /** The client of the dashboard, and what its token allows. */
 export interface Access {
   readonly client: Timberline;
-  /** The prefix of the token. Empty if it is for all logs, or if only the server knows. */
+  /** The token's prefix. Empty if the token covers all logs, or can't be decoded. */
   readonly prefix: string;
   /**
-   * Whether the token allows an action on a log, or on the cluster if no log is given. True if only the
-   * server knows.
+   * Whether the token allows an action on a log, or on the cluster if `log` is omitted. A token that can't be
+   * decoded is assumed to allow everything.
    */
   readonly allows: (action: "append" | "admin", log?: string) => boolean;
 }
 
 interface DashboardSession extends Access {
-  /** Somebody has used the dashboard lately. */
+  /** Whether the user has been active recently. */
   readonly isUserActive: boolean;
-  /** Since when the API has not answered, ms since the epoch; null: it answers. */
+  /** When the API became unreachable, in milliseconds since the epoch. Null while it is reachable. */
   readonly offlineSince: number | null;
 }
 
@@ -34,7 +38,7 @@ export function useSession(): DashboardSession {
   return session;
 }
 
-/** What a session hears about its own requests. */
+/** Callbacks for the outcome of each request. */
 interface Listener {
   /** Why the token, or its absence, was refused. */
   readonly onRefused: (reason: string) => void;
@@ -53,7 +57,8 @@ export function signIn(token: string | null, { onRefused, onContact }: Listener)
       // A proxy may answer in place of the API.
       const isAnswered = status !== null && !isProblem(error, "unexpected-answer");
       if (isAnswered) answeredAt = now;
-      // A failure counts only if no answer has come since its request began.
+      // A slow request may fail after newer ones have succeeded, and that must not mark the API as offline.
+      // So a failure only counts if nothing has been answered since its request began.
       if (isAnswered || (!wasAborted(error) && answeredAt < now - durationMs)) onContact(isAnswered);
       if (status === 401) onRefused(messageOf(error));
     },
@@ -75,7 +80,7 @@ export function messageOf(error: unknown): string {
 /** The address of a log, or of a folder if the name ends with a slash. */
 export const logHref = (name: string): string => `#/logs/${encodeURI(name)}`;
 
-/** The address of a record. The name of a log has no question mark. */
+/** The URL of a record. Log names can't contain a question mark, so it is safe as a separator. */
 export const recordHref = (log: string, seq: number): string => `${logHref(log)}?record=${seq}`;
 
 export const handlerHref = (name: string): string => `#/handlers/${name}`;

@@ -16,13 +16,10 @@ import {
   Table,
 } from "./widgets.tsx";
 
-/** The most rows of the table. Any other tenant can be looked up. */
+/** The maximum number of rows. Other tenants can be looked up by prefix. */
 const SHOWN_MAX = 100;
 
-/**
- * The view of what each tenant uses. It asks only on demand, because the nodes count all logs for each
- * answer.
- */
+/** Shows each tenant's usage. It doesn't poll, because every request makes the nodes count all logs. */
 export function Tenants() {
   const { client, prefix: own, allows } = useSession();
   const cluster = client.cluster();
@@ -39,8 +36,8 @@ export function Tenants() {
     <>
       <h1>Tenants</h1>
       <p class="soft">
-        A tenant is all tokens with the same prefix. The list has the tenants with limits, and the busiest
-        ones. Look up any other by its prefix.
+        Tokens with the same prefix belong to one tenant. This list shows the tenants with limits, and the
+        busiest ones. Look up any other by its prefix.
       </p>
       <form class="row" onSubmit={lookUp}>
         <input name="prefix" aria-label="Prefix" placeholder="Prefix" defaultValue={own} />
@@ -74,13 +71,15 @@ const columns: readonly Column<Tenant>[] = [
 
 const fields: readonly (readonly [name: keyof Limits, label: string, unit: number])[] = [
   ["logs", "Logs", 1],
-  ["bytes", "Stored, MiB", 2 ** 20],
-  ["appendsPerSecond", "Appends a second", 1],
+  ["bytes", "Stored (MiB)", 2 ** 20],
+  ["appendsPerSecond", "Appends per second", 1],
 ];
 
 const limit = (cluster: Cluster, { prefix, limits }: Tenant): ConfirmedAction => ({
   name: "Set limits",
-  says: `The limits apply at once to all tokens whose prefixes begin with ${prefix}. An empty field sets no limit. Nothing is deleted.`,
+  says:
+    `The limits apply immediately to all tokens whose prefixes begin with ${prefix}. ` +
+    "Leave a field empty for no limit. Nothing is deleted.",
   fields: fields.map(([name, label, unit]) => (
     <Field key={name} label={label} name={name} {...limitField(limits[name], unit)} />
   )),

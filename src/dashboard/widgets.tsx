@@ -1,3 +1,4 @@
+/** The forms, dialogs, menus and tables that the dashboard's views share. */
 import { type ComponentChildren, type ComponentProps, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
 import { relativeTime } from "../client/wording/text.ts";
@@ -9,7 +10,7 @@ export type FormValues = Readonly<Record<string, string>>;
 
 type Submit = (fields: FormValues, form: HTMLFormElement) => unknown;
 
-/** The `onSubmit` of a form that `submit` handles within the dashboard. */
+/** Creates an `onSubmit` handler that passes the form's values to `submit` instead of navigating. */
 export const submitTo = (submit: Submit) => (event: TargetedSubmitEvent<HTMLFormElement>) => {
   event.preventDefault();
   submit(Object.fromEntries(new FormData(event.currentTarget)) as FormValues, event.currentTarget);
@@ -51,10 +52,7 @@ export function Check({ label, ...input }: FieldProps) {
   );
 }
 
-/**
- * The attributes of a field for a limit, which the person gives in multiples of `unit`. An empty field means
- * no limit.
- */
+/** The attributes of an input for a limit, entered in multiples of `unit`. Empty means no limit. */
 export function limitField(limit: number | null | undefined, unit = 1) {
   const defaultValue = typeof limit === "number" ? String(limit / unit) : "";
   return { type: "number", min: 0, step: unit === 1 ? 1 : "any", defaultValue } as const;
@@ -64,7 +62,7 @@ export function limitField(limit: number | null | undefined, unit = 1) {
 export const limitIn = (text = "", unit = 1): number | null =>
   text === "" ? null : Math.round(Number(text) * unit);
 
-/** A change that a person confirms in a dialog. */
+/** A change that the user confirms in a dialog. */
 export interface ConfirmedAction {
   /** The text of the button that opens the dialog, and of the button that confirms. */
   readonly name: string;
@@ -144,7 +142,7 @@ function Dialog({
             Cancel
           </button>
           <button type="submit" disabled={isRunning} class={isFinal ? "danger" : "primary"}>
-            {isRunning ? "Wait …" : name}
+            {isRunning ? "Working …" : name}
           </button>
         </div>
       </form>
@@ -159,10 +157,7 @@ interface MenuProps {
   readonly onDone: () => void;
 }
 
-/**
- * A button with a list of changes. Changes that can't be undone stand apart, at its end. A dialog closes the
- * list.
- */
+/** A drop-down menu of actions, with the irreversible ones in a separate group at the end. */
 export function Menu({ of, changes, onDone }: MenuProps) {
   const id = useId();
   if (changes.length === 0) return null;
@@ -192,7 +187,7 @@ export interface Column<Row> {
   readonly title?: string;
   /** The classes of its cells. The style sheet explains them. */
   readonly class?: string;
-  /** Its cells name their rows, for screen readers. */
+  /** Marks the cells as row headers for screen readers. */
   readonly isHeader?: true;
   readonly cell: (row: Row) => ComponentChildren;
 }
@@ -200,7 +195,7 @@ export interface Column<Row> {
 interface TableProps<Row> {
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
-  /** The property that tells the rows apart. */
+  /** The property that uniquely identifies a row. */
   readonly by: keyof Row;
 }
 
@@ -247,7 +242,7 @@ interface ReaderCardProps {
   readonly kind: "Handler" | "Consumer";
   readonly name: string;
   readonly state: string;
-  /** Where its name leads. */
+  /** The link on the name. */
   readonly href?: string;
   readonly children: ComponentChildren;
 }
@@ -259,7 +254,7 @@ const stateTones: Readonly<Record<string, string>> = {
   paused: "warning",
 };
 
-/** Something that works through the records of logs, and how it is. */
+/** The card of a handler or a consumer, with a badge for its state. */
 export function ReaderCard({ kind, name, state, href, children }: ReaderCardProps) {
   return (
     <article class="card stack reader" aria-label={`${kind} ${name}`}>
@@ -274,7 +269,7 @@ export function ReaderCard({ kind, name, state, href, children }: ReaderCardProp
   );
 }
 
-/** Says how old an answer is that is not polled, and asks again. */
+/** Shows when a result was fetched, with a button to reload it. Used for queries that don't poll. */
 export function Refresh({ of: { at, refetch } }: { readonly of: QueryState<unknown> }) {
   return (
     <div class="row end">
@@ -286,7 +281,7 @@ export function Refresh({ of: { at, refetch } }: { readonly of: QueryState<unkno
   );
 }
 
-/** Says what went wrong; nothing if nothing did. */
+/** Shows an error, if there is one. */
 export function ErrorNotice({ of: error }: { readonly of: unknown }) {
   if (error === undefined) return null;
   return (
@@ -297,7 +292,7 @@ export function ErrorNotice({ of: error }: { readonly of: unknown }) {
 }
 
 /**
- * A time, ms since the epoch. Without children it shows its distance from now. The tooltip has the exact
+ * Shows a timestamp in milliseconds, relative to now unless children are given. The tooltip has the exact
  * time.
  */
 export function Time({ at, children }: { readonly at: number; readonly children?: ComponentChildren }) {
@@ -309,7 +304,7 @@ export function Time({ at, children }: { readonly at: number; readonly children?
   );
 }
 
-/** Keeps counting by itself, because the view around it may not be drawn again for minutes. */
+/** A relative time with its own timer, because the view around it may not re-render for minutes. */
 function Distance({ to: at }: { readonly to: number }) {
   const [, setNow] = useState(0);
   useEffect(() => {
@@ -319,5 +314,5 @@ function Distance({ to: at }: { readonly to: number }) {
   return Math.abs(at - Date.now()) < 1_000 ? "now" : relativeTime(at);
 }
 
-/** The time of day of a time, ms since the epoch: `08:00:00`. */
+/** Formats a timestamp in milliseconds as a time of day: `08:00:00`. */
 export const clockOf = (at: number): string => new Date(at).toLocaleTimeString("en-GB");

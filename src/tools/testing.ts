@@ -16,7 +16,8 @@ import { isLocalVariable, variableNames } from "./local/variables.ts";
 export interface StartOptions {
   /**
    * Your Wrangler configuration, such as `wrangler.jsonc`. Its Worker runs with all its bindings and with
-   * empty storage, to which your D1 migrations are applied. Not with `worker`, `nodes`, `port` or `data`.
+   * empty storage, to which your D1 migrations are applied. It can't be combined with `worker`, `nodes`,
+   * `port` or `data`.
    * @default only Timberline's bindings
    */
   readonly config?: string;
@@ -46,7 +47,7 @@ export interface StartOptions {
 export interface LocalTimberline extends AsyncDisposable {
   /** The address of the API, such as `http://127.0.0.1:41234`. */
   readonly url: string;
-  /** A client that may do everything. */
+  /** A client with full access. */
   readonly client: Timberline;
   /**
    * The Worker's bindings, to prepare or check its data.
@@ -54,13 +55,13 @@ export interface LocalTimberline extends AsyncDisposable {
    */
   env<Bindings = Record<string, unknown>>(): Promise<Bindings>;
   /**
-   * Crashes a node, or the leader: it loses its memory, and its requests are cut off. It starts again by
-   * itself. Resolves with the node's number.
+   * Crashes a node, by default the leader. It loses its memory and its open requests, and then restarts
+   * automatically. Resolves with the node's ID.
    */
   crash(node?: number): Promise<number>;
   /** Makes a node the leader; by default any other than the current leader. Resolves with the new leader. */
   moveLeader(node?: number): Promise<number>;
-  /** Ends the cluster; more calls change nothing. */
+  /** Stops the cluster. It is safe to call this more than once. */
   stop(): Promise<void>;
 }
 
@@ -68,7 +69,7 @@ export interface LocalTimberline extends AsyncDisposable {
 const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: "50" };
 
 /**
- * Starts a cluster for tests, and resolves once it serves. It needs `wrangler` (or `miniflare`) in the
+ * Starts a cluster for tests, and resolves once it is ready. It needs `wrangler` (or `miniflare`) in the
  * project, and Node 22.13 or newer. Throws if it can't start.
  *
  * @example
@@ -79,7 +80,7 @@ const quick = { TIMBERLINE_ELECTION_TIMEOUT_MS: "500", TIMBERLINE_HEARTBEAT_MS: 
  * ```
  */
 export async function startTimberline(options: StartOptions = {}): Promise<LocalTimberline> {
-  // A project has secrets or a login of its own, so its tests always need a token.
+  // A project may have its own secrets or login, so with `config` there is always a token.
   const { config, token = config === undefined ? undefined : crypto.randomUUID() } = options;
   const vars = {
     ...quick,

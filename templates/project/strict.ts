@@ -4,10 +4,10 @@ import { strictCache, strictObject, strictWorker } from "timberline/strict";
 import * as worker from "./worker.ts";
 
 export * from "./worker.ts";
-// A Worker need not export the cache.
+// Exporting the cache from worker.ts is optional.
 export const TimberlineCache = strictCache(Cache);
 export const TimberlineNode = strictObject(worker.TimberlineNode);
 export const TimberlineRunner = strictObject(worker.TimberlineRunner);
 
-/** Keep the plan the same as `TIMBERLINE_PLAN` in wrangler.toml. Each start begins a new day of the free plan. */
+/** Keep the plan in sync with `TIMBERLINE_PLAN` in wrangler.toml. Restarting resets the daily limits. */
 export default strictWorker(worker.default, { plan: "free" });

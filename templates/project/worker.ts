@@ -1,14 +1,14 @@
 import { Hono } from "hono";
 import { scheduled, timberline } from "timberline";
 
-// The cache and the Durable Objects that wrangler.toml names.
+// The cache and the Durable Objects that wrangler.toml refers to.
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "timberline";
 
 const app = new Hono();
 // Put your routes and handlers here: README.md has an example.
 
-// The HTTP API and the dashboard take all remaining paths.
+// The HTTP API and the dashboard handle all remaining paths.
 app.route("/", timberline());
 
-// With a cron trigger and a bucket, `scheduled` makes backups.
+// `scheduled` runs backups once you add a cron trigger and a bucket.
 export default { fetch: app.fetch, scheduled };

@@ -143,14 +143,14 @@ describe("npm start", () => {
     writeFileSync(join(directory, "project", "package.json"), "{}");
     const other = await holdUsualPort();
     const server = run(join(directory, "project"), "dev");
-    const port = await untilSaid(server, /^Port 8787 is in use; taking (\d+)$/m);
+    const port = await untilSaid(server, /^Port 8787 is in use; using (\d+)$/m);
     expect(await untilSaid(server, /^Ready at (\S+),/m)).toBe(`http://127.0.0.1:${port}`);
     expect((await run(below, "logs", "create", "here").ended).stdout).toMatch(/^Created/);
     expect((await fetch(`http://127.0.0.1:${port}/v1/logs/here`)).status).toBe(200);
     await terminate(server);
     other.close();
     // Another cluster may have the usual port.
-    expect((await run(below, "logs", "ls").ended).stderr).toMatch(/^The cluster in .* does not run\./);
+    expect((await run(below, "logs", "ls").ended).stderr).toMatch(/^The cluster in .* is not running\./);
   });
 
   test("refuses a file as its data directory, and one that lies below a file", async () => {
@@ -209,7 +209,7 @@ describe("npm start", () => {
     env.TIMBERLINE_ADMIN_TOKEN = "t";
     const { stderr } = await failure("--data", entry);
     delete env.TIMBERLINE_ADMIN_TOKEN;
-    expect(stderr).toMatch(/^TIMBERLINE_ADMIN_TOKEN of the environment is not used\. Add --auth/);
+    expect(stderr).toMatch(/^Ignoring TIMBERLINE_ADMIN_TOKEN from the environment\. Add --auth/);
   });
 
   test("--var TIMBERLINE_TRACE=on prints what happens in consensus", async () => {

@@ -36,7 +36,7 @@ test("a rate is how fast a counter grows, and nothing for a member that did not 
 test("a counter that begins anew has grown by what it shows", () => {
   const before = member(1, { up: 1, peer_calls_total: 90 });
   const now = member(1, { up: 1, peer_calls_total: 8 });
-  expect(shown("Calls", before, now)).toEqual({ "node 1": 4 });
+  expect(shown("Peer calls", before, now)).toEqual({ "node 1": 4 });
 });
 
 test("refusals and failures are taken together, whatever their reasons", () => {
@@ -52,7 +52,7 @@ test.each([
   ["some beyond the last range", appends(4, 50, 50), { p50: expect.closeTo(100), p99: 100 }],
 ])("the time until a commit is that of the new appends alone: %s", (_, counts, times) => {
   const before = member(1, { up: 1, ...appends(4, 0, 0) });
-  expect(shown("Time", before, member(1, { up: 1, ...counts }))).toEqual(times);
+  expect(shown("Commit latency", before, member(1, { up: 1, ...counts }))).toEqual(times);
 });
 
 test("a reading has only the nodes of its shard", () => {

@@ -15,7 +15,7 @@ const objects = { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "Timbe
 
 /** A text that only this part has. */
 const markers = {
-  dashboard: "This cluster asks for a token",
+  dashboard: "This cluster requires a token",
   openApi: "zodToOpenAPIRegistry",
   mcp: "io.modelcontextprotocol",
   durableStreams: "Stream-Fork-Sub-Offset",

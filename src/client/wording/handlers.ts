@@ -1,15 +1,15 @@
-/** How the command line and the dashboard speak of handlers. */
+/** Descriptions of handlers, shared by the CLI and the dashboard. */
 import type { DeadLetter, ReplayCount } from "../handler.ts";
 import type { HandlerSummary } from "../handler-state.ts";
 import { count, formatList, span, visible } from "./text.ts";
 
-/** A record that has waited longer than this gets a warning, ms. */
+/** A handler gets a warning once a record has waited this long for it. */
 const LAG_AGE_MAX_MS = 60_000;
 
 /** The first line of an error. The stack follows it. */
 export const errorSummary = (error: string): string => visible(error.split("\n", 1)[0] ?? "");
 
-/** `7`, or `7–9` for records that were gone. */
+/** The position of a dead letter: `7`, or a range such as `7–9` for records that no longer existed. */
 export const letterRange = ({ seq, count }: DeadLetter): string =>
   count === 1 ? `${seq}` : `${seq}–${seq + count - 1}`;
 
@@ -18,18 +18,18 @@ export const replaySize = ({ records, complete }: ReplayCount): string =>
   `${complete ? "" : "at least "}${count(records, "record")}`;
 
 /** What is wrong with a handler. */
-export interface HandlerTrouble {
+export interface HandlerIssue {
   readonly name: string;
-  /** What follows the name in a sentence, without the full stop. */
+  /** The rest of a sentence that starts with the handler's name, without the full stop. */
   readonly text: string;
-  /** The end of that sentence on the command line, with the command that shows more. */
+  /** What the CLI appends to that sentence: a command that shows the details. */
   readonly advice: string;
 }
 
 const see = (what: string, name: string): string => `. See ${what}: \`timberline handlers get ${name}\`.`;
 
-/** What can be wrong with a handler, the worst first. A paused handler is expected to fall behind. */
-const troubles: readonly ((handler: HandlerSummary) => HandlerTrouble | false)[] = [
+/** The checks of a handler, most severe first. Lag is ignored while a handler is paused. */
+const checks: readonly ((handler: HandlerSummary) => HandlerIssue | false)[] = [
   ({ name, status, stoppedLogs }) =>
     status === "stopped" && {
       name,
@@ -53,24 +53,24 @@ const troubles: readonly ((handler: HandlerSummary) => HandlerTrouble | false)[]
     },
 ];
 
-/** The handlers with the worst trouble first, and those without any last. */
+/** Sorts handlers by their most severe warning. Healthy ones come last. */
 export function worstFirst<Handler extends HandlerSummary>(handlers: readonly Handler[]): readonly Handler[] {
-  const troubled = troubles.flatMap((troubleOf) => handlers.filter(troubleOf));
-  return [...new Set([...troubled, ...handlers])];
+  const unhealthy = checks.flatMap((issueOf) => handlers.filter(issueOf));
+  return [...new Set([...unhealthy, ...handlers])];
 }
 
-/** The worst trouble of each handler that has any, the worst first. */
-export function handlerTroubles(handlers: readonly HandlerSummary[]): readonly HandlerTrouble[] {
+/** Returns one warning for each unhealthy handler, most severe first. */
+export function handlerIssues(handlers: readonly HandlerSummary[]): readonly HandlerIssue[] {
   return worstFirst(handlers).flatMap((handler) =>
-    troubles.flatMap((troubleOf) => troubleOf(handler) || []).slice(0, 1),
+    checks.flatMap((issueOf) => issueOf(handler) || []).slice(0, 1),
   );
 }
 
-/** The worst trouble of any handler and what to do, as the rest of a sentence; null: there is none. */
-export function handlerTroubleText(handlers: readonly HandlerSummary[]): string | null {
-  const [worst, ...rest] = handlerTroubles(handlers);
+/** The most severe warning and its advice, as the end of a sentence. Null if all handlers are healthy. */
+export function handlerIssueText(handlers: readonly HandlerSummary[]): string | null {
+  const [worst, ...rest] = handlerIssues(handlers);
   if (worst === undefined) return null;
   const others = rest.map(({ name }) => name);
-  const more = others.length === 0 ? "" : ` There is other trouble in ${formatList("handler", others)}.`;
+  const more = others.length === 0 ? "" : ` Also check ${formatList("handler", others)}.`;
   return `the handler ${worst.name} ${worst.text}${worst.advice}${more}`;
 }

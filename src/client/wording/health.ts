@@ -1,3 +1,7 @@
+/**
+ * Turns a cluster's status into a verdict with advice. `status`, `doctor` and the dashboard all use it, so
+ * they never disagree. Checks run in order of severity, and each shard reports only its first finding.
+ */
 import type {
   ClusterConfiguration,
   ClusterMember,
@@ -5,11 +9,11 @@ import type {
   MemberReplacement,
   ShardSummary,
 } from "../cluster-status.ts";
-import { handlerTroubleText } from "./handlers.ts";
+import { handlerIssueText } from "./handlers.ts";
 import { overloadText, stuckText } from "./splits.ts";
 import { count, formatList, nodeName, percent, visible } from "./text.ts";
 
-/** `well`; `warning`: it serves, but something needs attention; `down`: it can't append. */
+/** At `warning`, the cluster is up but needs attention. At `down`, at least one shard can't append. */
 export interface Health {
   readonly level: "well" | "warning" | "down";
   /** What is wrong, and what to do. */
@@ -20,7 +24,7 @@ export const well = (text: string): Health => ({ level: "well", text });
 export const warning = (text: string): Health => ({ level: "warning", text });
 export const down = (text: string): Health => ({ level: "down", text });
 
-/** A member that lacks more entries than this is behind, and not just a moment late. */
+/** A member is reported as lagging once it is this many entries behind. A small lag is normal under load. */
 const LAG_MAX = 10_000;
 
 /** Above this share of its storage, a node is nearly full. */
@@ -42,31 +46,36 @@ export interface ShardWording {
 const onlyShard: ShardWording = { noun: "cluster", flag: "" };
 const oneOfShards = (id: string): ShardWording => ({ noun: "shard", flag: ` --shard ${id}` });
 
-/** Finds what is wrong with a shard; null: nothing. */
+/** Returns what is wrong with a shard, or null if nothing is. */
 type Diagnose = (shard: ShardSummary, subject: ShardWording) => Health | null;
 
 /**
- * The one verdict on a cluster, for `status`, `doctor` and the dashboard. `elections`: how many the last
- * minute had, if that is known. They count for the shard whose nodes the status shows.
+ * The overall health of a cluster. `elections` is the number of elections in the last minute, if the caller
+ * has been watching. It applies to the shard whose nodes the status lists.
  */
 export function healthOf(status: ClusterStatus, elections = 0): Health {
   const { accountLimit, shard: shown = "0" } = status;
   if (accountLimit !== undefined)
-    return down(`${accountLimit.detail} No node is lost, and the cluster goes on by itself then.`);
+    return down(`${accountLimit.detail} No node is lost, and the cluster will then recover automatically.`);
   const ofNodes = worstIn(status, (shard, subject) =>
-    troubleOf(shard, subject, shard.id === shown ? elections : 0),
+    issueOf(shard, subject, shard.id === shown ? elections : 0),
   );
-  const ofHandlers = handlerTroubleText(status.handlers ?? []);
+  const ofHandlers = handlerIssueText(status.handlers ?? []);
   const { level, text } = verdictOf(ofNodes ?? partlyGrown(status), ofHandlers) ?? well(wellText(status));
   const members = shardsIn(status).flatMap((shard) => shard.members);
   const error = members.find((member) => member.error !== undefined)?.error;
   return { level, text: error === undefined ? text : `${text} (${visible(error)})` };
 }
 
-/** A lasting warning about nodes must not hide one about handlers. An outage explains it, though. */
+/**
+ * Combines both findings, so that a long-lived warning about nodes can't hide a failing handler. During an
+ * outage the handlers are left out, because the outage explains their state.
+ */
 function verdictOf(ofNodes: Health | null, ofHandlers: string | null): Health | null {
   if (ofHandlers === null || ofNodes?.level === "down") return ofNodes;
-  return warning(ofNodes === null ? `It serves, but ${ofHandlers}` : `${ofNodes.text} Also, ${ofHandlers}`);
+  return warning(
+    ofNodes === null ? `The cluster is up, but ${ofHandlers}` : `${ofNodes.text} Also, ${ofHandlers}`,
+  );
 }
 
 /** The shards that a status reports on: all shards, or the only one that it shows. */
@@ -90,15 +99,15 @@ export function shardsIn(status: ClusterStatus): readonly ShardSummary[] {
 }
 
 /**
- * The worst trouble in any shard; null: there is none. If the cluster has several shards, the text names
- * those with trouble.
+ * The most severe finding in any shard, or null. If the cluster has several shards, the text names the
+ * affected ones.
  */
 export function worstIn(status: ClusterStatus, diagnose: Diagnose): Health | null {
-  // With a placeholder for the id, shards with the same trouble get the same text.
+  // With a placeholder for the id, shards with the same issue get the same text.
   const subject = status.shard === undefined ? onlyShard : oneOfShards("ID");
   const found = shardsIn(status).flatMap((shard) => {
-    const trouble = diagnose(shard, subject);
-    return trouble === null ? [] : { shard, ...trouble };
+    const issue = diagnose(shard, subject);
+    return issue === null ? [] : { shard, ...issue };
   });
   const worst = found.find(({ level }) => level === "down") ?? found[0];
   if (worst === undefined) return null;
@@ -107,11 +116,11 @@ export function worstIn(status: ClusterStatus, diagnose: Diagnose): Health | nul
   const alike = found.filter((one) => one.text === text).map((one) => one.shard.id);
   const others = found.filter((one) => one.text !== text).map((one) => one.shard.id);
   const own = alike.length === 1 ? diagnose(shard, oneOfShards(shard.id))?.text : text;
-  const more = others.length === 0 ? "" : ` There is other trouble in ${formatList("shard", others)}.`;
+  const more = others.length === 0 ? "" : ` Also check ${formatList("shard", others)}.`;
   return { level, text: `${formatList("Shard", alike)}: ${own}${more}` };
 }
 
-function troubleOf(shard: ShardSummary, subject: ShardWording, elections = 0): Health | null {
+function issueOf(shard: ShardSummary, subject: ShardWording, elections = 0): Health | null {
   return (
     unavailable(shard) ??
     exhausted(shard, subject) ??
@@ -122,39 +131,51 @@ function troubleOf(shard: ShardSummary, subject: ShardWording, elections = 0): H
   );
 }
 
-/** What the cluster has done by itself about a faulty member. It lacks the time and the full stop. */
+/** Describes the automatic replacement of a faulty member. The caller adds the time and the full stop. */
 export function replacementText({ node, fault, by, state }: MemberReplacement): string {
   const step = { running: "began to take", done: "took", failed: "failed to take" }[state];
-  return `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ${by} ${step} its place`;
+  return (
+    `Node ${node} ${fault === "damaged" ? "was damaged" : "lost its storage"}, and node ` +
+    `${by} ${step} its place`
+  );
 }
 
 function leaderless({ members }: ShardSummary): Health {
   const waiting = members.filter(isUnstarted);
   const cause =
-    waiting.length === 0 ? "the nodes elect one" : `${namedWith(waiting, "has", "have")} not started yet`;
-  return down(`There is no leader now: ${cause}. Look again in a few seconds.`);
+    waiting.length === 0
+      ? "an election is in progress"
+      : `${namedWith(waiting, "has", "have")} not started yet`;
+  return down(`There is no leader now: ${cause}. Check again in a few seconds.`);
 }
 
 function exhausted({ members, leader }: ShardSummary, { noun }: ShardWording): Health | null {
   const full = members.filter(({ storageExhausted }) => storageExhausted);
   if (full.length === 0) return null;
-  const cause = `Cloudflare has no more storage for ${named(full)}: the free plan ends at 1 GB for a node and 5 GB for the account.`;
+  const cause =
+    `Cloudflare has no more storage for ${named(full)}: ` +
+    "the free plan allows 1 GB per node and 5 GB per account.";
   const step =
     leader === null
-      ? "There is no leader now. If that lasts, free other storage of the account, or change the plan."
-      : `The ${noun} refuses records and new logs, and serves all else. Delete or trim logs, or change the plan.`;
+      ? "There is no leader now. If this persists, free up other storage in the account or upgrade your plan."
+      : `The ${noun} refuses records and new logs, but serves other requests. ` +
+        "Delete or trim logs, or upgrade your plan.";
   return down(`${cause} ${step}`);
 }
 
 function fullHealth({ members }: ShardSummary, { noun }: ShardWording): Health {
   const most = Math.max(...members.map((member) => storageShare(member) ?? 0));
   const full = members.filter((member) => (storageShare(member) ?? 0) >= most - FULL_SHARE_SPREAD);
-  const text = `The storage of ${named(full)} is full, so the ${noun} refuses records and new logs, and serves all else. Delete or trim logs.`;
+  const text =
+    `The storage of ${named(full)} is full, so the ${noun} refuses records and new logs, but serves other ` +
+    "requests. Delete or trim logs.";
   return down(text);
 }
 
 function flapping(elections: number, { noun }: ShardWording): Health {
-  const text = `The ${noun} had ${elections} elections in the last minute, and appends wait during each. Maybe its leaders crash: look for errors in the Worker's log, in Cloudflare's dashboard.`;
+  const text =
+    `The ${noun} had ${elections} elections in the last minute, and appends wait during each one. ` +
+    "Its leaders may be crashing: check the Worker's log in the Cloudflare dashboard.";
   return warning(text);
 }
 
@@ -176,7 +197,10 @@ export function toleranceText(voters: readonly ClusterMember[], added = 0): stri
   return `${namedWith(silent, "is", "are")} down, so ${spare} more may fail`;
 }
 
-/** The silent voters of the old or the new set, if that set lacks a majority; null: both have one. */
+/**
+ * Returns the unavailable voters of a set that has lost its majority, or null if none has. Joint consensus
+ * needs a majority of both the old and the new voters, so both sets are checked.
+ */
 function lostQuorum(
   { voters, outgoing }: ClusterConfiguration,
   members: readonly ClusterMember[],
@@ -191,18 +215,21 @@ function lostQuorum(
 function unavailable({ configuration, leader, members, storageLost }: ShardSummary): Health | null {
   if (storageLost)
     return down(
-      "All nodes have lost their storage, so waiting does not help. Salvage the other shards, or restore a backup: see `timberline backup --help`.",
+      "All nodes have lost their storage, so waiting does not help. " +
+        "Salvage the other shards, or restore a backup: see `timberline backup --help`.",
     );
   if (configuration === null)
     return down(
-      "No node answers. Look at Cloudflare's status page, and for errors in the Worker's log, in its dashboard.",
+      "No node answers. Check Cloudflare's status page, and the Worker's log in the Cloudflare dashboard.",
     );
   const lost = lostQuorum(configuration, members);
   if (lost !== null) {
     const answering = lost.all - lost.silent.length;
     const found = `Only ${answering} of ${lost.all} nodes ${answering === 1 ? "answers" : "answer"}`;
     const needed = Math.floor(lost.all / 2) + 1;
-    const text = `${found}, and it takes ${needed} to append or to read. ${recoveryAdvice(lost.silent, needed - answering)}`;
+    const text =
+      `${found}, and it takes ${needed} to append or to read. ` +
+      `${recoveryAdvice(lost.silent, needed - answering)}`;
     return down(text);
   }
   if (leader !== null) return null;
@@ -216,8 +243,14 @@ function recoveryAdvice(silent: readonly ClusterMember[], needed: number): strin
   const recoverable = silent.filter((member) => !isFaulty(member));
   const salvage = "see `--salvage` in `timberline backup --help`";
   if (recoverable.length >= needed)
-    return `Wait for ${named(recoverable)}; only if ${recoverable.length === 1 ? "it is" : "they are"} lost for good, ${salvage}.`;
-  return `The storage of ${named(silent.filter(isFaulty))} is lost or damaged, so waiting does not help: ${salvage}.`;
+    return (
+      `Wait for ${named(recoverable)}; only if ${recoverable.length === 1 ? "it is" : "they are"} lost ` +
+      `for good, ${salvage}.`
+    );
+  return (
+    `The storage of ${named(silent.filter(isFaulty))} is lost or damaged, so waiting does not help: ` +
+    `${salvage}.`
+  );
 }
 
 function degraded(shard: ShardSummary, { noun, flag }: ShardWording): Health | null {
@@ -230,23 +263,30 @@ function degraded(shard: ShardSummary, { noun, flag }: ShardWording): Health | n
   const damaged = members.filter(({ corruptEntries = 0 }) => corruptEntries > 0);
   const text = [
     full.length > 0 &&
-      `It serves, but the storage of ${named(full)} is nearly full. Delete or trim logs now, before it stops.`,
+      `The cluster is up, but the storage of ${named(full)} is nearly full. ` +
+        "Delete or trim logs now, before it stops.",
     faulty.length > 0 &&
-      `It serves, but the storage of ${named(faulty)} is lost or damaged. The ${noun} replaces such a node by itself.`,
+      `The cluster is up, but the storage of ${named(faulty)} is lost or damaged. ` +
+        `The ${noun} replaces such nodes automatically.`,
     missing.length > 0 &&
-      `It serves, but ${named(missing)} can't be reached. If that lasts: \`timberline members replace ${missing[0]?.id}${flag}\`.`,
+      `The cluster is up, but ${named(missing)} can't be reached. ` +
+        `If this persists, run \`timberline members replace ${missing[0]?.id}${flag}\`.`,
     waiting.length > 0 &&
-      `It serves, but ${namedWith(waiting, "has", "have")} not started. If that lasts: \`timberline members replace ${waiting[0]?.id}${flag}\`.`,
+      `The cluster is up, but ${namedWith(waiting, "has", "have")} not started. ` +
+        `If this persists, run \`timberline members replace ${waiting[0]?.id}${flag}\`.`,
     configuration?.state !== "stable" &&
-      "It serves, but its members are changing: the new ones receive the log, and count once they have all of it.",
+      "The cluster is up, but its members are changing: new nodes start voting once they have caught up.",
     damaged.length > 0 &&
-      `It serves, but ${named(damaged)} received damaged entries, and dropped them. If that happens again, replace the leader.`,
+      `The cluster is up, but ${named(damaged)} received damaged entries, and dropped them. ` +
+        "If that happens again, replace the leader.",
     members.some(({ archiveFailing }) => archiveFailing) &&
-      "It serves, but calls to the archive fail, so old records may be unreadable. The Worker's log says why.",
+      "The cluster is up, but calls to the archive are failing, so old records may be unreadable. " +
+        "The Worker's log says why.",
     behind.length > 0 &&
-      `It serves, but ${namedWith(behind, "is far behind, and receives what it lacks", "are far behind, and receive what they lack")}.`,
+      `The cluster is up, but ${namedWith(behind, "is", "are")} far behind and still catching up.`,
     configuration?.voters.length === 2 &&
-      `It serves, but no node may fail. Add a third: \`timberline members add REGION${flag}\`.`,
+      "The cluster is up, but it can't survive a node failure. Add a third: " +
+        `\`timberline members add REGION${flag}\`.`,
     split && stuckText(split),
     overload && overloadText(overload),
   ].find((finding) => typeof finding === "string");
@@ -256,12 +296,14 @@ function degraded(shard: ShardSummary, { noun, flag }: ShardWording): Health | n
 /** Whether a shard has only one voter. */
 export const hasOneNode = ({ configuration }: ShardSummary): boolean => configuration?.voters.length === 1;
 
-/** One node is a choice. But if other shards have more, the cluster's growth has stopped halfway. */
+/** A single node is a valid setup. But if other shards have more, growing the cluster stopped halfway. */
 function partlyGrown(status: ClusterStatus): Health | null {
   const grown = shardsIn(status).find((shard) => !hasOneNode(shard));
   if (grown === undefined) return null;
   const command = `timberline members set ${grown.members.map(({ region }) => region).join(",")}`;
-  const text = `It serves, but has only one node, while other shards have more. Run \`${command}\`.`;
+  const text =
+    "The cluster is up, but this shard has only one node, while other shards have more. " +
+    `Run \`${command}\`.`;
   return worstIn(status, (shard) => (hasOneNode(shard) ? warning(text) : null));
 }
 
@@ -289,7 +331,7 @@ export function shardFacts(shard: ShardSummary) {
   const { leader, asleep, members, split } = shard;
   const activity = split ? "splitting" : asleep ? "asleep" : "awake";
   const shares = members.flatMap((member) => storageShare(member) ?? []);
-  const level = troubleOf(shard, onlyShard)?.level ?? "well";
+  const level = issueOf(shard, onlyShard)?.level ?? "well";
   const leading = members.find(({ id }) => id === leader);
   const silent = members.filter((member) => !isUp(member));
   return {
@@ -305,7 +347,7 @@ function nearlyFull(members: readonly ClusterMember[]): readonly ClusterMember[]
   return members.filter((member) => (storageShare(member) ?? 0) > STORAGE_SHARE_MAX);
 }
 
-/** How much of the room for its database a member uses: 1 is full. */
+/** The fraction of its storage limit that a member uses, where 1 means full. */
 export function storageShare({ storageBytes, storageLimitBytes }: ClusterMember): number | null {
   if (storageBytes === undefined || storageLimitBytes === undefined) return null;
   return storageBytes / storageLimitBytes;

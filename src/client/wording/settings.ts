@@ -1,3 +1,4 @@
+/** Descriptions of log settings, tokens, tenants and regions, shared by the CLI and the dashboard. */
 import type { JWTPayload } from "jose";
 import { decodeJwt } from "jose/jwt/decode";
 import type { ArchiveRule, Retention } from "../../core/log/settings.ts";
@@ -18,7 +19,7 @@ export function retentionText({ ageMs, bytes, records }: Retention): string {
   return bounds.filter(Boolean).join(", ") || "all records";
 }
 
-/** Which records of a log move to the archive; null: the cluster's default applies. */
+/** Describes which records move to the archive. Returns null if the cluster's default applies. */
 function archiveText({ afterAgeMs, afterBytes }: ArchiveRule): string | null {
   const bounds = [
     afterAgeMs !== null && `older than ${exactSpan(afterAgeMs)}`,
@@ -37,7 +38,7 @@ const texts: Record<Setting["type"], (value: never) => string | null> = {
   archive: archiveText,
 };
 
-/** A log's settings for people, without those that are not set. */
+/** A label and a display value for each setting that the log has set. */
 export const settingRows = (log: Settings): (readonly [label: string, text: string])[] =>
   settingKeys.flatMap((key) => {
     const { type, row } = settingsTable[key];
@@ -49,21 +50,24 @@ export const settingRows = (log: Settings): (readonly [label: string, text: stri
 export function trimmedText(consumers: readonly ConsumerState[], earliest: number): string | null {
   const names = consumers.filter(({ position }) => position < earliest).map(({ name }) => name);
   if (names.length === 0) return null;
-  return `Records before ${earliest} are trimmed. These consumers can't go on until you move them there: ${names.join(", ")}.`;
+  return (
+    `Records before ${earliest} are trimmed. These consumers can't continue until you move them there: ` +
+    `${names.join(", ")}.`
+  );
 }
 
-/** What a signed token says (docs/reference/authorization.md). */
+/** The claims of a signed token (docs/reference/authorization.md). */
 export interface TokenClaims {
   readonly actions: readonly string[];
   readonly prefix: string;
-  /** ms since the epoch; null: never. */
+  /** In milliseconds since the epoch, or null if the token never expires. */
   readonly expiresAt: number | null;
   readonly limits?: Partial<Limits>;
 }
 
 /**
- * The permissions that a token claims; null: it claims none, like an admin token. Only the server knows if
- * the token is genuine.
+ * Decodes a token's permissions without verifying its signature, which only the server can do. Returns null
+ * if the token has no such claims, as with an admin token.
  */
 export function signedPermissions(token: string): TokenClaims | null {
   const { exp, actions, prefix, limits } = claimsOf(token);
@@ -84,7 +88,7 @@ export function permissionsText({ actions, prefix, expiresAt, limits = {} }: Tok
 }
 
 function expiryText(at: number): string {
-  return `It ${at > Date.now() ? "expires" : "has expired:"} ${formatTime(at)}.`;
+  return `It ${at > Date.now() ? "expires" : "expired"} ${formatTime(at)}.`;
 }
 
 function claimsOf(token: string): JWTPayload {
@@ -104,12 +108,12 @@ export const tenantColumns: readonly (readonly [title: string, text: (tenant: Te
   ["Logs", ({ logs, limits, complete }) => used(logs, limits.logs, number, complete)],
   ["Stored", ({ bytes, limits, complete }) => used(bytes, limits.bytes, size, complete)],
   [
-    "Appends a second",
+    "Appends per second",
     ({ limits: { appendsPerSecond: max } }) => (max === null ? "unlimited" : `at most ${number(max)}`),
   ],
   ["Work", ({ activity }) => (activity === null ? "" : span(activity.workMs))],
   ["Sockets", ({ activity }) => (activity === null ? "" : number(activity.sockets))],
-  ["Held back", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
+  ["Throttled", ({ activity }) => (activity === null ? "" : number(activity.waiting))],
 ];
 
 function used(
@@ -122,18 +126,18 @@ function used(
   return limit === null ? own : `${own} of ${text(limit)}`;
 }
 
-/** Limits in words, such as "100 appends a second, 5 logs". Empty if there are none. */
+/** Limits in words, such as "100 appends per second, 5 logs". Empty if there are none. */
 export function limitsText(limits: Partial<Limits>): string {
   const { appendsPerSecond = null, bytes = null, logs = null } = limits;
   const texts = [
-    appendsPerSecond !== null && `${count(appendsPerSecond, "append")} a second`,
+    appendsPerSecond !== null && `${count(appendsPerSecond, "append")} per second`,
     bytes !== null && size(bytes),
     logs !== null && count(logs, "log"),
   ];
   return texts.filter(Boolean).join(", ");
 }
 
-/** Where nodes can live, and what people call these regions. The best connected ones come first. */
+/** The display name of each region, with the best connected regions first. */
 export const regionNames: Readonly<Record<Region, string>> = {
   wnam: "western North America",
   enam: "eastern North America",
@@ -158,10 +162,13 @@ export const elsewhere: Readonly<Partial<Record<string, string>>> = {
   me: "a nearby region",
 };
 
-/** A warning if nodes of these regions live elsewhere; else null. */
+/** Returns a warning if any of these regions has no Durable Objects, and null otherwise. */
 export function misplacedText(regions: readonly string[]): string | null {
   const sentences = [...new Set(regions)]
     .filter((region) => region in elsewhere)
-    .map((region) => `Cloudflare has no objects in ${region}: such a node starts in ${elsewhere[region]}.`);
+    .map(
+      (region) =>
+        `Cloudflare has no objects in ${region}, so a node placed there starts in ${elsewhere[region]}.`,
+    );
   return sentences.length === 0 ? null : `${sentences.join(" ")} Nodes in one region may fail together.`;
 }

@@ -1,4 +1,4 @@
-/** Numbers and times as people read them. */
+/** Formats numbers, times and names for display. */
 
 const units = ["bytes", "KiB", "MiB", "GiB"];
 
@@ -15,7 +15,7 @@ export const timeUnits = [
   ["second", 1_000, "s"],
 ] as const;
 
-/** About how long a time span is, in its largest unit. */
+/** A duration rounded to its largest unit: `2 h`. */
 export function span(ms: number): string {
   const [, unitMs, unit] = timeUnits.find(([, length]) => ms >= length) ?? ["", 1, "ms"];
   return `${Math.round(ms / unitMs)} ${unit}`;
@@ -26,19 +26,19 @@ export function unitOf(ms: number): (typeof timeUnits)[number] {
   return timeUnits.find(([, unitMs]) => ms % unitMs === 0) ?? timeUnits[3];
 }
 
-/** A time span as it was set: `36 hours`. */
+/** A duration without rounding: `36 hours`. */
 export function exactSpan(ms: number): string {
   const [name, unitMs] = unitOf(ms);
   return count(ms / unitMs, name);
 }
 
-/** How far a time, ms since the epoch, is from now. */
+/** A timestamp in milliseconds, relative to now: `in 5 min`, `2 h ago`. */
 export function relativeTime(at: number): string {
   const ms = at - Date.now();
   return ms > 0 ? `in ${span(ms)}` : `${span(-ms)} ago`;
 }
 
-/** A time, ms since the epoch, and how far it is from now. */
+/** A timestamp in milliseconds, as an ISO date followed by the relative time. */
 export function formatTime(at: number): string {
   return `${new Date(at).toISOString().replace(/\.\d+Z$/, "Z")} (${relativeTime(at)})`;
 }
@@ -63,14 +63,14 @@ export const formatList = (what: string, names: readonly string[]): string =>
 export const nodeName = ({ id, region }: { id: number; region: string }): string => `${id} (${region})`;
 
 /**
- * Makes a text that others wrote, such as a name, safe to show. A terminal obeys control characters, and some
- * characters reverse the direction of the text. Both can hide or change other output. An escape becomes `^[`.
+ * Makes untrusted text safe to display. A writer could put a terminal escape sequence or a bidirectional
+ * override into a record, and so hide or fake what an operator sees. ESC, for example, becomes `^[`.
  */
 export function visible(text: string): string {
   return text.replace(/[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }
 
-/** As `visible`, for lines: tabs and line ends stay. */
+/** Like `visible`, but keeps tabs and line breaks. */
 export function visibleLines(text: string): string {
   return text.replace(/(?!\t|\r?\n)[\p{Cc}\p{Bidi_C}]/gu, symbolOf);
 }

@@ -1,11 +1,11 @@
+/** Derives the events in the cluster view by comparing successive statuses. */
 import type { ClusterMember, ClusterStatus } from "../../client/cluster-status.ts";
 import type { Polled } from "../hooks.ts";
 
 const MINUTE_MS = 60_000;
 
 /**
- * When there were elections in the last minute, ms since the epoch. Some may be missed, because each poll
- * adds at most one.
+ * Updates the timestamps of the last minute's elections. Several elections between two polls count as one.
  */
 export function withElections(
   times: readonly number[],
@@ -24,16 +24,13 @@ export function changesBetween(before: ClusterStatus, after: ClusterStatus): rea
     ...after.members.flatMap((member) => changesOf(known.get(member.id), member)),
     ...before.members.filter(({ id }) => !present.has(id)).map((member) => `${named(member)} was removed.`),
     ...leadershipChange(before, after),
-    // If the leader does not answer, it is not known whether the cluster sleeps.
-    ...(before.asleep === after.asleep || before.leader === null || after.leader === null
-      ? []
-      : [`${subjectOf(after)} ${after.asleep ? "fell asleep" : "woke up"}.`]),
+    ...sleepChange(before, after),
   ];
 }
 
 function changesOf(before: ClusterMember | undefined, after: ClusterMember): readonly string[] {
   const name = named(after);
-  if (before === undefined) return [`${name} was added, and receives the log.`];
+  if (before === undefined) return [`${name} was added and is catching up.`];
   const isLost = after.state === "unreachable";
   const isEmpty = after.state === "absent";
   const isCampaign = (role: ClusterMember["role"]): boolean =>
@@ -41,12 +38,14 @@ function changesOf(before: ClusterMember | undefined, after: ClusterMember): rea
   return [
     isLost && before.state !== "unreachable" && `${name} does not answer.`,
     isEmpty && before.state !== "absent" && `${name} has lost its storage.`,
-    after.state === "damaged" && before.state !== "damaged" && `${name} is damaged, and takes no part.`,
-    !isLost && !isEmpty && before.state === "unreachable" && `${name} answers again.`,
-    isCampaign(after.role) && !isCampaign(before.role) && `${name} asks the others for their votes.`,
+    after.state === "damaged" &&
+      before.state !== "damaged" &&
+      `${name} is damaged and no longer participates.`,
+    !isLost && !isEmpty && before.state === "unreachable" && `${name} is reachable again.`,
+    isCampaign(after.role) && !isCampaign(before.role) && `${name} is requesting votes.`,
     after.suffrage === "voter" &&
       before.suffrage === "learner" &&
-      `${name} has the whole log, and counts now.`,
+      `${name} has caught up and is now a voter.`,
   ].filter((change) => typeof change === "string");
 }
 
@@ -55,6 +54,13 @@ function leadershipChange(before: ClusterStatus, after: ClusterStatus): readonly
   if (after.leader === before.leader && after.term === before.term) return [];
   const isAgain = after.leader === before.leader;
   return [`Node ${after.leader} ${isAgain ? "leads again" : "leads now"}, in term ${after.term}.`];
+}
+
+function sleepChange(before: ClusterStatus, after: ClusterStatus): readonly string[] {
+  // Only a leader can say whether the cluster is asleep.
+  const isKnown = before.leader !== null && after.leader !== null;
+  if (!isKnown || before.asleep === after.asleep) return [];
+  return [`${subjectOf(after)} ${after.asleep ? "fell asleep" : "woke up"}.`];
 }
 
 const subjectOf = ({ shard }: ClusterStatus): string => (shard === undefined ? "The cluster" : "The shard");

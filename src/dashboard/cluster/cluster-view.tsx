@@ -22,8 +22,8 @@ const useChanges = historyHook(withChanges);
 const useRates = historyHook(withRates);
 
 /**
- * The nodes of the cluster, and what happens to them. Of several shards it shows a summary, and the nodes of
- * the chosen shard.
+ * The cluster's nodes and recent events. With several shards, it lists them all and shows the nodes of the
+ * selected one.
  */
 export function ClusterView() {
   const { value: whole, error, shard, health } = useClusterState();
@@ -88,7 +88,8 @@ function useShardStatus(): Partial<QueryState<ClusterStatus | undefined>> {
     shard === "0" ? undefined : statusPollMs.nodes,
   );
   if (shard === "0") return whole;
-  // The answer about the shard that was chosen before must not be shown, or acted on.
+  // Right after switching shards, `value` still describes the previous one. Showing it would let the user
+  // remove a node from the wrong shard.
   return { value: value?.shard === shard ? value : undefined, error };
 }
 
@@ -116,7 +117,7 @@ function withChanges(
 }
 
 /** The reasons for a leadership transfer, in words. */
-const causes = { writers: "most appends enter near it", request: "someone asked for it" } as const;
+const causes = { writers: "it is closest to most writers", request: "someone asked for it" } as const;
 
 interface ChangesProps {
   readonly changes: readonly Change[];
@@ -136,8 +137,10 @@ function Changes({ changes, status }: ChangesProps) {
           {commitIndex === 0 ? "not known" : commitIndex.toLocaleString("en")}
         </Fact>
       </dl>
-      <h2 id="changes">Since you opened this</h2>
-      {changes.length === 0 && <p class="soft">Elections and changes of members appear here.</p>}
+      <h2 id="changes">Recent events</h2>
+      {changes.length === 0 && (
+        <p class="soft">Elections and membership changes appear here while this page is open.</p>
+      )}
       <ol>
         {changes.map(({ text, at }) => (
           <li key={`${at} ${text}`}>

@@ -12,7 +12,7 @@ interface ChangeProps {
   readonly status: ClusterStatus;
 }
 
-/** What can be done to a node. */
+/** The menu of actions for a node. */
 export function MemberActions({ member, status }: ChangeProps & { readonly member: ClusterMember }) {
   const { id, region, state, role, suffrage } = member;
   const { client, allows } = useSession();
@@ -22,22 +22,26 @@ export function MemberActions({ member, status }: ChangeProps & { readonly membe
   const others = status.members.filter((other) => other !== member);
   const makeLeader = {
     name: "Make leader",
-    says: `Node ${id} (${region}) becomes the leader. Nothing is lost; appends wait for a moment.`,
+    says: `Node ${id} (${region}) becomes the leader. Appends pause briefly, and none are lost.`,
     isDisabled: state !== "started" || role === "leader" || suffrage !== "voter",
     run: () => client.cluster().transfer(id, { shard: status.shard }),
   };
   const replace = {
     name: "Replace",
-    says: `A new node receives the log. Once it has all of it, it takes the place of node ${id}, which is removed for good. The cluster serves meanwhile.`,
+    says:
+      `Adds a new node. Once it has caught up, node ${id} is permanently removed. ` +
+      "The cluster stays available throughout.",
     fields: <RegionField others={others} proposed={region} />,
     isDisabled: isChanging,
     run: (fields: FormValues) => change({ add: [{ region: fields.region as Region }], remove: [id] }),
   };
   const remove = {
     name: "Remove",
-    says: `Node ${id} (${region}) leaves for good. ${suffrage === "learner" ? "It does not count yet." : toleranceWith(others)}`,
+    says:
+      `Node ${id} (${region}) will be permanently removed. ` +
+      `${suffrage === "learner" ? "It is not a voter yet." : toleranceWith(others)}`,
     isFinal: true,
-    // A change that is stuck ends when its new nodes are removed.
+    // Learners can be removed during a change, because that is how a stuck change is cancelled.
     isDisabled: (isChanging && suffrage !== "learner") || status.members.length === 1,
     run: () => change({ remove: [id] }),
   };
@@ -51,7 +55,7 @@ export function AddMember({ status }: ChangeProps) {
   const change = useChange(status);
   const add = {
     name: "Add a node",
-    says: `A new node receives the log, and counts once it has all of it. ${toleranceWith(status.members, 1)}`,
+    says: `The new node starts voting once it has caught up. ${toleranceWith(status.members, 1)}`,
     fields: <RegionField others={status.members} />,
     isDisabled: status.configuration?.state !== "stable",
     run: (fields: FormValues) => change({ add: [{ region: fields.region as Region }] }),
@@ -59,7 +63,7 @@ export function AddMember({ status }: ChangeProps) {
   return useSession().allows("admin") ? <ChangeButton change={add} onDone={refetch} /> : null;
 }
 
-/** Changes the members, but only if the configuration is still the one that the person has seen. */
+/** Changes the members, unless someone else has changed them since the user saw this configuration. */
 function useChange({ configuration, shard }: ClusterStatus): (change: MembersChange) => Promise<unknown> {
   const cluster = useSession().client.cluster();
   const expected = configuration === null ? {} : { expectedIndex: configuration.index };
@@ -67,7 +71,7 @@ function useChange({ configuration, shard }: ClusterStatus): (change: MembersCha
 }
 
 function toleranceWith(staying: readonly ClusterMember[], added = 0): string {
-  return `Then there are ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
+  return `There will be ${count(staying.length + added, "node")}, and ${toleranceText(staying, added)}.`;
 }
 
 interface RegionFieldProps {
@@ -87,11 +91,11 @@ function RegionField({ others, proposed }: RegionFieldProps) {
   const groups = {
     "Without a node": usable.filter((region) => !used.includes(region)),
     "With a node: both may fail together": usable.filter((region) => used.includes(region)),
-    "No objects there: it starts elsewhere": regions.filter((region) => region in elsewhere),
+    "Unsupported: the node starts elsewhere": regions.filter((region) => region in elsewhere),
   };
   return (
     <label>
-      Where the new node lives
+      Region of the new node
       <select name="region">
         {Object.entries(groups)
           .filter(([, members]) => members.length > 0)

@@ -26,7 +26,7 @@ export function MembersTable({ status, rates }: MembersProps) {
     { title: "State", cell: (member) => <span class={stateOf(member).level}>{stateOf(member).text}</span> },
     { title: "Round trip", class: "number", cell: roundTripOf },
     { title: "Behind", class: "number", cell: ({ lag }) => lag?.toLocaleString("en") },
-    { title: "Entries a second", class: "number minor", cell: rateOf },
+    { title: "Entries per second", class: "number minor", cell: rateOf },
     { title: "Storage", class: "number", cell: storageOf },
     { class: "acts", cell: (member) => <MemberActions member={member} status={status} /> },
   ];
@@ -56,7 +56,7 @@ interface MemberState {
   readonly text: string;
 }
 
-/** A node's round trip to the leader; undefined: it is not known, or the node leads. */
+/** A node's round trip to the leader. Undefined for the leader itself, or if it is unknown. */
 export function roundTripOf({ state, roundTripMs }: ClusterMember): string | undefined {
   if (roundTripMs === undefined || state !== "started") return undefined;
   return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
@@ -68,14 +68,14 @@ export function stateOf(member: ClusterMember): MemberState {
   if (state === "unreachable") return { level: "bad", text: "does not answer" };
   if (state === "absent") return { level: "bad", text: "has no storage" };
   if (state === "damaged") return { level: "bad", text: "is damaged" };
-  if (state === "prepared") return { level: "warning", text: "waits for the others to begin" };
-  if (suffrage === "learner") return { level: "warning", text: "receives the log" };
+  if (state === "prepared") return { level: "warning", text: "is waiting for its peers" };
+  if (suffrage === "learner") return { level: "warning", text: "is catching up" };
   if (suffrage === "outgoing") return { level: "warning", text: "is leaving" };
   if (corruptEntries > 0) return { level: "warning", text: "had damaged entries" };
   return { level: "well", text: asleep === true ? "asleep" : "awake" };
 }
 
-/** Entries a second that each node wrote, by id, at one time. A node that did not answer is left out. */
+/** One sample of the entries written per second, by node ID. Unreachable nodes are left out. */
 type Rates = ReadonlyMap<number, number>;
 
 /** How many samples are kept: about two minutes. */
@@ -91,33 +91,36 @@ export function withRates(
   const earlier = new Map(before.value.members.map(({ id, lastIndex }) => [id, lastIndex]));
   const known = now.value.members.flatMap(({ id, lastIndex: to }): [number, number][] => {
     const from = earlier.get(id);
-    // An election may remove entries.
+    // The last index can go down, when a new leader overwrites uncommitted entries.
     return from === undefined || to === undefined ? [] : [[id, Math.max(0, to - from) / seconds]];
   });
   return [...rates, new Map(known)].slice(-RATES_MAX);
 }
 
 interface SparklineProps {
-  /** The values from old to new; null: not known, so the line has a gap. */
+  /** The values, oldest first. A null leaves a gap in the line. */
   readonly values: readonly (number | null)[];
   /** The value at the top edge. */
   readonly max: number;
 }
 
-const [width, height] = [64, 16];
+const WIDTH = 64;
+const HEIGHT = 16;
 /** With fewer values than this, the left side is empty. */
 const VALUES_MIN = 30;
 
 /** A small line without labels. The number beside it gives the value. */
 function Sparkline({ values, max }: SparklineProps) {
-  const apart = width / (Math.max(VALUES_MIN, values.length) - 1);
+  const apart = WIDTH / (Math.max(VALUES_MIN, values.length) - 1);
   const points = values.map((value, at) => {
     if (value === null) return "";
     const isFirst = (values[at - 1] ?? null) === null;
-    return `${isFirst ? "M" : "L"}${(width - (values.length - 1 - at) * apart).toFixed(1)} ${(height - 1 - (height - 2) * (value / max)).toFixed(1)}`;
+    const x = WIDTH - (values.length - 1 - at) * apart;
+    const y = HEIGHT - 1 - (HEIGHT - 2) * (value / max);
+    return `${isFirst ? "M" : "L"}${x.toFixed(1)} ${y.toFixed(1)}`;
   });
   return (
-    <svg class="sparkline" viewBox={`0 0 ${width} ${height}`} aria-hidden="true">
+    <svg class="sparkline" viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
       <path d={points.join("")} />
     </svg>
   );

@@ -12,7 +12,9 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
   const { shard, split, configuration } = status;
   const change = {
     name: "Split",
-    says: `${shard === undefined ? "The cluster's only shard" : `Shard ${shard}`} splits in two, so that it can carry more. ${SPLIT_EXPLANATION}`,
+    says:
+      `${shard === undefined ? "The cluster's only shard" : `Shard ${shard}`} splits in two to add ` +
+      `capacity. ${SPLIT_EXPLANATION}`,
     isFinal: true,
     isDisabled: split !== undefined || configuration?.state !== "stable",
     run: () => client.cluster().split({ shard }),
@@ -20,7 +22,7 @@ export function SplitShard({ status }: { readonly status: ClusterStatus }) {
   return allows("admin") ? <ChangeButton change={change} onDone={refetch} /> : null;
 }
 
-/** How far the splits of all shards are. It says nothing that may no longer be true. */
+/** The progress of all splits. Hidden while the status is stale. */
 export function SplitProgress() {
   const { value: status, isCurrent } = useClusterState();
   const texts = isCurrent && status !== undefined ? progressIn(shardsIn(status)) : [];

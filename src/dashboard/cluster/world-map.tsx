@@ -56,22 +56,19 @@ const DOTS = land
   )
   .join("");
 
-/** Nodes in one region stand side by side, this far apart. */
+/** Nodes in one region are drawn side by side, this far apart. */
 const APART = 18;
 
-/**
- * The map: where the nodes are, which one leads, and how far the others are from it. The table has the same
- * in words.
- */
+/** A map of the nodes, the leader and the round trips between them. The table has the same data as text. */
 export function WorldMap({ status: { members, leader } }: { readonly status: ClusterStatus }) {
   const placed = members.map((member, at) => {
     const before = members.slice(0, at).filter(({ region }) => region === member.region).length;
     const { longitude, latitude } = locations[member.region as Region];
-    // East of `weur` there is no room: `eeur` is there.
+    // Extra nodes in `weur` shift west, because to the east they would overlap `eeur`.
     const aside = before * (member.region === "weur" ? -APART : APART);
     return { member, x: longitude - WEST + STEP + aside, y: NORTH - latitude + STEP };
   });
-  // The round trips of close neighbours would touch, so every second one stands above its node.
+  // The labels of close neighbours would overlap, so every second one is drawn above its node.
   const isAbove = (x: number, y: number): boolean =>
     placed.filter((other) => Math.abs(other.y - y) < STEP && other.x < x).length % 2 === 1;
   const centre = placed.find(({ member }) => member.id === leader);

@@ -10,7 +10,7 @@ import { recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, ErrorNotice, Refresh, Time } from "../widgets.tsx";
 import { ErrorText } from "./handler-card.tsx";
 
-/** The most letters that are shown. */
+/** The maximum number of dead letters to show. */
 const SHOWN_MAX = 100;
 
 interface DeadLettersProps {
@@ -22,7 +22,8 @@ interface DeadLettersProps {
 export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadLettersProps) {
   const { client, allows, isUserActive } = useSession();
   const handler = client.handler(name);
-  // The list wakes all shards. So it follows the number of letters only for a person who is there.
+  // Listing dead letters wakes every shard. So a change in their number only reloads the list while the user
+  // is active, and a forgotten tab doesn't keep waking the cluster.
   const followed = useRef(deadLetters);
   if (isUserActive) followed.current = deadLetters;
   const query = useQuery((signal) => firstLetters(handler, signal), followed.current);
@@ -81,7 +82,7 @@ async function firstLetters(handler: Handler, signal: AbortSignal): Promise<read
   return letters;
 }
 
-// Without a letter, these mean all letters.
+// These select all dead letters when `letter` is omitted.
 
 const selectionOf = (letter?: DeadLetter): DeadLetterOptions => ({ log: letter?.log, seq: letter?.seq });
 
@@ -90,7 +91,9 @@ const recordsOf = (letter?: DeadLetter): string =>
 
 const retry = (handler: Handler, letter?: DeadLetter): ConfirmedAction => ({
   name: letter ? "Retry" : "Retry all",
-  says: `The handler ${handler.name} gets ${recordsOf(letter)} once more. A success closes the letter.`,
+  says:
+    `The handler ${handler.name} receives ${recordsOf(letter)} once more. ` +
+    "If it succeeds, the dead letter is closed.",
   run: () => handler.retryDeadLetters(selectionOf(letter)),
 });
 

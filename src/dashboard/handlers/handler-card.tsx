@@ -9,12 +9,12 @@ import { replay } from "./replay.tsx";
 
 interface HandlerCardProps {
   readonly state: HandlerSummary;
-  /** The log beside which the card stands. A replay moves only that log. */
+  /** Set when the card is shown next to a log. A replay then only affects that log. */
   readonly log?: string;
   readonly onDone: () => void;
 }
 
-/** How far a handler is over all its logs, and what an operator can do with it. */
+/** A handler's progress across all its logs, with the actions that an operator can take. */
 export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
   const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters } = state;
   const { client, allows } = useSession();
@@ -26,7 +26,7 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
         {pattern !== null && (
           <>
             <Fact name="Logs">{pattern}</Fact>
-            <Fact name={log === undefined || log === pattern ? "Lag" : "Lag in all"}>
+            <Fact name={log === undefined || log === pattern ? "Lag" : "Total lag"}>
               {`${complete ? "" : "≥ "}${lag.toLocaleString("en")}`}
             </Fact>
           </>
@@ -59,8 +59,9 @@ function LastError({ of: { log, seq, at, retryAt, message } }: { readonly of: Ha
   return (
     <div>
       <p class="state">
-        <LogLink to={log} /> waits at <a href={recordHref(log, seq)}>record {seq.toLocaleString("en")}</a>,
-        after a failure <Time at={at} />.{" "}
+        <LogLink to={log} /> is blocked at{" "}
+        <a href={recordHref(log, seq)}>record {seq.toLocaleString("en")}</a>, after a failure <Time at={at} />
+        .{" "}
         {retryAt !== null && retryAt > Date.now() && (
           <>
             The next attempt is <Time at={retryAt} />.
@@ -87,13 +88,15 @@ export function ErrorText({ of: error }: { readonly of: string }) {
 
 const pause = (handler: Handler): ConfirmedAction => ({
   name: "Pause",
-  says: `The handler ${handler.name} gets no records of any of its logs until you resume it. Appends go on.`,
+  says:
+    `The handler ${handler.name} receives no records from any log until you resume it. ` +
+    "Appends are not affected.",
   run: () => handler.pause(),
 });
 
 const resume = (handler: Handler): ConfirmedAction => ({
   name: "Resume",
-  says: `The handler ${handler.name} goes on in all its logs. A record that failed is tried again at once.`,
+  says: `The handler ${handler.name} continues in all its logs. A record that failed is retried immediately.`,
   run: () => handler.resume(),
 });
 
@@ -101,7 +104,9 @@ const retryNow = (handler: Handler): ConfirmedAction => ({ ...resume(handler), n
 
 const remove = (handler: Handler): ConfirmedAction => ({
   name: "Delete",
-  says: `This deletes the positions and dead letters of ${handler.name}. If you deploy it again, it is new.`,
+  says:
+    `This deletes the positions and dead letters of ${handler.name}. ` +
+    "If you deploy it again, it starts as a new handler.",
   isFinal: true,
   run: () => handler.delete(),
 });

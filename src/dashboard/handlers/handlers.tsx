@@ -17,10 +17,10 @@ handle("greeter", { logs: "hello" }, (record, { emit }) => {
   emit("greetings", { json: { to: record.json } });
 });`;
 
-/** A shorter wait is ordinary, ms. Its row would come and go, and move the buttons below it. */
+/** A log is listed once it is this far behind. With less, rows would flicker and shift the buttons below. */
 const BEHIND_MS = 1_000;
 
-/** The view of all handlers, or of the one that `rest` names. Asking for their state wakes no node. */
+/** Shows all handlers, or the one that `rest` names. Polling their state does not wake the cluster. */
 export function HandlersView({ rest: name }: { readonly rest: string }) {
   const { client } = useSession();
   const cluster = useClusterState();

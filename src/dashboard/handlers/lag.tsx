@@ -5,19 +5,19 @@ import { Chart } from "../rates/chart.tsx";
 
 /** The lag of each handler at one time. */
 export interface LagSample {
-  /** ms since the epoch. */
+  /** Milliseconds since the epoch. */
   readonly at: number;
-  /** Records, by the handler's name. */
+  /** The lag in records, by handler name. */
   readonly lags: ReadonlyMap<string, number>;
 }
 
-/** How long samples are kept, ms. */
+/** How long samples are kept. */
 const SPAN_MS = 900_000;
-/** If no status comes for longer than this, the line has a gap, ms. */
+/** If no status comes for longer than this, the line has a gap. */
 const GAP_MS = 2 * IDLE_POLL_MS;
 
 function sampleOf({ at, value: { handlers = [] } }: Polled<ClusterStatus>): LagSample {
-  // Without a leader nothing is counted. That must not look as if the handler had caught up.
+  // A shard without a leader reports no lag. Plotting that as zero would suggest that the handler caught up.
   const known = handlers.filter(({ complete, lag }) => complete || lag > 0);
   return { at, lags: new Map(known.map(({ name, lag }) => [name, lag])) };
 }

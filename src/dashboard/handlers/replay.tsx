@@ -4,19 +4,19 @@ import { replaySize } from "../../client/wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
 import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 
-/** A replay of one log, or of all. It can be confirmed only while the dialog shows its size. */
+/** Replays one log or all of them. It can only be confirmed once the dialog shows the number of records. */
 export const replay = (handler: Handler, log: string | undefined): ConfirmedAction => ({
   name: "Replay",
   says: (
     <>
       The handler {handler.name} gets the records of {log ?? "all its logs"} again, with the same ids.
-      {log && " A later number skips records."} An empty field means the earliest record.
+      {log && " A later number skips records."} Leave the field empty to start from the earliest record.
     </>
   ),
   fields: <ReplayFields handler={handler} log={log} />,
   isFinal: true,
   async run({ from = "", counted, emit }) {
-    if (counted !== from) throw new Error("The records are not counted yet.");
+    if (counted !== from) throw new Error("The records are still being counted.");
     await handler.replay({ ...rangeOf(log, from), emit: emit !== undefined });
   },
 });

@@ -1,9 +1,9 @@
 import { useEffect } from "preact/hooks";
 
-/** `docs/guides/incidents.md` as HTML. `scripts/build-dashboard.ts` puts it in here. */
+/** `docs/guides/incidents.md` as HTML. `scripts/build-dashboard.ts` inlines it. */
 declare const INCIDENTS: string;
 
-/** The guide for incidents, in the version of the API. `rest` is the chapter to begin with. */
+/** The incident guide that matches the deployed version. `rest` is the section to scroll to. */
 export function Incidents({ rest }: { readonly rest: string }) {
   useEffect(() => document.getElementById(rest)?.scrollIntoView(), [rest]);
   return <article class="stack guide" dangerouslySetInnerHTML={{ __html: INCIDENTS }} />;

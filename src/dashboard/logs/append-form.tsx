@@ -13,7 +13,7 @@ export function AppendForm({ log }: { readonly log: Log }) {
     setOutcome("");
     const { start } = await log.append(recordIn(fields), conditionsIn(fields));
     (form.elements.namedItem("value") as HTMLTextAreaElement).value = "";
-    setOutcome(`It is record ${start.toLocaleString("en")}.`);
+    setOutcome(`Appended as record ${start.toLocaleString("en")}.`);
   });
   return (
     <form class="card stack append" onSubmit={onSubmit} aria-labelledby="append">
@@ -35,12 +35,12 @@ export function AppendForm({ log }: { readonly log: Log }) {
         <summary>Headers and conditions</summary>
         <div class="fields">
           <label class="wide">
-            Headers, one on each line
+            Headers, one per line
             <textarea name="headers" rows={2} spellcheck={false} placeholder="name: value" />
           </label>
           <Field label="Only if the next number is" name="expected" inputMode="numeric" pattern="[0-9]+" />
           <Field label="Fencing token" name="fencing" />
-          <Check label="Close the log with this record. That can't be undone." type="checkbox" name="close" />
+          <Check label="Close the log with this record. This can't be undone." type="checkbox" name="close" />
         </div>
       </details>
       <ErrorNotice of={error} />
@@ -60,9 +60,9 @@ export function AppendForm({ log }: { readonly log: Log }) {
 function useWaiting(): string {
   const { offlineSince } = useSession();
   const { isLeaderless } = useClusterState();
-  if (offlineSince !== null) return "Not confirmed yet: the API does not answer. The dashboard tries again.";
-  if (isLeaderless) return "Not confirmed yet: the cluster has no leader. The dashboard tries again.";
-  return "Waiting until a majority of the nodes has it …";
+  if (offlineSince !== null) return "Not confirmed yet: the API does not answer. Retrying …";
+  if (isLeaderless) return "Not confirmed yet: the cluster has no leader. Retrying …";
+  return "Waiting for a majority of the nodes …";
 }
 
 /** Throws if the value is not JSON, or a line is not a header. */

@@ -1,3 +1,7 @@
+/**
+ * Builds the folder view from the API's flat list of logs. Nodes keep no totals per folder, so this pages
+ * through the logs and adds them up, within a budget of requests.
+ */
 import type { LogDescription } from "../../client/log-description.ts";
 import type { LogsOptions, Timberline } from "../../client/timberline.ts";
 import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
@@ -6,14 +10,14 @@ import { LOG_NAME_LENGTH_MAX } from "../../core/log/limits.ts";
 export interface ListingRow {
   /** The whole name. A folder's name ends with a slash. */
   readonly name: string;
-  /** Undefined: it is a folder. */
+  /** Undefined for a folder. */
   readonly log: LogDescription | undefined;
   logs: number;
   records: number;
   bytes: number;
-  /** The records that were ever appended. */
+  /** The number of records ever appended, including trimmed ones. */
   appended: number;
-  /** The last append or change, ms since the epoch. */
+  /** The time of the last append or change, in milliseconds since the epoch. */
   timestamp: number;
   /** There may be more logs than were counted. */
   isPartial: boolean;
@@ -24,20 +28,20 @@ export interface Listing {
   readonly entries: ReadonlyMap<string, ListingRow>;
   /** The sum of the entries. Its name is the prefix of their names. */
   readonly total: ListingRow;
-  /** When it was counted, ms since the epoch. */
+  /** When it was counted, in milliseconds since the epoch. */
   readonly at: number;
 }
 
 const PAGE_SIZE = 500;
 /**
- * With an effort of 1: the most requests of a listing, and how many logs of a folder are counted before the
- * rest is skipped.
+ * How many requests a listing may send, and how many logs it counts in one folder before skipping the rest.
+ * Both are multiplied by `effort`.
  */
 const budget = { requests: 10, logsOfFolder: 1_000 };
 
 /**
- * Lists the logs and folders below a prefix. With `contains` it lists logs only. The nodes keep no sums, so
- * this reads the logs, up to `effort` times the budget. It wakes no node.
+ * Lists the logs and folders under a prefix, without waking the cluster. A search with `contains` lists only
+ * logs. `effort` grows when the user clicks "Count more".
  */
 export async function listingOf(
   client: Pick<Timberline, "logsPage">,
@@ -83,8 +87,8 @@ function add(sum: ListingRow, { earliest, tail, bytes, timestamp }: LogDescripti
 }
 
 /**
- * The cursor after the last possible name in a folder. The dashboard may know that format, because it is part
- * of the Worker.
+ * A cursor that skips the rest of a folder. Cursors are opaque to other clients, but the dashboard can rely
+ * on their format because it ships with the Worker.
  */
 const cursorAfter = (folder: string): string =>
   btoa(`${folder}z`.padEnd(LOG_NAME_LENGTH_MAX, "~")).replaceAll("+", "-").replaceAll("/", "_");

@@ -5,7 +5,7 @@ import type { Retention } from "../../core/log/settings.ts";
 import { type Access, logHref } from "../session.ts";
 import { type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
 
-/** What can be done to a whole log, as far as the token allows it. */
+/** The actions on a log that the token allows. */
 export function changesOf(
   log: Log,
   description: LogDescription,
@@ -23,7 +23,9 @@ const seqField = (min: number, max: number) =>
 
 const fork = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => ({
   name: "Fork",
-  says: "Makes a new log that begins with this log's records, without copying them. This log stays as it is.",
+  says:
+    "Creates a new log that starts with this log's records, without copying them. " +
+    "This log is not changed.",
   fields: (
     <>
       <Field label="Name of the new log" name="name" required />
@@ -38,14 +40,20 @@ const fork = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => 
 
 const fence = (log: Log, { fencingToken }: LogDescription): ConfirmedAction => ({
   name: "Fence",
-  says: "From now on, only appends with this token, or with none, are accepted. A writer that has another token is refused.",
-  fields: <Field label="Fencing token; empty: none" name="token" defaultValue={fencingToken ?? ""} />,
+  says:
+    "From now on, only appends with this token, or with none, are accepted. " +
+    "A writer that has another token is refused.",
+  fields: (
+    <Field label="Fencing token (leave empty to clear it)" name="token" defaultValue={fencingToken ?? ""} />
+  ),
   run: ({ token }) => log.fence(token?.trim() || null, { expected: fencingToken }),
 });
 
 const retain = (log: Log, { retention }: LogDescription): ConfirmedAction => ({
-  name: "Limit what it keeps",
-  says: "The log drops its oldest records by itself once they exceed one of these limits. Dropped records can't be brought back.",
+  name: "Set retention",
+  says:
+    "The log automatically drops its oldest records once they exceed one of these limits. " +
+    "Dropped records can't be recovered.",
   fields: <RetentionFields of={retention} />,
   run: (fields) => log.create({ retention: retentionIn(fields) }),
 });
@@ -60,7 +68,7 @@ const publish = (log: Log, { public: isPublic }: LogDescription): ConfirmedActio
 
 const trim = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => ({
   name: "Trim",
-  says: "Drops the oldest records for good. The others keep their numbers.",
+  says: "Permanently drops the oldest records. The others keep their numbers.",
   fields: <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />,
   isFinal: true,
   isDisabled: earliest === tail,
@@ -68,9 +76,11 @@ const trim = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => 
 });
 
 const close = (log: Log, { closed }: LogDescription): ConfirmedAction => ({
-  // In a dialog, a button "Close" seems to close the dialog.
+  // A button labelled just "Close" would look as if it closed the dialog.
   name: "Close the log",
-  says: "The log never takes records again, and its readers learn that it ends. Its records stay.",
+  says:
+    "The log permanently stops accepting records, and readers are told that it has ended. " +
+    "Existing records are kept.",
   isFinal: true,
   isDisabled: closed,
   run: () => log.close(),
@@ -78,7 +88,7 @@ const close = (log: Log, { closed }: LogDescription): ConfirmedAction => ({
 
 const remove = (log: Log): ConfirmedAction => ({
   name: "Delete",
-  says: `Deletes the log ${log.name} with all its records. They can't be brought back.`,
+  says: `Deletes the log ${log.name} with all its records. This can't be undone.`,
   isFinal: true,
   run: async () => {
     await log.delete();
@@ -94,7 +104,7 @@ export function RetentionFields({ of: retention }: { readonly of?: Retention }) 
   const [, unitMs] = unitOf(ageMs ?? 0);
   return (
     <fieldset class="retention">
-      <legend>How much the log keeps. An empty field sets no limit.</legend>
+      <legend>Retention. Leave a field empty for no limit.</legend>
       <Field label="Age" name="age" {...limitField(ageMs, unitMs)} />
       <label>
         Unit
@@ -107,7 +117,7 @@ export function RetentionFields({ of: retention }: { readonly of?: Retention }) 
         </select>
       </label>
       <Field label="Records" name="records" {...limitField(records)} />
-      <Field label="Size, MiB" name="size" {...limitField(bytes, MIB)} />
+      <Field label="Size (MiB)" name="size" {...limitField(bytes, MIB)} />
     </fieldset>
   );
 }

@@ -1,3 +1,4 @@
+/** The view of a single log: its description, records, readers, forks and snapshot. */
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
@@ -14,10 +15,10 @@ import { RecordItem, shownOf } from "./record-item.tsx";
 import { type RecordsView, useRecords } from "./records.ts";
 import { RecordsPane } from "./records-pane.tsx";
 
-/** How often the facts of the log are asked for, ms. */
+/** The polling interval for the log's description. */
 const EVERY_MS = 2_000;
 
-/** `linked`: the number of the record in the address; null: there is none. */
+/** `linked` is the sequence number of the record that the URL points to, if any. */
 export function LogDetails({ name, linked }: { readonly name: string; readonly linked: number | null }) {
   const log = useSession().client.log(name);
   const query = useQuery((signal) => log.describe({ consistency: "local", signal }), name, EVERY_MS);
@@ -97,13 +98,13 @@ function Facts({ of: reading }: { readonly of: RecordsView }) {
         </Fact>
       ))}
       {log.fencingToken !== null && <Fact name="Fencing token">{log.fencingToken}</Fact>}
-      {log.restored?.whole === false && <Fact name="Restored">not whole yet</Fact>}
+      {log.restored?.whole === false && <Fact name="Restored">incomplete</Fact>}
       {log.closed && <Fact name="State">closed</Fact>}
     </dl>
   );
 }
 
-/** The log's snapshot; nothing if it has none. It may be large, so it is asked for only once. */
+/** Shows the log's snapshot, if it has one. It may be large, so it is fetched once instead of polled. */
 function SnapshotOf({ log }: { readonly log: Log }) {
   const { value, error } = useQuery(async (signal) => {
     const snapshot = await log.snapshot({ consistency: "local", signal });
@@ -125,10 +126,10 @@ function SnapshotOf({ log }: { readonly log: Log }) {
   );
 }
 
-/** The most forks that are shown. */
+/** The maximum number of forks to show. */
 const FORKS_MAX = 100;
 
-/** Where a log comes from, and what was forked from it; nothing if there is neither. */
+/** The tree of a log's ancestors and forks. Hidden if it has neither. */
 function Forks({ of: log }: { readonly of: LogDescription }) {
   const { client } = useSession();
   const query = { forksOf: log.name, limit: FORKS_MAX, consistency: "local" } as const;
@@ -170,10 +171,10 @@ function Forks({ of: log }: { readonly of: LogDescription }) {
 }
 
 function Start({ of: { fork } }: { readonly of: LogDescription }) {
-  return fork && <span class="soft">has its own records from {fork.until.toLocaleString("en")}</span>;
+  return fork && <span class="soft">forked at record {fork.until.toLocaleString("en")}</span>;
 }
 
-/** The names of the logs that a log comes from, the oldest first. The last one is its own source. */
+/** The names of a log's ancestors, from the oldest to its direct source. */
 async function sourcesOf(client: Timberline, log: LogDescription, signal: AbortSignal): Promise<string[]> {
   if (log.fork === null) return [];
   const { source } = log.fork;

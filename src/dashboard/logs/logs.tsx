@@ -1,3 +1,4 @@
+/** The Logs view, which presents names with slashes as folders that can be searched and sorted. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { retentionText } from "../../client/wording/settings.ts";
 import { count, rounded, size } from "../../client/wording/text.ts";
@@ -30,10 +31,10 @@ export function LogsView({ rest }: { readonly rest: string }) {
   );
 }
 
-/** A search begins when nothing was typed for this long, ms. */
+/** The debounce delay of the search field. */
 const TYPING_MS = 200;
 const PAGE_SIZE = 50;
-/** How often a folder is listed, ms, if it has at most `POLLED_MAX` logs. Each log costs billed rows. */
+/** The polling interval. Each listed log costs billed rows, so folders above `POLLED_MAX` aren't polled. */
 const EVERY_MS = 5_000;
 const POLLED_MAX = 100;
 
@@ -48,7 +49,7 @@ type Order = keyof typeof ranks;
 
 const start = { order: "By name" as Order, search: "", page: 0 };
 
-/** The logs and folders in a folder, with their totals. `""` is all that the token may read. */
+/** The contents and totals of a folder. The empty name stands for everything that the token may read. */
 function Folder({ name }: { readonly name: string }) {
   // The browser's history keeps the position, so that Back from a log returns to it.
   const [position, setPosition] = useState<typeof start>(history.state ?? start);
@@ -139,11 +140,11 @@ function useListing(folder: string, search: string, effort: number) {
   return useQuery(ask, `${effort} ${search}`, EVERY_MS, isCostly);
 }
 
-/** A sum, which says so if it is only a lower bound. */
+/** Formats a total, with "≥" if it is only a lower bound. */
 const sum = ({ isPartial }: ListingRow, value: number | string): string =>
   `${isPartial ? "≥ " : ""}${value.toLocaleString("en")}`;
 
-/** The newest write may be in a log that was not counted. */
+/** A partial count shows no time, because the newest write may be in a log that was skipped. */
 const lastActivityOf = ({ isPartial, logs, timestamp }: ListingRow) =>
   isPartial || logs === 0 ? "–" : <Time at={timestamp} />;
 
@@ -159,12 +160,12 @@ function Totals({ of: total }: { readonly of: ListingRow }) {
 }
 
 function NoLogs({ search, total }: Found) {
-  if (search !== "") return <p class="card empty">No log has such a name.</p>;
+  if (search !== "") return <p class="card empty">No logs match your search.</p>;
   const target = `--url ${url.href.replace(/\/$/, "")}`;
   return (
     <div class="card stack empty">
       <h2>There are no logs yet.</h2>
-      <p>This makes one, with a first record:</p>
+      <p>Append a record to create one:</p>
       <pre>{`echo 'first light' | npx timberline append ${total.name}hello ${target}`}</pre>
     </div>
   );
@@ -183,12 +184,12 @@ function columnsOf(folder: string, { before, at }: Found): readonly Column<Listi
   const rateOf = ({ name, appended, isPartial }: ListingRow): string => {
     const earlier = before?.entries.get(name);
     if (!before || !earlier || earlier.isPartial || isPartial) return "–";
-    // This answer may come from a node that is behind.
+    // The difference can be negative, if this listing came from a node that is lagging.
     return rounded((Math.max(0, appended - earlier.appended) / (at - before.at)) * 1_000);
   };
   return [
     { title: "Name", class: "head", cell: nameOf },
-    { title: "Keeps", class: "minor soft", cell: ({ log }) => log && retentionText(log.retention) },
+    { title: "Retention", class: "minor soft", cell: ({ log }) => log && retentionText(log.retention) },
     { title: "Records", class: "number", cell: (entry) => sum(entry, entry.records) },
     { title: "Per second", class: "number minor", cell: rateOf },
     { title: "Size", class: "number", cell: (entry) => sum(entry, size(entry.bytes)) },
@@ -217,12 +218,12 @@ function Pager({ page, pages, onTurn }: { page: number; pages: number; onTurn: (
   );
 }
 
-/** `prefix`: what the names of the listed logs begin with. */
+/** The "New log" button. The name field starts out as `prefix`, the current folder. */
 function NewLog({ prefix }: { readonly prefix: string }) {
   const { client, allows } = useSession();
   const create = {
     name: "New log",
-    says: "Makes an empty log. Slashes may group the names: users/42.",
+    says: "Creates an empty log. Use slashes to group logs into folders, as in users/42.",
     fields: (
       <>
         <Field label="Name" name="name" required defaultValue={prefix} />
@@ -233,7 +234,7 @@ function NewLog({ prefix }: { readonly prefix: string }) {
     run: async (fields: FormValues) => {
       const name = String(fields.name).trim();
       const log = client.log(name);
-      // The limits are set in a second request, because they would drop records if the log exists.
+      // Retention is set in a second request. If the name were already taken, it would trim that log.
       if (!(await log.create(fields.json ? { contentType: "application/json" } : {})).created)
         throw new Error(`There is a log ${name} already. Choose another name.`);
       await log.create({ retention: retentionIn(fields) });

@@ -19,10 +19,10 @@ import {
   Time,
 } from "../widgets.tsx";
 
-/** How often the consumers are asked for, ms. Asking wakes no node. */
+/** The polling interval for consumers. Polling does not wake the cluster. */
 const EVERY_MS = 5_000;
 
-/** The handlers and consumers of a log, and how far they are. */
+/** The handlers and consumers of a log, and their progress. */
 export function ReadersPanel({ of: log }: { readonly of: LogDescription }) {
   const { client } = useSession();
   const { value: status, refetch } = useClusterState();
@@ -87,7 +87,9 @@ function ConsumerCard({ state, log, onDone }: ConsumerCardProps) {
 
 const move = (log: Log, { name, position }: ConsumerState): ConfirmedAction => ({
   name: "Move",
-  says: `The workers of ${name} continue at another record. If it is an earlier one, they get records again. This is refused while a worker has the lease.`,
+  says:
+    `The workers of ${name} continue at another record. If it is an earlier one, they get records again. ` +
+    "This is refused while a worker has the lease.",
   fields: (
     <Field label="Next record" name="position" type="number" required min={0} defaultValue={position} />
   ),

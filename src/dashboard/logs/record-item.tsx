@@ -4,26 +4,23 @@ import { size, visible, visibleLines } from "../../client/wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { formatJson } from "./format-json.ts";
 
-/** The most characters of a value in its line. */
+/** How many characters of a value a collapsed record shows. */
 const LINE_MAX = 400;
-/**
- * The most characters of an open value. The rest is shown on demand, because browsers are slow with very long
- * texts.
- */
+/** How many characters an expanded record shows at first. Browsers are slow to render very long text. */
 const WHOLE_MAX = 20_000;
 
 interface RecordItemProps {
   readonly record: ShownRecord;
-  /** The whole record is shown from the start. */
+  /** Whether the record starts out expanded. */
   readonly isOpen: boolean;
-  /** Its address. A snapshot has none. */
+  /** A link to the record. Snapshots have none. */
   readonly href?: string | undefined;
 }
 
 /** A record as one line, which opens to show the whole record. */
 export function RecordItem({ record, isOpen: isOpenAtFirst, href }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
-  // Hundreds of records are shown, so each one is drawn again only when it is opened or closed.
+  // Hundreds of records are on screen, so each is only re-rendered when it is expanded or collapsed.
   return useMemo(
     () => (
       <li>
@@ -87,7 +84,7 @@ function Whole({ record, href, comesIntoView }: WholeProps) {
   );
 }
 
-/** Gives the value to the person as a file, byte for byte. */
+/** Downloads the record's exact value as a file. */
 function save({ seq, jsonText = "", data, bytes }: LogRecord): void {
   const ending = bytes !== undefined ? "bin" : data !== undefined ? "txt" : "json";
   const link = document.createElement("a");
@@ -97,16 +94,16 @@ function save({ seq, jsonText = "", data, bytes }: LogRecord): void {
   URL.revokeObjectURL(link.href);
 }
 
-/** The date, unless it is today. Swedish writes it like ISO 8601: `2026-01-31`. */
+/** The date, unless it is today. The Swedish locale formats it as ISO 8601: `2026-01-31`. */
 const dayOf = (date: Date): string =>
   date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString("sv");
 
-/** The most bytes of a value that are shown. */
+/** How many bytes of a binary value are shown. */
 const HEX_MAX = 4_096;
 
 /** A record with its value in one line. */
 export interface ShownRecord extends LogRecord {
-  /** The value as it was appended; bytes in hexadecimal. */
+  /** The value as display text. Binary values are in hexadecimal. */
   readonly text: string;
 }
 

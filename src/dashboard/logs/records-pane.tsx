@@ -11,11 +11,11 @@ import { SearchProgress, useSearch } from "./search.tsx";
 
 interface RecordsPaneProps {
   readonly reading: RecordsView;
-  /** The record in the address; null: there is none. */
+  /** The sequence number of the record that the URL points to, if any. */
   readonly linked: number | null;
 }
 
-/** The records of a log: as they come, from any position, or those that a search has found. */
+/** Shows a log's records: the live tail, a page at any position, or search results. */
 export function RecordsPane({ reading, linked }: RecordsPaneProps) {
   const [filter, setFilter] = useState("");
   const [isOpen, setOpen] = useState(false);
@@ -94,12 +94,12 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
 
 /**
  * Scrolls the list when `content` changes. A page begins at its top. A followed log begins at its end, and
- * stays there while it grows, unless the person has scrolled away.
+ * stays there while it grows, unless the user has scrolled away.
  */
 function useScrolling(content: unknown, isFollowed: boolean) {
   const list = useRef<HTMLDivElement>(null);
   const wasFollowed = useRef(false);
-  // The scroll position before this change is drawn.
+  // Read during rendering, so this is the scroll position from before the new records are added.
   const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = list.current ?? {};
   const isAtEnd = scrollHeight - scrollTop - clientHeight < 10;
   useLayoutEffect(() => {
@@ -129,7 +129,7 @@ function Paging({ records, kind, description: { earliest, tail }, go }: RecordsV
   );
 }
 
-/** Whether new records appear by themselves, as far as the dashboard knows. */
+/** Indicates whether the list is live, and if not, why. */
 function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: RecordsView) {
   const { offlineSince } = useSession();
   const { isLeaderless } = useClusterState();
@@ -144,7 +144,7 @@ function State({ kind, isClosed, isLoaded, description: { earliest, tail } }: Re
 function emptyText({ kind, records, isLoaded, description }: RecordsView, filter: string): string {
   if (filter !== "" && records.length > 0) return `None of these records contains “${filter}”.`;
   if (description.earliest === description.tail) return "The log has no records now.";
-  return isLoaded && kind === "page" ? "There is no record from there on." : "";
+  return isLoaded && kind === "page" ? "There are no records at or after that position." : "";
 }
 
 /** Goes to a record by its number, or to the first record since a given time. */

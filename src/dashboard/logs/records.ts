@@ -1,3 +1,7 @@
+/**
+ * Loads the records that the log view shows. All reads use local consistency, so that an operator can still
+ * look at a log while the cluster has no leader.
+ */
 import { useEffect, useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
@@ -7,11 +11,11 @@ import { type ShownRecord, shownOf } from "./record-item.tsx";
 
 /** How many records a page has, and how many older ones are shown with the live ones. */
 export const PAGE_SIZE = 100;
-/** The most live records and characters that are kept. The last record always stays. */
+/** Limits on what the live view keeps in memory. The newest record is kept whatever its size. */
 const live = { records: 250, characters: 16_777_216 };
-/** About how many stored bytes are loaded when the person begins to follow a log. */
+/** Roughly how many bytes of history are loaded when the user starts following a log. */
 const BEGIN_BYTES = 2_097_152;
-/** How long live records are collected before they appear, ms. */
+/** How long live records are buffered before they are rendered. */
 const FLUSH_MS = 200;
 
 /**
@@ -27,7 +31,7 @@ interface PageViewport {
 
 interface Shown {
   readonly records: readonly ShownRecord[];
-  /** The answer to the last move has come. */
+  /** Whether the records for the current viewport have arrived. */
   readonly isLoaded: boolean;
   /** The log is closed, and all of it was read. */
   readonly isClosed: boolean;
@@ -47,8 +51,7 @@ export interface RecordsView extends Shown {
 }
 
 /**
- * The records of a log that a person reads, and the moves to other records. Any node serves them, even
- * without a leader. They begin at the record `linked`, or else at the log's end.
+ * The records to show, and a function to navigate. Starts at the record `linked`, or else at the live tail.
  */
 export function useRecords(log: Log, description: LogDescription, linked: number | null): RecordsView {
   const [viewport, setViewport] = useState<Viewport>(
@@ -82,9 +85,7 @@ function withUpdates(log: LogDescription, { records, isClosed }: Shown): LogDesc
   };
 }
 
-/**
- * How many of the last records are loaded when the person begins to follow a log: fewer if they are large.
- */
+/** How many recent records to load when following starts. Logs with large records get fewer. */
 function firstCount({ bytes, earliest, tail }: LogDescription): number {
   const average = bytes / Math.max(1, tail - earliest);
   return Math.ceil(Math.min(PAGE_SIZE, BEGIN_BYTES / Math.max(1, average)));

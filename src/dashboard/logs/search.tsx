@@ -1,3 +1,4 @@
+/** Searches a whole log in the browser, by reading it in steps from the newest record to the oldest. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
@@ -8,30 +9,30 @@ import { contains, type ShownRecord, shownOf } from "./record-item.tsx";
 
 /** How many records a search reads in one step. */
 const STEP_SIZE = 1_000;
-/** The most matches and characters that are kept. One match always fits. */
+/** Limits on the matches kept in memory. A single match is kept whatever its size. */
 const kept = { matches: 100, characters: 16_777_216 };
 
-/** How far a search is. It goes from `tail` back to `earliest`. */
+/** The progress of a search, which moves from `tail` back to `earliest`. */
 interface Result extends Pick<LogDescription, "earliest" | "tail"> {
   /** The newest first. */
   readonly matches: readonly ShownRecord[];
   /** The records before this one are not searched yet. */
   readonly before: number;
-  /** `full`: the next match did not fit. */
+  /** `full` means that the search paused because the next match did not fit. */
   readonly status: "running" | "stopped" | "full" | "done";
   readonly error?: unknown;
 }
 
 interface Search {
-  /** Null: no search for this text has begun. */
+  /** Null until a search for this text has started. */
   readonly result: Result | null;
   readonly start: () => void;
   readonly stop: () => void;
-  /** Goes on where the search has ended. A full list of matches is replaced. */
+  /** Continues where the search stopped. If the list of matches was full, it is cleared first. */
   readonly resume: () => void;
 }
 
-/** A search of a whole log for `text`, which is in lower case. Another text ends it. */
+/** Searches a log for `text`, which must be lowercase. Changing the text cancels the search. */
 export function useSearch({ name, earliest, tail }: LogDescription, text: string): Search {
   const log = useSession().client.log(name);
   const [result, setResult] = useState<Result | null>(null);
@@ -97,7 +98,7 @@ function fits(matches: readonly ShownRecord[]): boolean {
   return matches.length <= (characters > kept.characters ? 1 : kept.matches);
 }
 
-/** Says how far a search is, and stops or resumes it. */
+/** Shows the progress of a search, with a button to stop or resume it. */
 export function SearchProgress({ result, stop, resume }: Search & { readonly result: Result }) {
   const { matches, earliest, tail, before, status } = result;
   const searched = status === "done" ? "all" : `${(tail - before).toLocaleString("en")} of`;

@@ -4,12 +4,12 @@ import { rounded } from "../../client/wording/text.ts";
 import { clockOf } from "../widgets.tsx";
 import type { Values } from "./measures.ts";
 
-/** The shortest time that a chart spans, s. */
+/** The shortest time that a chart spans. */
 const SHORTEST_S = 60;
 
 interface ChartProps {
   readonly name: string;
-  /** The values of the lines at each time, `at`: s since the epoch. */
+  /** The value of each line over time. `at` is in seconds since the epoch. */
   readonly points: readonly { readonly at: number; readonly values: Values }[];
 }
 
@@ -48,7 +48,7 @@ interface PlotProps extends Pick<ChartProps, "points"> {
   readonly onPoint: (at: number | null) => void;
 }
 
-/** The lines themselves. The caption has the same in words. */
+/** Draws the lines. It is hidden from screen readers, which get the values from the caption. */
 function Plot({ lines, points, onPoint }: PlotProps) {
   const container = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | null>(null);
@@ -76,10 +76,10 @@ function textOf(value: number | null | undefined): string {
   return value === null || value === undefined ? "–" : rounded(value);
 }
 
-/** The width of a time label, pixels. Half of the last label stands beside the plot. */
+/** The width of a time label in pixels. Half of the last label overhangs the plot. */
 const TIME_WIDTH = 52;
 
-/** The style sheet says how high a plot is. */
+/** The style sheet determines a plot's size. */
 const sizeOf = (parent: HTMLElement) => ({ width: parent.clientWidth, height: parent.clientHeight });
 
 function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "points">): UPlot.Options {
@@ -115,7 +115,7 @@ function optionsFor(parent: HTMLElement, { lines, onPoint }: Omit<PlotProps, "po
   };
 }
 
-/** The times of a plot, s since the epoch. If the plot has no values, `min` and `max` are undefined. */
+/** The time range of a plot, in seconds since the epoch. An empty plot has no `min` or `max`. */
 function spanOf(min?: number, max?: number): [number, number] {
   const end = max ?? Date.now() / 1_000;
   return [Math.min(min ?? end, end - SHORTEST_S), end];

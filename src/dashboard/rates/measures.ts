@@ -1,4 +1,6 @@
-/** Values by the names of their lines; null: not known. */
+/** Computes the charts of the Rates view from two successive scrapes of `GET /metrics`. */
+
+/** The value of each line of a chart, or null where it is unknown. */
 export type Values = Readonly<Record<string, number | null>>;
 
 /** What one chart shows. */
@@ -9,19 +11,19 @@ interface Measure {
 
 /** The charts, in this order. */
 export const measures: readonly Measure[] = [
-  { name: "Time until an append is committed, ms", of: quantiles("append_duration_seconds") },
-  { name: "Appends a second", of: rate("append_duration_seconds_count") },
-  { name: "Reads a second", of: rate("read_duration_seconds_count") },
-  { name: "Records a second", of: rate("appended_records_total") },
-  { name: "Bytes of records a second", of: rate("appended_bytes_total") },
-  { name: "Calls to other nodes a second", of: rate("peer_calls_total") },
-  { name: "Refusals and failures a second", of: rate("refusals_total", "failures_total") },
+  { name: "Commit latency (ms)", of: quantiles("append_duration_seconds") },
+  { name: "Appends per second", of: rate("append_duration_seconds_count") },
+  { name: "Reads per second", of: rate("read_duration_seconds_count") },
+  { name: "Records per second", of: rate("appended_records_total") },
+  { name: "Record bytes per second", of: rate("appended_bytes_total") },
+  { name: "Peer calls per second", of: rate("peer_calls_total") },
+  { name: "Refusals and failures per second", of: rate("refusals_total", "failures_total") },
   {
-    name: "Elections begun",
+    name: "Elections started",
     of: (before, now) => ofNodes(now, (node) => increase("elections_total", before, now, node)),
   },
   { name: "Requests in flight", of: (_, now) => ofNodes(now, (node) => now.sum("requests", node)) },
-  { name: "Storage, MB", of: (_, now) => ofNodes(now, (node) => inMb(now.sum("storage_bytes", node))) },
+  { name: "Storage (MB)", of: (_, now) => ofNodes(now, (node) => inMb(now.sum("storage_bytes", node))) },
 ];
 
 const inMb = (bytes: number | null): number | null => bytes && bytes / 1_000_000;
@@ -44,16 +46,17 @@ function rate(...counters: readonly string[]): Measure["of"] {
 }
 
 /**
- * How much a counter has grown; null: the node did not answer both times. It begins at 0 again when the
- * node's object restarts.
+ * How much a counter grew, or null if the node missed either scrape. A decrease means that the node restarted
+ * and began counting from 0.
  */
 function increase(counter: string, before: Scrape, now: Scrape, node: string, le?: string): number | null {
-  const [from, to] = [before.sum(counter, node, le), now.sum(counter, node, le)];
+  const from = before.sum(counter, node, le);
+  const to = now.sum(counter, node, le);
   if (from === null || to === null) return null;
   return to < from ? to : to - from;
 }
 
-/** The time within which half of the requests were served, and 99 of 100. */
+/** The median and the 99th percentile of a histogram, over the time between two scrapes. */
 function quantiles(histogram: string): Measure["of"] {
   return (before, now) => {
     const buckets = bucketIncreases(`${histogram}_bucket`, before, now);
@@ -61,9 +64,9 @@ function quantiles(histogram: string): Measure["of"] {
   };
 }
 
-/** A bucket of a histogram: how many new durations lie up to a bound. */
+/** A cumulative histogram bucket, counting only the observations since the last scrape. */
 interface Bucket {
-  /** The upper bound, s; `Infinity` in the last bucket. */
+  /** The upper bound in seconds. The last bucket has `Infinity`. */
   readonly bound: number;
   readonly count: number;
 }
@@ -77,8 +80,8 @@ function bucketIncreases(name: string, before: Scrape, now: Scrape): readonly Bu
 }
 
 /**
- * The time within which this share of the durations ended, ms; null: there are none. Like Prometheus, it
- * assumes an even spread within a bucket.
+ * A quantile in milliseconds, or null without observations. Like Prometheus, it interpolates linearly within
+ * a bucket.
  */
 function quantile(share: number, buckets: readonly Bucket[]): number | null {
   const wanted = share * (buckets.at(-1)?.count ?? 0);
@@ -125,7 +128,7 @@ export class Scrape {
     return this.#lines.get(name) ?? [];
   }
 
-  /** The sum of a node's lines of this name, or of one bucket; null: the node did not answer. */
+  /** Sums a node's samples of a metric, or of one of its buckets. Returns null if the node is down. */
   sum(name: string, node: string, le?: string): number | null {
     if (!this.of("up").some((line) => line.node === node && line.value === 1)) return null;
     return total(this.of(name).map((line) => (line.node === node && line.le === le ? line.value : 0)));

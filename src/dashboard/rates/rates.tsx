@@ -7,10 +7,10 @@ import { measures, Scrape, type Values } from "./measures.ts";
 
 const useSamples = historyHook(withSample);
 
-/** How often the nodes are asked for their numbers, ms. Asking wakes no node. */
+/** The polling interval for metrics. Polling does not wake the cluster. */
 const EVERY_MS = 1_000;
 
-/** The work of the cluster, as it happens. Of several shards it shows the chosen one. */
+/** Live charts of the selected shard's activity. */
 export function Rates() {
   const { client } = useSession();
   const { shard } = useClusterState();
@@ -46,18 +46,15 @@ export function Rates() {
 
 /** What is known of a cluster at a time. */
 interface Sample {
-  /** s since the epoch. */
+  /** Seconds since the epoch. */
   readonly at: number;
-  /** The values in the order of `measures`; empty: the dashboard was hidden or got no answer. */
+  /** The values in the order of `measures`. Empty if the tab was hidden or the API did not answer. */
   readonly values: readonly Values[];
 }
 
-/** How long samples are kept, s. */
+/** How long samples are kept. */
 const SPAN_S = 300;
-/**
- * If no answer comes for longer than this, the lines have a gap, ms. A node that hangs delays an answer by 5
- * s.
- */
+/** Scrapes further apart than this leave a gap. It allows for the 5 seconds that a hanging node adds. */
 const GAP_MS = 10_000;
 
 /** Adds what has happened between two answers of `GET /metrics`. */

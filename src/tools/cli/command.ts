@@ -1,3 +1,7 @@
+/**
+ * A typed layer over Commander: a command declares its arguments and options once, and `run` receives their
+ * parsed values with inferred types. The options and parsers that commands share are here too.
+ */
 import { text } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import type { Region } from "../../client/cluster-status.ts";
@@ -9,7 +13,7 @@ import { instantOf } from "../../protocol/http/instant.ts";
 import { isShardSize, NODES_MAX } from "../../protocol/platform/placement.ts";
 import { CliError } from "./failure.ts";
 
-/** Fills an empty command of Commander with its help, its inputs and its action. */
+/** Configures an empty Commander command with its help, inputs and action. */
 type Definition = (command: Command) => void;
 
 /** An argument or an option, and how its value is found once the command line is parsed. */
@@ -52,10 +56,7 @@ export function command<Takes extends Inputs>(spec: {
   };
 }
 
-/**
- * Defines a command that has other commands below it, in the order of the help. The command `fallback` runs
- * if none is named.
- */
+/** Defines a command with subcommands, which the help lists in this order. `fallback` is the default one. */
 export function commandSet(
   about: string,
   commands: Readonly<Record<string, Definition>>,
@@ -73,7 +74,7 @@ export function addExample(command: Command, example = ""): void {
   command.addHelpText("after", `\nExample:\n  ${pathOf(command)}${example}`.trimEnd());
 }
 
-/** A function that turns a text into a value, or a list of the allowed texts. */
+/** A function that parses a string, or a list of the allowed strings. */
 type Parser<T> = ((text: string) => T) | readonly T[];
 
 function setParser(input: Argument | Option, parse: Parser<unknown> | undefined): void {
@@ -124,12 +125,12 @@ export function option<
 export const log = argument("<log>", "the name of the log");
 
 /** The option of a command that destroys something. */
-export const yes = option("-y, --yes", "do not ask");
+export const yes = option("-y, --yes", "skip the confirmation prompt");
 
 /** The option of a command about the nodes of one shard. */
 export const shardOption = option(
   "--shard <ID>",
-  "one of the cluster's shards, if it has several",
+  "the shard to use, if the cluster has several",
   parseShardId,
 );
 
@@ -144,18 +145,18 @@ export const basePathOption = option(
 function basePath(text: string): string {
   if (text === "/") return text;
   if (/^(\/(?!\.\.?(\/|$))[\w.~-]+)+\/?$/.test(text)) return text.replace(/\/$/, "");
-  throw new InvalidArgumentError('It is a path such as /api/log, with no segment "." or "..".');
+  throw new InvalidArgumentError('Expected a path such as /api/log, with no segment "." or "..".');
 }
 
 export function parseShardId(text: string): string {
   if (/^(0|[0-9a-f]{0,3}[1-9a-f])$/.test(text)) return text;
-  throw new InvalidArgumentError("It is an id such as 0, 8 or c, as `timberline shards` shows it.");
+  throw new InvalidArgumentError("Expected an ID such as 0, 8 or c, as shown by `timberline shards`.");
 }
 
 export function shardCount(text: string): (typeof shardCounts)[number] {
   const shards = shardCounts.find((count) => String(count) === text);
   if (shards !== undefined) return shards;
-  throw new InvalidArgumentError(`It is one of ${shardCounts.join(", ")}.`);
+  throw new InvalidArgumentError(`Expected one of ${shardCounts.join(", ")}.`);
 }
 
 /** Options of every command. */
@@ -168,67 +169,66 @@ export interface GlobalOptions {
 /** The global options of this run. They are set before its command begins. */
 export const globalOptions: GlobalOptions = {};
 
-/** Adds the global options. They may stand before and after the name of a command. */
+/** Adds the global options. They may appear before or after the name of a command. */
 export function addGlobalOptions(program: Command): void {
   program
     .option("--url <URL>", "the address of the cluster (or TIMBERLINE_URL)", address)
-    .addOption(new Option("--context <NAME>", "a cluster that `context add` has saved").conflicts("url"))
-    .option("--json", "answer in JSON, for programs")
+    .addOption(new Option("--context <NAME>", "use a cluster saved with `context add`").conflicts("url"))
+    .option("--json", "print the output as JSON")
     .hook("preAction", () => void Object.assign(globalOptions, program.opts()));
 }
 
-/**
- * Reads an address. A wrong one is refused here, because later it would look like a cluster that does not
- * answer.
- */
+/** Validates a URL up front. Later, a malformed one would look like an unreachable cluster. */
 function address(text: string): string {
   const url = URL.parse(text);
   if (url?.protocol === "http:" || url?.protocol === "https:") return text;
-  throw new InvalidArgumentError("It begins with http:// or https://.");
+  throw new InvalidArgumentError("Expected a URL that starts with http:// or https://.");
 }
 
-/** Reads a whole number. */
+/** Returns a parser for whole numbers in a range. */
 export function whole(min = 0, max: number = Number.MAX_SAFE_INTEGER): (text: string) => number {
   return (text) => {
     const value = Number(text);
     if (/^\d+$/.test(text) && value >= min && value <= max) return value;
-    const bounds = max === Number.MAX_SAFE_INTEGER ? `from ${min} on` : `from ${min} to ${max}`;
-    throw new InvalidArgumentError(`It is a whole number ${bounds}.`);
+    const bounds = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+    throw new InvalidArgumentError(`Expected a whole number ${bounds}.`);
   };
 }
 
-/** Reads a time span such as `90s`, `15m`, `12h` or `7d`, as ms. */
+/** Parses a duration such as `90s`, `15m`, `12h` or `7d` into milliseconds. */
 export function duration(text: string): number {
   const ms = parseDuration(text) ?? 0;
   if (ms > 0 && Number.isSafeInteger(ms)) return ms;
-  throw new InvalidArgumentError("It is a number and its unit: 90s, 15m, 12h or 7d.");
+  throw new InvalidArgumentError("Expected a duration such as 90s, 15m, 12h or 7d.");
 }
 
 /**
- * Reads a time as the API does, as ms since the epoch. It refuses short numbers: they may be seconds, or a
- * date without hyphens.
+ * Parses a time into milliseconds since the epoch, as the API does. Short numbers are refused: they are
+ * probably seconds or a date such as 20260131, and would silently mean a time in 1970.
  */
 export function instant(text: string): number {
   const ms = /^\d{1,12}$/.test(text) ? null : instantOf(text);
   if (ms !== null) return ms;
   throw new InvalidArgumentError(
-    "It is a date and time with its offset, such as 2026-01-31T08:00Z or 2026-01-31T08:00+01:00, or ms since 1970.",
+    "Expected a date and time with its offset, such as 2026-01-31T08:00Z or " +
+      "2026-01-31T08:00+01:00, or ms since 1970.",
   );
 }
 
-/** Reads a text that must not be empty. A shell variable that is not set gives an empty text. */
+/** Refuses an empty string, which usually comes from an unset shell variable. */
 export function name(text: string): string {
   if (text !== "") return text;
-  throw new InvalidArgumentError("It is empty.");
+  throw new InvalidArgumentError("It must not be empty.");
 }
 
-/** Reads a position in a log. */
+/** Parses a position in a log. */
 export function position(text: string): Start {
   if (text === "earliest" || text === "tail" || text === "snapshot") return text;
   if (/^-?\d+$/.test(text)) return text.startsWith("-") ? { last: whole()(text.slice(1)) } : whole()(text);
   if (text.startsWith("time:")) return { time: instant(text.slice("time:".length)) };
   throw new InvalidArgumentError(
-    "It is a sequence number, earliest, tail, snapshot, -N for the last N records, or time:2026-01-31T08:00Z.",
+    "Expected a sequence number, earliest, tail, snapshot, -N for the last N records, or " +
+      "time:2026-01-31T08:00Z.",
   );
 }
 
@@ -237,11 +237,11 @@ export function region(text: string): Region {
   throw new InvalidArgumentError(`The regions are ${Object.keys(regionNames).join(", ")}.`);
 }
 
-/** Reads the regions of a shard's nodes, written as in `TIMBERLINE_REGIONS`. */
+/** Parses the regions of a shard's nodes, written as in `TIMBERLINE_REGIONS`. */
 export function regionList(text: string): readonly Region[] {
   const regions = text.split(",").map((one) => region(one.trim()));
   if (isShardSize(regions.length)) return regions;
-  throw new InvalidArgumentError(`It is an odd number of regions, at most ${NODES_MAX}: weur,eeur,enam.`);
+  throw new InvalidArgumentError(`Expected an odd number of regions, at most ${NODES_MAX}: weur,eeur,enam.`);
 }
 
 const noteOn = (region: string): string =>
@@ -261,6 +261,6 @@ export async function secretFrom(
 ): Promise<string | undefined> {
   if (isInput !== true) return variable || undefined;
   const secret = (await text(process.stdin)).trim();
-  if (secret === "") throw new CliError("The standard input is empty: there is no secret in it.");
+  if (secret === "") throw new CliError("The standard input is empty, but a secret was expected.");
   return secret;
 }

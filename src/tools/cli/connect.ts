@@ -1,3 +1,4 @@
+/** Decides which cluster a command talks to and with which token, and stores the user's named contexts. */
 import { existsSync, mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
@@ -16,18 +17,18 @@ import { say } from "./output.ts";
 export interface Client {
   readonly target: ClusterAddress;
   readonly timberline: Timberline;
-  /** A plain connection, for records whose text must stay as it is. */
+  /** A raw connection, for commands that must pass records through without parsing them. */
   readonly connection: Connection;
 }
 
-/** The cluster that the options, the environment or the context name. No request is sent. */
+/** Creates a client for the selected cluster, without sending a request. */
 export function connect(given: GlobalOptions = globalOptions): Client {
   const target = clusterAddressOf(given);
   const options = { ...target, onAttempt: reportRetries(target) };
   return { target, timberline: new Timberline(options), connection: new Connection(options) };
 }
 
-/** The status of a cluster; null if there is none. It asks once, and prints nothing. */
+/** Fetches the status without retries or messages. Returns null on any failure. */
 export function tryStatus(target: ClusterAddress): Promise<ClusterStatus | null> {
   const cluster = new Timberline({ ...target, retryForMs: 0 }).cluster();
   return cluster.status().catch(() => null);
@@ -47,9 +48,9 @@ const transientProblems: readonly Problem["kind"][] = [
 ];
 
 /**
- * Tells the user once per outage that the command tries again. The message comes only after the second
- * attempt, because a write that may have happened is not always sent again. If too few nodes answer, the
- * message comes after the first attempt.
+ * Tells the user, once per outage, that the command is retrying. It waits for the second attempt before
+ * saying so, because the client doesn't always retry a write whose outcome is unknown. The exception is a
+ * lost majority, which is reported after the first attempt.
  */
 function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
   let isReported = false;
@@ -64,7 +65,8 @@ function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
   };
   return ({ error, attempt }) => {
     const repeated = attempt === 1 ? undefined : before;
-    // A limit of the account ends a command. Only a live reader or a consumer goes on, with new requests.
+    // An account limit ends most commands. Seeing it twice means that a live reader or a consumer is
+    // retrying.
     limited = isProblem(error, "account-limit") ? limited + 1 : 0;
     if (limited === 2) say(`${sentenceOf(error)} Trying again.`);
     before = error;
@@ -80,7 +82,7 @@ function reportRetries(target: ClusterAddress): (attempt: Attempt) => void {
 /** Where `timberline dev` keeps its cluster, below the folder in which it is started. */
 export const LOCAL_DATA = ".timberline";
 
-/** The cluster that a command speaks to. */
+/** The cluster that a command talks to. */
 export interface ClusterAddress {
   readonly url: string;
   readonly token: string | undefined;
@@ -106,9 +108,9 @@ export function clusterAddressOf({ url, context }: GlobalOptions): ClusterAddres
 }
 
 /**
- * The address of the cluster that `timberline dev` runs for this project; without such a cluster, the usual
- * local address. Throws `CliError` if the cluster is stopped, because another cluster may have its address by
- * now.
+ * The address of this project's `timberline dev` cluster, or the default local address if it has none. Throws
+ * `CliError` if that cluster is stopped: another project's cluster may be using the port by now, and the
+ * command would change the wrong logs.
  */
 function localUrl(): string {
   for (const folder of new Set([process.cwd(), projectFolder()])) {
@@ -117,7 +119,8 @@ function localUrl(): string {
     if (typeof url === "string") return url;
     if (url === null)
       throw new CliError(
-        `The cluster in ${data} does not run. \`timberline dev\` starts it. To speak to another one, give its --url.`,
+        `The cluster in ${data} is not running. \`timberline dev\` starts it. ` +
+          "To use another cluster, pass its --url.",
       );
   }
   return "http://127.0.0.1:8787";
@@ -134,7 +137,7 @@ export function projectFolder(): string {
 
 /** The targets that the user has saved under names. */
 export interface Contexts {
-  /** The context to use if none is named; null: none. */
+  /** The default context, if there is one. */
   readonly current: string | null;
   readonly contexts: Readonly<Record<string, ClusterAddress>>;
 }
@@ -149,7 +152,7 @@ export function readContexts(): Contexts {
   return readJson<Contexts>(contextsFile()) ?? { current: null, contexts: {} };
 }
 
-/** Saves the contexts. Only the owner can read the file, because it may have tokens. */
+/** Saves the contexts. Only the owner can read the file, because it may contain tokens. */
 export function writeContexts(contexts: Contexts): void {
   const file = contextsFile();
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
@@ -163,6 +166,6 @@ export function contextNamed(name: string): ClusterAddress {
   if (context !== undefined) return context;
   const names = Object.keys(contexts);
   const others =
-    names.length === 0 ? "`timberline context add` makes one." : `There are ${names.join(", ")}.`;
+    names.length === 0 ? "`timberline context add` creates one." : `There are ${names.join(", ")}.`;
   throw new CliError(`There is no context ${name}. ${others}`);
 }

@@ -6,17 +6,17 @@ export interface Workload {
   /** Clients that follow a log over WebSockets, spread over the nodes. */
   readonly readers: number;
   readonly nodes: number;
-  /** The round trip from the leader to its farthest follower, ms. */
+  /** The round trip from the leader to its farthest follower. */
   readonly roundTripMs: number;
-  /** The round trip from the leader to its nearest majority, ms. @default roundTripMs */
+  /** The round trip from the leader to its nearest majority. @default roundTripMs */
   readonly commitMs?: number;
   /** Whether the writers are nearer to a follower than to the leader. */
   readonly isNearFollower?: boolean | undefined;
-  /** The logs that take turns. @default 1 */
+  /** How many logs the appends are spread over, round-robin. @default 1 */
   readonly logs?: number;
   /** Whether each append has a producer of its own: it has an `id`, or comes from a new isolate. */
   readonly hasNewProducers?: boolean | undefined;
-  /** The handlers that get each record. They return at once. @default 0 */
+  /** How many handlers process each record. They are assumed to return instantly. @default 0 */
   readonly handlers?: number;
   /** Whether each handler emits a record for each one that it gets, to one log of its own. */
   readonly emits?: boolean | undefined;
@@ -24,30 +24,31 @@ export interface Workload {
   readonly hasRetention?: boolean | undefined;
 }
 
-/** The most rows of an append: the entry, and one each in the indexes of logs and of producers. */
+/** The most rows that an append writes: the entry, plus one each in the log and producer indexes. */
 export const ROWS_OF_ENTRY = 3;
 
 /** A trim stores the log's state, which is in six indexes. */
 const ROWS_OF_TRIM = 7;
 
 /** The length of a run, and the widest gap within it, in entries: see `node/storage/sparse-index.ts`. */
-const [runSpan, runGapMax] = [64, 32];
+const RUN_SPAN = 64;
+const RUN_GAP_MAX = 32;
 
 /** The sweeper checks at most this many logs in a pass. */
 const SWEPT_LOGS_MAX = 100;
 
-/** How often a shard that stays awake collects garbage, s. */
+/** How often a shard that stays awake collects garbage. */
 const COLLECT_S = 10;
 
-/** If a log gets no record for this long, its handler clears the outbox with an entry of its own, s. */
+/** If a log gets no record for this long, its handler clears the outbox with an entry of its own. */
 const LINGER_S = 0.6;
 
-/** The entries of one second, besides the appends. */
+/** The entries written per second, in addition to the appends. */
 export interface Entries {
-  /** Calls of handlers. Each stores a cursor. */
+  /** Handler invocations, each of which stores a cursor. */
   readonly invocations: number;
   readonly outputs: number;
-  /** Cursors that only note that the outputs are delivered. */
+  /** Cursors that are written only to record that the outputs were delivered. */
   readonly clearings: number;
   readonly trims: number;
 }
@@ -67,17 +68,17 @@ export function entriesOf(load: Workload): Entries {
   };
 }
 
-/** The rows that one node writes in a second for the entries of a load. `sleeps`: between any two appends. */
+/** The rows that one node writes per second for entries. `sleeps` means that it sleeps between appends. */
 export function entryRowsOf(load: Workload, sleeps: boolean): number {
   const { appendsPerS, logs = 1, handlers = 0, commitMs = load.roundTripMs } = load;
   const { invocations, outputs, clearings, trims } = entriesOf(load);
   const cursors = invocations + clearings;
   const all = appendsPerS + cursors + outputs + trims;
-  /** How many of these entries get an index row, if they take turns in so many series. */
+  /** How many of these entries get an index row when they rotate through `series` logs or producers. */
   const anchors = (entries: number, series: number): number => {
     if (entries === 0) return 0;
     const gap = (all * series) / entries;
-    return gap > runGapMax ? entries : entries / (Math.floor(runSpan / gap) + 1);
+    return gap > RUN_GAP_MAX ? entries : entries / (Math.floor(RUN_SPAN / gap) + 1);
   };
   // The client has a producer for each append to a log that is in flight.
   const inFlight = Math.max(1, Math.ceil((appendsPerS * commitMs) / logs / 1_000));
@@ -98,8 +99,8 @@ export function entryRowsOf(load: Workload, sleeps: boolean): number {
 }
 
 /**
- * The rows a second for the deletion of replaced cursors, at all nodes. Without retention they are deleted in
- * bulk, after hundreds of entries. So the bill of a month has them, and that of a short run does not.
+ * The rows per second that all nodes spend on deleting superseded cursors. Without retention, cursors are
+ * deleted in bulk after hundreds of entries, so the cost shows up on a monthly bill but not in a short run.
  */
 export function deferredRowsOf(load: Workload): number {
   const { invocations, clearings } = entriesOf(load);

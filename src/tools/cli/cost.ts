@@ -1,19 +1,23 @@
+/**
+ * The cost model. It predicts the requests, written rows and active time that Cloudflare bills for a steady
+ * workload, and prices them. See docs/explanation/cost.md.
+ */
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 import { entriesOf, entryRowsOf, type Workload } from "./cost-rows.ts";
 
-/** How long an object works on a request, apart from the calls that it waits for, s. */
+/** How long an object spends on a request, not counting the calls that it waits for. */
 const HANDLED_S = 0.002;
 
 const { heartbeatMs, sleepAfterMs, electionTimeoutMs } = optionsFrom({});
 
-/** How long a timer keeps a node active after its last work, s. */
+/** How long a timer keeps a node active after its last work. */
 const LINGER_S = 0.1;
 
 /** A follower draws a new election timeout with each message, and sets its alarm again if that is earlier. */
 const SETS_OF_ELECTION_ALARM = 2.5;
 
-/** What a cluster with the settings of production does in a second, without `deferredRowsOf`. */
+/** The billed work per second of a cluster with production settings. It excludes `deferredRowsOf`. */
 export function workOf(load: Workload): Work {
   const { appendsPerS, nodes, roundTripMs } = load;
   const sleeps = 1_000 / appendsPerS > sleepAfterMs;
@@ -38,7 +42,7 @@ export function workOf(load: Workload): Work {
   };
 }
 
-/** The work of one second, without the rows of entries. `calls`: rounds of the leader's calls. */
+/** Work per second, excluding the rows of entries. `calls` counts the leader's rounds of messages. */
 type Rates = Omit<Work, "activeS"> & { readonly calls: number };
 
 /**
@@ -60,7 +64,7 @@ function asleepBetween({ appendsPerS, nodes, readers, handlers = 0 }: Workload):
  */
 function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const followers = nodes - 1;
-  // A single node has alarms for its sleep, its sweeper and its handlers, which move each other.
+  // A single node has alarms for its sleep, its sweeper and its handlers, which reschedule one another.
   if (followers === 0) return { requests: appendsPerS + 2, rows: handlers > 0 ? 5 : 3, calls: 0 };
   const distanceMs = 1_000 / appendsPerS;
   const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
@@ -87,7 +91,7 @@ export interface Work {
 /** A price beyond what the plan includes each month. */
 interface Price {
   readonly included: number;
-  /** The price of one unit, $. */
+  /** The price of one unit in dollars. */
   readonly each: number;
 }
 
@@ -103,10 +107,10 @@ export const prices = {
   workerRequests: { included: 10 * MILLION, each: 0.3 / MILLION },
 } as const satisfies Record<string, number | Price>;
 
-/** The price of an amount in a month, $. */
+/** The monthly cost of an amount in dollars, after the plan's allowance. */
 export const priceOf = ({ included, each }: Price, amount: number): number =>
   Math.max(0, amount - included) * each;
 
-/** The price of work, without the amounts that the plan includes, $. */
+/** The cost of work in dollars, ignoring the plan's allowance. */
 export const fullPriceOf = ({ requests, rows, activeS }: Work): number =>
   requests * prices.requests.each + rows * prices.rows.each + activeS * prices.activeS.each;

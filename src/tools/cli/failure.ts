@@ -1,3 +1,7 @@
+/**
+ * Turns errors into messages and exit codes. The codes let a script tell a write that was refused from one
+ * that may have happened.
+ */
 import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../../client/errors.ts";
 import { visible } from "../../client/wording/text.ts";
@@ -15,7 +19,7 @@ export const exitCodes = {
   interrupted: 130,
 } as const;
 
-/** A command can't go on; the message says why, and what to do. */
+/** An expected failure of a command. Its message says what went wrong and what to do. */
 export class CliError extends Error {
   override readonly name = "Failure";
   readonly exitCode: number;
@@ -26,29 +30,30 @@ export class CliError extends Error {
   }
 }
 
-export const HELP_ADVICE = "Add --help to see how it is used.";
+export const HELP_ADVICE = "Add --help for usage.";
 
-/** The failure of a command line whose options don't fit together. */
+/** The error for an invalid combination of options. */
 export const misuse = (message: string) => new CliError(`${message}\n${HELP_ADVICE}`, exitCodes.wrongUsage);
 
 /** Advice for the problems whose own text is written for programs. */
 const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   unreachable: "Check the address, or start a cluster on this machine with `timberline dev`.",
-  unauthorized: "Set TIMBERLINE_TOKEN, or keep a token with `timberline context add`.",
-  "log-not-found": "`timberline logs ls` lists the logs, and `timberline logs create` makes an empty one.",
+  unauthorized: "Set TIMBERLINE_TOKEN, or save a token with `timberline context add`.",
+  "log-not-found": "`timberline logs ls` lists the logs, and `timberline logs create` creates an empty one.",
   "unexpected-answer": "Check the address, and its path if it has one.",
   "log-gone": "Its name is free again once they are deleted too. Until then, choose another name.",
   "content-type-mismatch":
-    "A log of application/json takes only JSON values: append them with --format json.",
+    "A log of application/json only accepts JSON values: append them with --format json.",
   "log-exists": "Choose another name.",
   "cluster-incomplete": "Run the same command again.",
-  "outcome-unknown": "Look before you do it again. `timberline status` shows if the cluster is well.",
+  "outcome-unknown":
+    "Check the result before you retry. `timberline status` shows whether the cluster is healthy.",
   "no-leader": "`timberline status` shows why.",
   "upgrade-in-progress":
     "`timberline status` shows them. If a node is down, bring it back or replace it first.",
 };
 
-/** The problems of a condition that did not hold. */
+/** The problems that mean a precondition failed. */
 const refusals: readonly Problem["kind"][] = [
   "sequence-mismatch",
   "fenced",
@@ -71,7 +76,7 @@ export function sentenceOf(error: unknown): string {
   const extra = last.replace(detail, "").trim();
   const cause = detail.includes(extra) ? "" : ` The last answer: ${extra}`;
   const isDeleted = isProblem(error, "log-not-found") && error.problem.deleted === true;
-  const todo = isDeleted ? "`timberline logs create NAME` makes a new one." : advice[kind];
+  const todo = isDeleted ? "`timberline logs create NAME` creates a new one." : advice[kind];
   return [`${detail}${cause}`, todo].filter((part) => part !== undefined).join(" ");
 }
 
@@ -84,7 +89,7 @@ export function exitCodeOf(error: unknown): number {
   return isRefused ? exitCodes.refused : exitCodes.failed;
 }
 
-/** The message of an error and of its causes. The error of `fetch` says only that it failed. */
+/** Joins the messages of an error and its causes. On its own, a `fetch` error only says "fetch failed". */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? `${error.message}: ${describeError(error.cause)}` : error.message;

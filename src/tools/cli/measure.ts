@@ -1,24 +1,24 @@
 import { setTimeout } from "node:timers/promises";
 
-/** How long requests took. */
+/** The throughput and latency of a series of requests. */
 export interface Measured {
   readonly perSecond: number;
-  /** Half of the requests took at most this long, ms. */
   readonly medianMs: number;
-  /** 99 of 100 requests took at most this long, ms. */
-  readonly slowMs: number;
+  readonly p99Ms: number;
 }
 
-/** Sends requests, `writers` at a time. `goesOn` is asked before each request. Throws if a request fails. */
+/**
+ * Keeps `writers` requests in flight for as long as `shouldContinue` returns true. Throws if a request fails.
+ */
 export async function measure(
   writers: number,
-  goesOn: (passedMs: number) => boolean,
+  shouldContinue: (passedMs: number) => boolean,
   request: () => Promise<unknown>,
 ): Promise<Measured> {
   const tookMs: number[] = [];
   const startedAt = performance.now();
   const write = async (): Promise<void> => {
-    while (goesOn(performance.now() - startedAt)) {
+    while (shouldContinue(performance.now() - startedAt)) {
       const sentAt = performance.now();
       await request();
       tookMs.push(performance.now() - sentAt);
@@ -28,15 +28,13 @@ export async function measure(
   const seconds = (performance.now() - startedAt) / 1_000;
   tookMs.sort((a, b) => a - b);
   const below = (share: number): number => rounded(tookMs[Math.floor(tookMs.length * share)] ?? 0);
-  return { perSecond: rounded(tookMs.length / seconds), medianMs: below(0.5), slowMs: below(0.99) };
+  return { perSecond: rounded(tookMs.length / seconds), medianMs: below(0.5), p99Ms: below(0.99) };
 }
 
 /** Rounds to one decimal. */
 const rounded = (value: number): number => Math.round(value * 10) / 10;
 
-/**
- * Begins `action` at a steady rate, whether or not earlier ones have ended. Resolves with all their results.
- */
+/** Starts `action` at a fixed rate without waiting for earlier calls, and resolves with all the results. */
 export async function steadily<T>(
   {
     rate,

@@ -1,3 +1,7 @@
+/**
+ * The CLI's terminal input and output. Results go to standard output. Messages, prompts and progress go to
+ * standard error, so that a result can always be piped into another program.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fstatSync } from "node:fs";
@@ -9,23 +13,20 @@ import { visible, visibleLines } from "../../client/wording/text.ts";
 import { globalOptions } from "./command.ts";
 import { CliError, exitCodes } from "./failure.ts";
 
-/**
- * Tells the user something that is not the answer: on standard error, so that programs never read it. Null
- * says nothing.
- */
+/** Prints a message to standard error. Does nothing for null. */
 export function say(message: string | null): void {
   if (message !== null) process.stderr.write(`${visibleLines(message)}\n`);
 }
 
-/** Writes a part of the answer, and waits while its reader is slower. */
+/** Writes to standard output, respecting backpressure. */
 export async function writeOutput(chunk: string | Uint8Array): Promise<void> {
   if (!process.stdout.write(chunk)) await once(process.stdout, "drain");
 }
 
 /**
- * Ends the program when nobody reads its output any more, even if it has nothing to write. Node notices a
- * closed pipe only when it writes. So this starts GNU `tail` on the same pipe, because `tail` notices without
- * writing. Without GNU `tail`, the next record ends the program.
+ * Exits when the reader of standard output goes away. Node only notices a closed pipe when it writes, so
+ * `timberline tail -f | head -1` would hang on a quiet log. GNU `tail` notices without writing, so we run it
+ * on the same pipe and watch for its SIGPIPE. Without GNU `tail`, we exit at the next record.
  */
 export function endWithReader(): void {
   if (!fstatSync(process.stdout.fd).isFIFO()) return;
@@ -63,7 +64,7 @@ const noLines = Object.fromEntries(
   ),
 );
 
-/** Columns under their names. */
+/** Formats a table without borders. */
 export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const lines = new Table({
     head: head.map((name) => styled("bold", name)),
@@ -74,7 +75,7 @@ export function table(head: readonly string[], rows: readonly (readonly (string 
   return lines.toString().replaceAll(/ +$/gm, "");
 }
 
-/** Names and values, one a line. A name without a value is left out. */
+/** Formats one name and value per line, leaving out falsy values. */
 export function pairs(facts: Readonly<Record<string, string | number | false | null>>): string {
   const rows = Object.entries(facts).flatMap(([name, value]) =>
     value ? [[styled("bold", name), value]] : [],
@@ -91,13 +92,10 @@ export function onInterrupt(handler: () => void): () => void {
   return () => process.off("SIGINT", handler).off("SIGTERM", handler);
 }
 
-/**
- * Runs work that can be continued later. If an interruption ends the program meanwhile, it tells the user
- * how.
- */
+/** Runs resumable work. If the user interrupts it, prints how to resume and exits. */
 export function resumable<T>(
   body: () => Promise<T>,
-  how = "Run the same command again to go on.",
+  how = "Run the same command again to resume.",
 ): Promise<T> {
   const release = onInterrupt(() => {
     // The cursor is still in the line of the progress bar.
@@ -108,12 +106,11 @@ export function resumable<T>(
   return body().finally(release);
 }
 
-/** Tells that `done` of `total` things are done. */
 export type ProgressReporter = (done: number, total: number) => void;
 
 const PLAIN_LINE_MS = 5_000;
 
-/** Shows on standard error how far `body` is: a bar on a terminal, otherwise a line now and then. */
+/** Shows the progress of `body` on standard error: a bar on a terminal, and otherwise periodic lines. */
 export function withProgress<T>(
   verb: string,
   body: (progress: ProgressReporter) => Promise<T>,
@@ -130,33 +127,32 @@ export function withProgress<T>(
     bar.update(done);
   };
   let shownAt = performance.now();
-  const tell: ProgressReporter = (done, total) => {
+  const printLine: ProgressReporter = (done, total) => {
     if (performance.now() - shownAt < PLAIN_LINE_MS) return;
     shownAt = performance.now();
     say(`${verb} ${done}/${total} ${unit}`);
   };
-  return body(process.stderr.isTTY ? draw : tell).finally(() => bar.stop());
+  return body(process.stderr.isTTY ? draw : printLine).finally(() => bar.stop());
 }
 
-/** A word of a command line that can be copied into a shell. */
+/** Quotes an argument so that it can be pasted into a shell. */
 export function quoted(word: string): string {
   return /^[\w./:=@%+,-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 
-/** Says what will happen, and asks. Throws `CliError` if the answer is no, or nobody is there to ask. */
+/** Prints a warning and asks for confirmation. Throws `CliError` on a no, or if there is no terminal. */
 export async function askToConfirm(warning: string, yes: true | undefined): Promise<void> {
   if (yes === true) return;
-  if (!process.stdin.isTTY)
-    throw new CliError(`${warning} Add --yes if you want that.`, exitCodes.wrongUsage);
-  const said = await ask(`${warning} Go on? (y/N) `);
-  if (!/^y(es)?$/i.test(said)) throw new CliError("Nothing was done.");
+  if (!process.stdin.isTTY) throw new CliError(`${warning} Add --yes to confirm.`, exitCodes.wrongUsage);
+  const reply = await ask(`${warning} Continue? (y/N) `);
+  if (!/^y(es)?$/i.test(reply)) throw new CliError("Nothing was done.");
 }
 
 /** Asks for the name of the cluster, unless it is `given`. Throws `CliError` if the name is wrong. */
 export async function confirmByName(name: string, given: string | undefined): Promise<void> {
   if (given === undefined && !process.stdin.isTTY)
-    throw new CliError(`Nothing was done. Add --confirm ${name} if you want that.`, exitCodes.wrongUsage);
-  if ((given ?? (await ask("Type the name of the cluster to go on: "))) !== name)
+    throw new CliError(`Nothing was done. Add --confirm ${name} to proceed.`, exitCodes.wrongUsage);
+  if ((given ?? (await ask("Type the name of the cluster to continue: "))) !== name)
     throw new CliError(`Nothing was done: that is not the name of the cluster, ${name}.`);
 }
 

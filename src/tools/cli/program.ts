@@ -1,3 +1,4 @@
+/** Assembles the `timberline` command from the definitions in `commands/`. */
 import tab from "@bomb.sh/tab/commander";
 import { Command } from "commander";
 import { manifest } from "../local/manifest.ts";
@@ -20,7 +21,7 @@ import { doctor, status } from "./commands/status.ts";
 import { tenants, token } from "./commands/tenants.ts";
 import { HELP_ADVICE } from "./failure.ts";
 
-/** All commands, below the headings of the help and in its order. */
+/** All commands, grouped and ordered as in the help. */
 const sections = {
   "Work with logs:": {
     append,
@@ -48,7 +49,6 @@ const sections = {
   },
 };
 
-/** The whole command line. */
 export function makeProgram(): Command {
   // The commands inherit these settings, so they come first.
   const program = new Command("timberline")
@@ -64,7 +64,7 @@ export function makeProgram(): Command {
     for (const [name, define] of Object.entries(commands)) define(program.command(name));
   }
   program.commandsGroup("Help:").helpCommand(true);
-  // The completion for shells knows only the commands that were added before.
+  // Shell completion only covers the commands that exist at this point, so it is added last.
   tab(program, { completionCommandName: "completion" });
   for (const command of program.commands) if (command.name() === "completion") addExample(command, "bash");
   return program;

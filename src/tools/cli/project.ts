@@ -1,3 +1,4 @@
+/** Creates a new project from `templates/project`. */
 import { execSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
@@ -51,7 +52,7 @@ export function ownDependency(): string {
   return isFromRegistry() ? `^${version}` : `file:timberline-${version}.tgz`;
 }
 
-/** The command with which a project runs a Worker of its own that contains the cluster; null: it has none. */
+/** The command that starts a project's own Worker if that contains a cluster, and null otherwise. */
 export function ownDevCommand(directory: string): string | null {
   const hasNodes = ["toml", "json", "jsonc"]
     .map((ending) => join(directory, `wrangler.${ending}`))
@@ -64,9 +65,7 @@ export function ownDevCommand(directory: string): string | null {
   return name === "start" ? "npm start" : `npm run ${name}`;
 }
 
-/**
- * Replaces each `{{name}}` with its value. Values are escaped, because they may stand inside a JSON string.
- */
+/** Replaces each `{{name}}` with its value, escaped because it may be inside a JSON string. */
 function filled(text: string, values: Readonly<Record<string, string>>): string {
   return Object.entries(values).reduce(
     (done, [name, value]) => done.replaceAll(`{{${name}}}`, () => JSON.stringify(value).slice(1, -1)),
@@ -86,9 +85,9 @@ function workerName(directory: string): string {
 }
 
 /**
- * Packs this package into the project's directory. This is needed if it did not come from a registry. A link
- * to the package's folder would use that folder's dependencies, and a Worker with two copies of Hono does not
- * type-check. Nothing is built, because programs may be using the current build.
+ * Packs this package into the project if it was not installed from a registry. Linking to its folder would
+ * pull in that folder's dependencies, and a Worker with two copies of Hono does not type-check. The build
+ * scripts are skipped, because running programs may be using the current build.
  */
 export function packIfNeeded(directory: string): void {
   if (isFromRegistry()) return;

@@ -1,7 +1,7 @@
 /**
- * Simulated distance: it wraps a local Worker and its objects, delays their calls and sockets as between real
- * regions, and lets regions fail. It lies around the strict runtime, and is never deployed. See
- * docs/guides/local.md.
+ * Simulates the distance between regions on one machine. It wraps a Worker and its objects, adds realistic
+ * latency to their calls and sockets, and can make regions fail. It sits outside the strict runtime, and is
+ * never deployed. See docs/guides/local.md.
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
@@ -20,7 +20,7 @@ interface Program {
 }
 
 interface ObjectEndpoint extends Endpoint {
-  /** Finds the object among other bindings. */
+  /** Gets a stub for this object from another request's bindings. */
   stubIn?: (env: Env) => DurableObjectStub;
 }
 
@@ -32,7 +32,7 @@ function endpointOf(id: DurableObjectId): ObjectEndpoint {
   return end;
 }
 
-/** The bindings, as `here` reaches them. */
+/** Wraps the Durable Object bindings, so that their calls travel the simulated network from `here`. */
 function seenFrom(here: Endpoint, env: Env): Env {
   const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
     const get: DurableObjectNamespace["get"] = (id, options) => {
@@ -40,12 +40,14 @@ function seenFrom(here: Endpoint, env: Env): Env {
       // As on Cloudflare, an object stays where its first hint has put it.
       end.region ||= options?.locationHint ?? "";
       end.stubIn ??= (other) => Reflect.get(other, name).get(id, { retry: { maxRetries: 0 } });
-      const [stub, there, back] = [namespace.get(id, options), new Path(here, end), new Path(end, here)];
+      const stub = namespace.get(id, options);
+      const there = new Path(here, end);
+      const back = new Path(end, here);
       const fetch = (input: RequestInfo, init?: RequestInit) =>
         carry(stub, new Request(input, init), there, back);
       return overlay(stub, { fetch });
     };
-    // The strict runtime knows a namespace by its constructor.
+    // The strict runtime recognizes a namespace by its constructor.
     const replaced = { get, constructor: namespace.constructor };
     return overlay(namespace, replaced);
   };
@@ -62,7 +64,7 @@ type ObjectClass = new (
   env: Env,
 ) => DurableObject<Env> & { fetch(request: Request): Promise<Response> };
 
-/** The same class of objects, each in the region of its location hint. */
+/** Wraps a Durable Object class, so that each object runs in the region of its location hint. */
 export function distantObject(Near: ObjectClass): ObjectClass {
   return class extends Near {
     constructor(ctx: DurableObjectState, env: Env) {
@@ -80,13 +82,13 @@ export function distantObject(Near: ObjectClass): ObjectClass {
 
 let chosenRegion: string | undefined;
 
-/** The region of the requests that name none. */
+/** The region of requests that don't specify one. */
 const defaultRegion = ({ TIMBERLINE_REGIONS }: Env): string =>
   chosenRegion ?? TIMBERLINE_REGIONS.split(",")[0]?.trim() ?? "";
 
 type CacheClass = new (ctx: ExecutionContext, env: Env) => WorkerEntrypoint<Env>;
 
-/** The same cached entrypoint. There is one cache, in the default region. */
+/** Wraps the cached entrypoint. There is a single cache, in the default region. */
 export function distantCache(Near: CacheClass): CacheClass {
   return class extends Near {
     constructor(ctx: ExecutionContext, env: Env) {
@@ -95,7 +97,7 @@ export function distantCache(Near: CacheClass): CacheClass {
   };
 }
 
-/** The same Worker, which runs where each client is, and the control routes. */
+/** Wraps a Worker so that it runs in each client's region, and adds the control routes. */
 export function distantWorker(program: Program): Program {
   return {
     ...program,
@@ -111,12 +113,12 @@ export function distantWorker(program: Program): Program {
   };
 }
 
-/** Beyond this many isolates, the one that was unused for the longest time is evicted. */
+/** Beyond this many isolates, the least recently used one is evicted. */
 const ISOLATES_MAX = 24;
 
 /**
- * A Worker with the memory of several isolates. `start` evaluates the Worker's module once more. `first`
- * serves the requests that name neither a region nor an isolate.
+ * Simulates several isolates of a Worker, each with its own module state. `start` evaluates the module again.
+ * `first` serves the requests that specify neither a region nor an isolate.
  */
 export function inIsolates(first: Program, start: () => Program): Program {
   const isolates = new Map<string, Program>();
@@ -141,9 +143,12 @@ const expected = (choices: readonly string[]): Response =>
 async function control(request: Request, env: Env): Promise<Response> {
   const body = (await request.text()).trim();
   if (!mayControl(request, env))
-    return new Response("No web page may do this. If the cluster asks for tokens, send the admin token.\n", {
-      status: 403,
-    });
+    return new Response(
+      "Browsers can't use this route. If the cluster requires tokens, send the admin token.\n",
+      {
+        status: 403,
+      },
+    );
   const [route, region = ""] = new URL(request.url).pathname.slice(DISTANCE_PATH.length).split("/");
   if ((route === "faults" || route === "restart") && !isRegion(region)) return expected(regions);
   const refusal = await change(`${request.method} ${route}`, region, body, env);

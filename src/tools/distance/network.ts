@@ -1,12 +1,10 @@
+/** The simulated network. It delays calls and WebSocket messages, and holds or fails them during a fault. */
 import type { RegionFault } from "./protocol.ts";
 import { roundTripMs } from "./round-trips.ts";
 
 /** One end of a call. */
 export interface Endpoint {
-  /**
-   * Empty for an object that no call has given a location hint yet. It is near everything, and no fault hits
-   * it.
-   */
+  /** Empty until a call gives the object a location hint. Until then it has no latency and no faults. */
   region: string;
   /** Faults hit only objects. */
   readonly isObject: boolean;
@@ -24,8 +22,8 @@ export const network = {
 };
 
 /**
- * How often a waiting message looks at the faults, ms. It must poll: workerd ends a request that waits only
- * for another one.
+ * How often a held message checks whether the fault is over. It has to poll, because workerd cancels a
+ * request that only waits on another request's promise.
  */
 const POLL_MS = 50;
 
@@ -42,7 +40,7 @@ export class Path {
     this.#to = to;
   }
 
-  /** The delay of a message that leaves now, ms. Jitter does not let it overtake an earlier one. */
+  /** The delay for a message sent now. Jitter never lets it overtake an earlier message. */
   nextDelayMs(): number {
     const factor = network.scale * (1 + Math.random() * (network.jitter - 1));
     const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region)) / 2;
@@ -54,9 +52,9 @@ export class Path {
 
   get isOpen(): boolean {
     if (this.#isWithinRegion) return true;
-    return (
-      (faultAt(this.#from) ?? "hang-in") === "hang-in" && (faultAt(this.#to) ?? "hang-out") === "hang-out"
-    );
+    const canSend = (faultAt(this.#from) ?? "hang-in") === "hang-in";
+    const canReceive = (faultAt(this.#to) ?? "hang-out") === "hang-out";
+    return canSend && canReceive;
   }
 
   /** Waits for `delayMs`, and then while the path hangs. Throws if it fails, or if `signal` aborts. */
@@ -68,7 +66,7 @@ export class Path {
     }
   }
 
-  /** Waits until `work` has ended in any way. Throws if the path fails before that. */
+  /** Waits until `work` settles. Throws if the path fails before that. */
   async watch(work: Promise<unknown>): Promise<void> {
     const ended = Promise.allSettled([work]);
     while (!(await Promise.race([ended, scheduler.wait(POLL_MS)]))) this.#throwIfFailed();
@@ -86,13 +84,14 @@ export class Path {
 
 const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.get(region) : undefined);
 
-/** Tells an object how long a call still travels, ms. */
+/** Tells the receiving object how many milliseconds to wait before it handles a call. */
 export const DELAY_HEADER = "Local-Delay";
 
 /**
- * Carries a call and its answer. The receiver waits for the way there, and the sender for the way back. So
- * the call is sent in the caller's turn, and each output gate holds exactly what it would hold between real
- * regions.
+ * Delivers a call and its response. The receiver waits out the request's delay, and the sender waits out the
+ * response's. If the sender slept before sending, its output gate would also hold the call for writes made in
+ * the meantime. A leader sends entries before it writes them, so its disk would then delay replication in a
+ * way that it doesn't in production.
  */
 export async function carry(
   stub: DurableObjectStub,
@@ -137,7 +136,7 @@ async function relay(near: WebSocket, far: WebSocket, there: Path, back: Path): 
   for (const socket of [near, far]) if (socket.readyState === WebSocket.OPEN) socket.close(sent, reason);
 }
 
-/** Forwards messages in their order. Resolves when the end of `from` has arrived. */
+/** Forwards messages in order. Resolves when the close of `from` reaches the other side. */
 function forward(from: WebSocket, to: WebSocket, path: Path, signal: AbortSignal): Promise<Closing> {
   const { promise, resolve, reject } = Promise.withResolvers<Closing>();
   let queue = Promise.resolve();

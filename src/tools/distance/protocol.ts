@@ -1,4 +1,4 @@
-/** What the simulated distance and its users agree on. */
+/** The paths and headers that control the simulated distance. */
 
 /** The routes that control the distance are below this path. */
 export const DISTANCE_PATH = "/__distance/";
@@ -13,9 +13,12 @@ export const REGION_HEADER = "Local-Region";
 export const ISOLATE_HEADER = "Local-Isolate";
 
 /**
- * What can be wrong with the objects of a region. `hang-in`: nothing reaches them, not even the answers to
- * their own calls. `hang-out`: nothing leaves them, so they carry out calls whose answers never come. `hang`:
- * both. `fail`: calls in both directions fail at once, and sockets break.
+ * The faults of a region's objects:
+ *
+ * - `hang-in`: nothing reaches them, not even the responses to their own calls.
+ * - `hang-out`: nothing leaves them, so they execute calls but the responses never arrive.
+ * - `hang`: both of the above.
+ * - `fail`: calls in both directions fail immediately, and sockets break.
  */
 export const regionFaults = ["hang", "hang-in", "hang-out", "fail"] as const;
 

@@ -1,7 +1,7 @@
 /**
- * Round trips between regions, ms: medians between AWS regions, as https://www.cloudping.co measured them.
- * Cloudflare publishes none between its own. A city stands for each region: San Jose, Ashburn, São Paulo,
- * London, Frankfurt, Tokyo, Sydney, Cape Town, Dubai.
+ * Median round trips between AWS regions, as measured by https://www.cloudping.co. Cloudflare publishes no
+ * such figures. One city represents each region: San Jose, Ashburn, São Paulo, London, Frankfurt, Tokyo,
+ * Sydney, Cape Town and Dubai.
  */
 const roundTripsMs: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   wnam: { enam: 64, sam: 175, weur: 148, eeur: 153, apac: 108, oc: 139, afr: 288, me: 254 },
@@ -14,7 +14,7 @@ const roundTripsMs: Readonly<Record<string, Readonly<Record<string, number>>>> =
   afr: { me: 284 },
 };
 
-/** Nothing within a region. `apac-ne` and `apac-se` count as `apac`. */
+/** The round trip between two regions, or 0 within one. `apac-ne` and `apac-se` count as `apac`. */
 export function roundTripMs(from: string, to: string): number {
   const [one = "", other = ""] = [from, to].map((region) => region.split("-")[0]);
   return roundTripsMs[one]?.[other] ?? roundTripsMs[other]?.[one] ?? 0;

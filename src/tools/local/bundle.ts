@@ -16,11 +16,12 @@ export async function bundleWorker(entryPoint: string): Promise<string> {
     external: ["cloudflare:*", "node:*"],
     logLevel: "silent",
   }).finally(async () => {
-    // esbuild keeps a process running for the next build. A build that is in flight when it stops never ends.
+    // esbuild leaves a process running for later builds. Only stop it after the last one, because stopping it
+    // would leave any other build in flight hanging forever.
     buildsInFlight -= 1;
     if (buildsInFlight === 0) await stop();
   });
   const [output] = result.outputFiles;
-  if (output === undefined) throw new Error(`Nothing came out of bundling ${entryPoint}`);
+  if (output === undefined) throw new Error(`Bundling ${entryPoint} produced no output`);
   return output.text;
 }

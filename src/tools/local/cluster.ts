@@ -1,3 +1,4 @@
+/** Starts a local cluster and waits until it is ready, for `timberline dev` and for tests. */
 import { resolve } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { optionsFrom } from "../../protocol/platform/node-options.ts";
@@ -9,10 +10,10 @@ import { workerScript } from "./worker-script.ts";
 
 const localRegions = ["wnam", "enam", "weur", "eeur", "apac"];
 
-/** How long a cluster may take until it has a leader that serves, ms. */
+/** How long a new cluster may take to elect a leader and become ready. */
 const READY_TIMEOUT_MS = 30_000;
 const READY_POLL_MS = 50;
-/** How often `onLate` is called, ms. */
+/** How often `onLate` is called. */
 const LATE_MS = 10_000;
 
 /**
@@ -29,7 +30,7 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
   readonly port: number;
   /** Aborts the start. */
   readonly signal?: AbortSignal;
-  /** Variables of the Worker. They win over the defaults of a local cluster. */
+  /** Variables of the Worker. They override the defaults of a local cluster. */
   readonly vars?: Readonly<Record<string, string>>;
   /** The entry point of another Worker with the same interface. */
   readonly entryPoint?: string | undefined;
@@ -39,8 +40,8 @@ export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog"
 
 interface LockedOptions extends Omit<ClusterOptions, "data"> {
   /**
-   * Called repeatedly while there is no leader. With this callback the start never gives up, because someone
-   * may have to salvage the records.
+   * Called repeatedly while there is no leader. If it is set, startup never times out: a cluster that has
+   * lost its majority must keep running so that the user can salvage it.
    */
   readonly onLate?: (url: string) => void;
 }
@@ -78,7 +79,7 @@ export async function withCluster(
   }
 }
 
-/** As `startCluster`, for a caller that has locked the data directory. */
+/** Like `startCluster`, for a caller that has locked the data directory. */
 export async function startLocked(options: LockedOptions, data: DataDirectory): Promise<Runtime> {
   const runtime = await startRuntime({
     ...options,
@@ -101,7 +102,7 @@ export async function startLocked(options: LockedOptions, data: DataDirectory): 
   }
 }
 
-/** As `startCluster`, for a Worker with its own Wrangler configuration. That also decides the regions. */
+/** Like `startCluster`, for a Worker with its own Wrangler configuration, which also sets the regions. */
 export async function startConfigured(
   config: string,
   options: Pick<ClusterOptions, "vars" | "path">,
@@ -146,9 +147,9 @@ async function untilReady(url: string, { signal, vars = {}, onLate }: Partial<Lo
     const stopped = signal === undefined ? deadline : AbortSignal.any([deadline, signal]);
     const { status, text } = await attempt(new URL(`${url}/readyz`), {}, stopped);
     if (status === 200 && text.includes('"ready"')) return;
-    // A single-page application answers any path with its page.
+    // A 200 without "ready" is the fallback page of a single-page application.
     if (status === 404 || status === 200)
-      throw new Error(`The Worker has no API at ${url}. Give the path at which it mounts timberline().`);
+      throw new Error(`The Worker has no API at ${url}. Pass the path at which it mounts timberline().`);
     signal?.throwIfAborted();
     if (!isBootstrapped) isBootstrapped = await bootstrap(url, vars.TIMBERLINE_ADMIN_TOKEN, stopped);
     if (deadline.aborted) {

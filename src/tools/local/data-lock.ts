@@ -1,3 +1,7 @@
+/**
+ * The data directory of a local cluster. A lock keeps two processes from running the same nodes, and
+ * `cluster.json` tells other commands where the cluster is listening.
+ */
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
@@ -10,7 +14,7 @@ interface ClusterFile {
   readonly shards: number;
   /** The process that uses the directory, or used it last. */
   readonly pid: number;
-  /** Where that process serves the cluster; null: it does not serve now. */
+  /** The cluster's address, or null while it is not running. */
   readonly url: string | null;
 }
 
@@ -19,7 +23,7 @@ export interface DataDirectory {
   readonly path: string;
   /** Whether it holds no cluster yet. */
   readonly isNew: boolean;
-  /** The nodes of each shard. */
+  /** The number of nodes in each shard. */
   readonly nodes: number;
   readonly shards: number;
   /**
@@ -30,13 +34,14 @@ export interface DataDirectory {
 }
 
 /**
- * Locks a data directory for this process, and creates it if it is missing. Throws if another process has the
- * lock, or if the directory holds a cluster of another size. `wanted` is the number of nodes; null: the
- * stored number, or 3 for a new directory. `wantedShards` counts only for a new directory.
+ * Locks a data directory for this process, creating it if necessary. Throws if another process holds the
+ * lock, or if the stored cluster has a different size. `wanted` is the number of nodes, or null to use the
+ * stored number (3 for a new directory). `wantedShards` only applies to a new directory.
  */
 export function lockDataDirectory(directory: string, wanted: number | null, wantedShards = 1): DataDirectory {
   makeDirectory(directory);
-  // The directory will hold records and the admin token. If it has other files, git must go on seeing them.
+  // Keep the records and the admin token out of git. Only do so in an empty directory: with `--data .`, this
+  // would otherwise hide the user's whole project.
   if (readdirSync(directory).length === 0) writeFileSync(join(directory, ".gitignore"), "*\n");
   const file = join(directory, "cluster.json");
   const stored = readJson<ClusterFile>(file);
@@ -75,10 +80,7 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
   };
 }
 
-/**
- * Where the cluster in a data directory serves; null: it does not run. Undefined: the directory has no
- * cluster.
- */
+/** The address of a data directory's cluster. Null if it is stopped, and undefined if there is none. */
 export function addressIn(directory: string): string | null | undefined {
   const stored = readJson<ClusterFile>(join(directory, "cluster.json"));
   if (stored === null || stored.nodes === null) return undefined;
@@ -89,7 +91,7 @@ function isRunning(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {
-    // Another user's process.
+    // EPERM means that the process exists but belongs to another user.
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
 }
@@ -116,8 +118,7 @@ export function readJson<T>(path: string): T | null {
 }
 
 /**
- * Replaces a JSON file in one step, because other processes may read it at any moment, and this one may
- * crash.
+ * Replaces a JSON file atomically, because other processes may read it at any time, and this one may crash.
  */
 export function replaceJson(path: string, value: object, mode?: number): void {
   const next = `${path}.${process.pid}`;
@@ -126,15 +127,16 @@ export function replaceJson(path: string, value: object, mode?: number): void {
 }
 
 /**
- * Takes the lock at `path`, which is a file of its own; null if another process has it. It is a file lock of
- * the operating system, so it ends with the process, even after a crash. Node has no API for file locks
- * except SQLite.
+ * Takes an exclusive lock on the file at `path`, or returns null if another process holds it. The operating
+ * system releases the lock when the process ends, even after a crash. SQLite is the only way to get such a
+ * lock in Node.
  */
 export function takeFileLock(path: string): DatabaseSync | null {
   const sqlite = process.getBuiltinModule("node:sqlite") as typeof import("node:sqlite") | undefined;
   if (sqlite === undefined)
     throw new Error(
-      "This needs Node 22.13 or newer. `npm install --save-dev node` installs one, which npx and npm scripts use.",
+      "This needs Node 22.13 or newer. " +
+        "`npm install --save-dev node` installs one, which npx and npm scripts use.",
     );
   const database = new sqlite.DatabaseSync(path);
   try {

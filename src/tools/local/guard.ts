@@ -1,7 +1,7 @@
 /**
- * This guard kills another process when the guard's standard input ends. That happens when the guard's parent
- * is gone, for any reason. The last line of the input is the id of the process to kill. If the parent stops
- * that process itself, it kills the guard before it exits.
+ * A watchdog process that kills workerd if its parent dies, even by `kill -9`. The parent writes workerd's
+ * process ID to the guard's standard input, which closes when the parent is gone. On a clean shutdown, the
+ * parent kills the guard first.
  */
 import { text } from "node:stream/consumers";
 

@@ -21,8 +21,5 @@ export function manifest(): Manifest {
 export const howToInstall = (tool: string): string =>
   `npm install --save-dev ${tool}@${manifest().devDependencies[tool]}`;
 
-/**
- * A local cluster behaves like a cluster that is deployed with this date. It repeats wrangler.toml, which the
- * package does not have.
- */
+/** The compatibility date of local clusters. It duplicates wrangler.toml, which is not in the package. */
 export const COMPATIBILITY_DATE = "2026-10-20";

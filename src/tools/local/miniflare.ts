@@ -4,7 +4,7 @@ import { howToInstall } from "./manifest.ts";
 
 type MiniflareModule = typeof import("miniflare");
 
-/** The oldest major version of Miniflare that works. Earlier ones take other options. */
+/** The oldest major version of Miniflare that works. Earlier ones expect different options. */
 const MAJOR_MIN = 5;
 
 /**
@@ -17,8 +17,7 @@ export function loadMiniflare(): MiniflareModule {
   const parents = projects.flatMap((project) => [project, resolveFrom(project, "wrangler/package.json")]);
   const found = parents.find((parent) => parent !== null && versionAt(parent) >= MAJOR_MIN);
   if (!found) throw new Error(`A local cluster needs wrangler: ${howToInstall("wrangler")}`);
-  // It is CommonJS. An `import` would first read all of its 4 MB twice more, to find its format and its
-  // exports.
+  // Miniflare is CommonJS. `import` would scan its 4 MB two more times, to detect its format and exports.
   return createRequire(found)("miniflare");
 }
 

@@ -4,7 +4,7 @@ import { dirname, resolve } from "node:path";
 import { howToInstall } from "./manifest.ts";
 import { resolveFrom } from "./miniflare.ts";
 
-/** A Worker that runs as its own Wrangler configuration says. */
+/** A Worker that runs with its own Wrangler configuration. */
 export interface ProjectWorker {
   readonly url: string;
   bindings(): Promise<unknown>;
@@ -12,8 +12,8 @@ export interface ProjectWorker {
 }
 
 /**
- * Starts a Worker with empty storage, in the test harness of the project's wrangler. `vars` win over those
- * of the configuration and of `.dev.vars`.
+ * Starts a Worker with empty storage in the test harness of the project's Wrangler. `vars` override the
+ * configuration and `.dev.vars`.
  */
 export async function startProjectWorker(
   config: string,
@@ -23,7 +23,7 @@ export async function startProjectWorker(
   const root = dirname(configPath);
   const { createTestHarness, experimental_readRawConfig: read } = loadWrangler(configPath);
   const { assets, ...withoutAssets } = read({ config: configPath }).rawConfig;
-  // Wrangler refuses assets without a directory, which in a project with Vite only the build fills in.
+  // Wrangler refuses `assets` without a directory. In a Vite project, that is only filled in by the build.
   const source = assets && assets.directory === undefined ? { config: withoutAssets } : { configPath };
   const harness = createTestHarness({ root, workers: [{ ...source, vars, secrets: vars }] });
   try {

@@ -1,9 +1,12 @@
+/**
+ * Plain HTTP calls that control a local cluster: its nodes, the strict runtime and the simulated distance.
+ */
 import { setTimeout } from "node:timers/promises";
 import type { Leadership } from "../../client/cluster.ts";
 import { DISTANCE_PATH, type RegionFault } from "../distance/protocol.ts";
 import { type BilledUsage, CONTROL_PATH, type Conditions } from "../strict/rules.ts";
 
-/** How long one attempt may take, ms: longer than the server tries to find a leader. */
+/** The timeout of one attempt. It is longer than the server spends looking for a leader. */
 const ATTEMPT_TIMEOUT_MS = 30_000;
 const RETRY_FOR_MS = 60_000;
 const PAUSE_MS = 50;
@@ -14,16 +17,15 @@ export function bearer(token: string | undefined): Headers {
 }
 
 /**
- * Sends a request again and again until the cluster has carried it out. The request must be safe to repeat.
- * Returns the JSON of the answer, undefined if it has no body. Throws if the cluster refuses the request, or
- * after a minute.
+ * Retries a request until it succeeds, so it must be idempotent. Returns the response's JSON, or undefined
+ * for an empty body. Throws if the cluster refuses the request, or after a minute.
  */
 export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<T> {
   const deadline = performance.now() + RETRY_FOR_MS;
   for (;;) {
     const { status, text } = await attempt(url, init, AbortSignal.timeout(ATTEMPT_TIMEOUT_MS));
     if (status >= 200 && status < 300) return (text === "" ? undefined : JSON.parse(text)) as T;
-    // 408: the body was late. 429: too much is in flight.
+    // A timeout (408) and overload (429) are temporary, so they are retried.
     const isRefused = status >= 400 && status < 500 && status !== 408 && status !== 429;
     if (isRefused || performance.now() > deadline)
       throw new Error(problemIn(text) ?? `${url.pathname}: ${status} ${text}`);
@@ -31,7 +33,7 @@ export async function untilServed<T>(url: URL, init: RequestInit = {}): Promise<
   }
 }
 
-/** What is wrong, in a sentence; undefined: the answer does not say it. */
+/** The `detail` of a problem response, or undefined if the body is something else. */
 function problemIn(text: string): string | undefined {
   try {
     return (JSON.parse(text) as { readonly detail?: string }).detail;
@@ -96,16 +98,13 @@ export async function moveLeadership(url: string, node: number, headers: Headers
   });
 }
 
-/**
- * The client of a wrapper around a local cluster. Each of its control routes answers with the wrapper's
- * `State`.
- */
+/** A client for the control routes of a simulation layer. Every route responds with the layer's `State`. */
 abstract class Control<State> {
   protected abstract readonly path: string;
   readonly #url: string;
   readonly #token: string | undefined;
 
-  /** `token`: the admin token, if the cluster has one. */
+  /** `token` is the admin token, if the cluster has one. */
   constructor(url: string, token?: string) {
     this.#url = url;
     this.#token = token;
@@ -159,7 +158,7 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
     await this.ask("PUT", `faults/${region}`, fault);
   }
 
-  /** Ends a fault. What still hangs arrives now. */
+  /** Ends a fault, and delivers the messages that it was holding. */
   async heal(region: string): Promise<void> {
     await this.ask("DELETE", `faults/${region}`);
   }
@@ -170,8 +169,8 @@ export class Distance extends Control<{ readonly calls: Record<string, number> }
   }
 
   /**
-   * `scale` multiplies all delays. `jitter` multiplies each by a random factor from 1 up to `factor`. At most
-   * 3.
+   * `scale` multiplies all delays by `factor`, and `jitter` multiplies each by a random number between 1 and
+   * `factor`. The maximum factor is 3.
    */
   async set(name: "scale" | "jitter", factor: number): Promise<void> {
     await this.ask("PUT", name, String(factor));

@@ -1,3 +1,6 @@
+/**
+ * Runs a Worker in workerd through Miniflare. It listens only on 127.0.0.1, and never outlives this process.
+ */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type ChildProcess, spawn } from "node:child_process";
 import diagnostics from "node:diagnostics_channel";
@@ -33,13 +36,13 @@ export interface RuntimeOptions {
   /** 0 chooses a free port. */
   readonly port: number;
   /**
-   * The first conditions of the strict runtime; by default the paid plan. `false`: plain workerd, to measure
-   * speed.
+   * The strict runtime's initial conditions, which default to the paid plan. Benchmarks pass `false` to run
+   * on plain workerd.
    */
   readonly strict?: Conditions | false;
   /** Opens the inspector, on any free port. */
   readonly inspect?: boolean;
-  /** Gets what the Worker logs. By default that is printed. */
+  /** Receives the Worker's log messages, which are printed by default. */
   readonly onLog?: (log: Logged) => void;
 }
 
@@ -86,8 +89,8 @@ export async function startRuntime(options: RuntimeOptions): Promise<Runtime> {
 }
 
 /**
- * On a signal, Miniflare ends the process with a failure status and without waiting for workerd. The program
- * must decide what a signal means, so Miniflare's handlers are removed again.
+ * Removes the signal handlers that Miniflare installs. On Ctrl-C they would exit with a failure status
+ * without waiting for workerd, and skip our own clean shutdown.
  */
 function withoutSignalHandlers<T>(create: () => T): T {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -195,13 +198,13 @@ function guardRuntime() {
   };
 }
 
-/** Room for the other files that SQLite writes next to a database, bytes. */
+/** Room for the other files that SQLite writes next to a database. */
 const JOURNAL_BYTES = 16_777_216;
 const QUOTA_BYTES_MIN = 1_000_000;
 
 /**
- * How much of the disk each node may use, bytes. On a full disk a node can't even be read. With this limit a
- * node refuses records before the disk is full, unless other programs fill the disk.
+ * How many bytes of the disk each node may use. On a full disk a node can't even be read, so this makes it
+ * refuse appends before then. Other programs can still fill the disk.
  */
 export function diskQuota(directory: string, nodes: number): number {
   const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
@@ -210,17 +213,18 @@ export function diskQuota(directory: string, nodes: number): number {
   return Math.max(QUOTA_BYTES_MIN, quota);
 }
 
-/** The free space below which the disk counts as full, bytes. Then a batch may not find room on all nodes. */
+/** The disk counts as full below this much free space, because a batch may no longer fit on all nodes. */
 const FULL_BYTES = 4_194_304;
-/** How often the free space is looked at, ms. */
+/** How often the free space is checked. */
 const DISK_POLL_MS = 1_000;
 
-/** Reports a full disk, because the nodes then just fail. Returns a function that stops watching. */
-function watchDisk(directory: string, tell: (message: string) => void): () => void {
+/** Reports a full disk, which would otherwise show up as unexplained failures. Returns a function to stop. */
+function watchDisk(directory: string, report: (message: string) => void): () => void {
   let wasFull = false;
   const timer = setInterval(() => {
     const isFull = existsSync(directory) && freeBytes(directory) < FULL_BYTES;
-    if (isFull && !wasFull) tell(`The disk of ${directory} is full. The cluster goes on once there is room.`);
+    if (isFull && !wasFull)
+      report(`The disk of ${directory} is full. The cluster will recover once you free up space.`);
     wasFull = isFull;
   }, DISK_POLL_MS).unref();
   return () => clearInterval(timer);

@@ -1,3 +1,4 @@
+/** Runs the cluster of `timberline dev`, from locking its data directory to a clean shutdown. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -21,10 +22,10 @@ interface ServeOptions {
   /** 0 for any free port. Null for the default port, or a free one if that is in use. */
   readonly port: number | null;
   readonly data: string;
-  /** The number of nodes; null: the stored number, or 3 for a new directory. */
+  /** The number of nodes, or null to use the stored number (3 for a new directory). */
   readonly nodes: number | null;
-  /** Whether every request needs the token that the first start makes and prints. */
-  readonly makesToken: boolean;
+  /** Whether to require an admin token, which is generated and printed on the first start. */
+  readonly generatesToken: boolean;
   readonly vars: Vars;
   /** Whether commands use this address by default. */
   readonly isTarget: (url: string) => boolean;
@@ -35,12 +36,14 @@ export async function serveLocally(options: ServeOptions): Promise<void> {
   const signal = interruption();
   const path = resolve(options.data);
   const shards = shardsAsked(options.vars);
-  // This comes first: if the cluster already runs, the error must say that, and not complain about the port.
+  // Lock before choosing a port. If the cluster is already running, the error should say so instead of
+  // blaming the port.
   const data = lockDataDirectory(path, options.nodes, shards);
   try {
     if (shards !== undefined && shards !== data.shards)
       throw new Error(
-        `${path} holds a cluster that began with ${count(data.shards, "shard")}, not ${shards}: start it with --shards ${data.shards}, or use another --data directory`,
+        `${path} holds a cluster that began with ${count(data.shards, "shard")}, not ${shards}: ` +
+          `start it with --shards ${data.shards}, or use another --data directory`,
       );
     const port = await choosePort(options.port);
     const each = data.shards === 1 ? "" : `${data.shards} shards of `;
@@ -49,7 +52,7 @@ export async function serveLocally(options: ServeOptions): Promise<void> {
     console.log(`Starting ${which} in ${options.data}`);
     const vars = {
       ...options.vars,
-      ...(options.makesToken ? { TIMBERLINE_ADMIN_TOKEN: adminToken(path) } : {}),
+      ...(options.generatesToken ? { TIMBERLINE_ADMIN_TOKEN: adminToken(path) } : {}),
     };
     console.log(modeOf(vars));
     const cluster = await startLocked(
@@ -70,7 +73,9 @@ export async function serveLocally(options: ServeOptions): Promise<void> {
   }
 }
 
-const distanceAdvice = (url: string): string => `The regions are far apart. Let one hang, and heal it:
+const distanceAdvice = (
+  url: string,
+): string => `Latency between regions is simulated. To make a region hang, and then heal it:
 
   curl -X PUT -d hang ${url}${DISTANCE_PATH}faults/wnam
   curl -X DELETE ${url}${DISTANCE_PATH}faults/wnam
@@ -84,7 +89,8 @@ function onLate(url: string): void {
 function interruption(): AbortSignal {
   const interrupted = new AbortController();
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, () => interrupted.abort());
-  // npm passes a signal on to its shell, and some shells end without passing it on to this program.
+  // npm forwards signals to its shell, but some shells exit without forwarding them to us. So also stop when
+  // the parent process changes.
   if (process.env.npm_lifecycle_event !== undefined) {
     const parent = process.ppid;
     setInterval(() => process.ppid !== parent && interrupted.abort(), PARENT_POLL_MS).unref();
@@ -108,7 +114,7 @@ function adminToken(directory: string): string {
 
 function modeOf(vars: Vars): string {
   const authorized = asksForToken(vars) ? "authorization is on" : "authorization is off";
-  return `Local mode: ${authorized}, and nodes can be crashed by request. Not for a public address.`;
+  return `Local mode: ${authorized}, and nodes can be crashed by request. Do not expose it publicly.`;
 }
 
 async function choosePort(wanted: number | null): Promise<number> {
@@ -117,7 +123,7 @@ async function choosePort(wanted: number | null): Promise<number> {
   const port = await getPort({ host: "127.0.0.1", port: wanted ?? DEFAULT_PORT });
   if (wanted !== null && port !== wanted) throw new Error(`Port ${wanted} is in use.`);
   if (wanted === null && port !== DEFAULT_PORT) {
-    console.log(`Port ${DEFAULT_PORT} is in use; taking ${port}`);
+    console.log(`Port ${DEFAULT_PORT} is in use; using ${port}`);
   }
   return port;
 }
@@ -138,7 +144,7 @@ async function welcome(url: string, token: string | undefined, { isTarget }: Ser
   ];
   return `Ready at ${url}, ${led}
 
-Append a record, and follow the log, in another terminal:
+In another terminal, append a record and follow the log:
 
 ${lines.map((line) => `  ${line}`).join("\n")}
 

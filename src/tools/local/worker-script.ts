@@ -1,3 +1,4 @@
+/** Builds the modules of a local Worker: its bundle, and the simulation layers that wrap it. */
 import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { readFile, rename, writeFile } from "node:fs/promises";
@@ -19,8 +20,8 @@ export function trialScript(): Promise<string> {
 }
 
 /**
- * A Worker's modules for Miniflare. Unless `conditions` is false, they wrap it and its `classes` in the
- * strict runtime. If it `isDistant`, the simulated distance lies around both.
+ * A Worker's modules for Miniflare. The Worker and its `classes` are wrapped in the strict runtime unless
+ * `conditions` is false, and then in the simulated distance if `isDistant` is set.
  */
 export async function modulesOf(
   script: string,
@@ -53,9 +54,9 @@ export async function modulesOf(
 }
 
 /**
- * Moves the body of a bundle into a function, each call of which has the memory of a new isolate. workerd
- * itself evaluates a module only once. This relies on the form of esbuild's output, because an installed
- * package has no bundler.
+ * Wraps a bundle's body in a function, so that each call gets fresh module state as a new isolate would.
+ * workerd itself evaluates a module only once. The rewrite relies on the shape of esbuild's output, because
+ * the installed package has no bundler.
  */
 function withIsolates(script: string): string {
   const imports = /^import [^;]* from "cloudflare:\w+";$/gm;
@@ -79,22 +80,22 @@ function withIsolates(script: string): string {
   ].join("\n");
 }
 
-/** A module of `src/` with all that it imports. The build of the installed package has bundled it already. */
+/** The bundle of a module in `src/`. The published package ships it prebuilt. */
 function ownScript(name: string): Promise<string> {
   const fileOf = (ending: string) => fileURLToPath(new URL(`../../${name}${ending}`, import.meta.url));
   return import.meta.url.endsWith(".ts") ? bundleOnce(fileOf(".ts")) : readFile(fileOf(".bundle.js"), "utf8");
 }
 
 /**
- * The tests start many clusters from the same sources. They name a folder in `KEPT_BUNDLES`, which all their
- * processes share.
+ * Caches bundles in the folder `KEPT_BUNDLES`, if it is set. The tests share it between their processes,
+ * because they start many clusters from the same sources.
  */
 async function bundleOnce(entryPoint: string): Promise<string> {
   const folder = process.env.KEPT_BUNDLES;
   if (folder === undefined) return bundle(entryPoint);
   const kept = join(folder, encodeURIComponent(entryPoint));
   if (!existsSync(kept)) {
-    // Another process must never read half of it.
+    // Write and then rename, so that another process never reads a partial bundle.
     const draft = join(folder, randomUUID());
     await writeFile(draft, await bundle(entryPoint));
     await rename(draft, kept);

@@ -4,8 +4,8 @@ import { TRIAL_RECORD_BYTES } from "./protocol.ts";
 export const BURST_APPENDS = 100;
 
 /**
- * Without a gap all appends could arrive before the first goes to the leader. That would hide a session that
- * waits, ms.
+ * The gap between appends. Without it, they could all arrive before the first is forwarded to the leader.
+ * That would hide a session that waits for one response before it forwards the next append.
  */
 const GAP_MS = 2;
 
@@ -16,10 +16,7 @@ interface Socket {
   addEventListener(type: "message" | "close", hear: (event: object) => void): void;
 }
 
-/**
- * Sends appends over a new session without waiting for answers, and closes it. Returns the time of the
- * slowest, ms.
- */
+/** Pipelines appends over a new session, and then closes it. Returns the highest latency in milliseconds. */
 export function slowestOfBurst(socket: Socket, log: string): Promise<number> {
   const sentAt: number[] = [];
   const tookMs: number[] = [];

@@ -1,4 +1,4 @@
-/** What `timberline rehearse` and its Worker agree on. */
+/** Definitions shared by `timberline rehearse` and its trial Worker. */
 
 import type { Timberline } from "../../client/timberline.ts";
 
@@ -39,8 +39,8 @@ export interface Outage {
 }
 
 /**
- * A probe in `region` does one thing, and answers how long that took, ms. If `op` is a number, the probe only
- * calls that node. For a burst in a session, and for the requests during an outage, the slowest one counts.
+ * Asks the probe in `region` to time one operation, in milliseconds. A numeric `op` pings the node with that
+ * ID. For a burst or an outage, the probe reports the slowest request.
  */
 export interface ProbeRequest {
   readonly region: string;
@@ -62,7 +62,7 @@ export function perform(
   return log.page({ from: { last: 1 }, consistency: op, signal });
 }
 
-/** How long an action takes, ms. */
+/** How long an action takes, in milliseconds. */
 export async function timed(action: () => Promise<unknown>): Promise<number> {
   const beganAt = performance.now();
   await action();

@@ -29,7 +29,7 @@ interface TrialEnv extends Env {
 const ECHO_PATH = "/echo";
 const OUTAGE_PATH = "/outage";
 
-/** The bootstrap has placed the nodes, so they need no region here. */
+/** The nodes already exist, so their addresses need no location hint. */
 const addressOf = (env: Pick<Env, "TIMBERLINE_CLUSTER">, id: number) => ({
   shard: clusterNameFrom(env),
   id: id as NodeId,
@@ -54,7 +54,7 @@ export default {
   },
 } satisfies ExportedHandler<TrialEnv>;
 
-/** The connection of a node to all others. */
+/** A node's network connection, which can be cut to simulate an outage. */
 class Uplink {
   #fault: Outage["fault"] = "hang";
   #downUntil = 0;
@@ -64,7 +64,10 @@ class Uplink {
     this.#downUntil = Date.now() + forMs;
   }
 
-  /** Without an outage the call is made in the same turn, because the output gate needs that. */
+  /**
+   * Sends a call through the connection. Without an outage it goes out synchronously, because after an
+   * `await` the output gate would also hold it for the caller's later writes.
+   */
   async pass(call: () => Promise<Response>, signal?: AbortSignal | null): Promise<Response> {
     const leftMs = this.#downUntil - Date.now();
     if (leftMs > 0 && this.#fault === "fail") throw new Error("an outage was asked for");
@@ -126,7 +129,7 @@ export class Probe extends DurableObject<TrialEnv> {
     return slowestOfBurst(webSocket, PROBED_LOG);
   }
 
-  /** The probe begins the outage itself, so that its requests meet all of it. */
+  /** Times requests during an outage. The probe starts the outage itself, so that they run into all of it. */
   async #during(outage: Outage, client: Timberline): Promise<number> {
     const append = () => perform(client, PROBED_LOG, "append");
     if (outage.isAwake) await append().then(append);

@@ -1,3 +1,4 @@
+/** The simulated Cloudflare account: its plan, its usage so far, and the objects that it runs. */
 import {
   type Billed,
   type BilledUsage,
@@ -18,7 +19,7 @@ export interface ObjectPlacement {
   bytes: number;
   /** The object is reset at its first event from this time on. */
   updateAt: number | null;
-  /** Its next event starts a second instance. */
+  /** If set, the object's next event starts a second instance. */
   isMoved: boolean;
   activity: Activity | null;
 }
@@ -40,7 +41,7 @@ const unused = () => ({
 class SimulatedAccount {
   conditions: Conditions = {};
   used = unused();
-  /** By the ids of the objects. */
+  /** Keyed by object ID. */
   readonly placements = new Map<string, ObjectPlacement>();
   #bytes = 0;
   #activeObjects = 0;
@@ -60,7 +61,7 @@ class SimulatedAccount {
     this.used = unused();
   }
 
-  /** Bills the time until now. From now on, `change` more objects are active. */
+  /** Bills the active time up to now, and then adjusts the number of active objects by `change`. */
   billTime(change = 0): void {
     const now = Math.max(this.#billedAt, performance.now());
     this.used.activeS += (this.#activeObjects * (now - this.#billedAt)) / 1_000;
@@ -78,7 +79,9 @@ class SimulatedAccount {
     for (const item of items) if (this.isSpent(item)) throw this.refuse(item);
   }
 
-  /** Makes the platform's error. A rule's first error is also logged, because the program may swallow it. */
+  /**
+   * Creates the platform's error. A rule's first error is also logged, because the program may swallow it.
+   */
   refuse(rule: Rule): Error {
     const before = this.used.refused[rule] ?? 0;
     this.used.refused[rule] = before + 1;
@@ -128,7 +131,7 @@ export class Activity {
     return work.finally(() => this.end(work));
   }
 
-  /** The object was reset, so its work will never report an end. */
+  /** Stops billing after a reset, because the work in progress will never finish. */
   abandon(): void {
     this.#isOver = true;
     for (const work of this.#work) this.end(work);

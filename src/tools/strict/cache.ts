@@ -7,13 +7,13 @@ interface Stored {
   readonly headers: [string, string][];
   readonly body: Uint8Array<ArrayBuffer>;
   readonly tags: readonly string[];
-  /** Ms since the epoch. Null: the answer must not be stored. */
+  /** Milliseconds since the epoch, or null if the response is not cacheable. */
   readonly expiresAt: number | null;
   /** Whether the cache still serves it after it has expired, if the Worker fails. */
   readonly hidesErrors: boolean;
 }
 
-/** How long Cloudflare keeps an answer without `Cache-Control`, by its status, s. */
+/** How many seconds Cloudflare caches a response without `Cache-Control`, by status code. */
 const defaultAgesS: Readonly<Record<number, number>> = {
   200: 7_200,
   204: 7_200,
@@ -22,7 +22,7 @@ const defaultAgesS: Readonly<Record<number, number>> = {
   410: 180,
 };
 
-/** The most bytes of all bodies. Beyond that, the oldest answers go. */
+/** The capacity of the cache. Beyond it, the oldest responses are evicted. */
 const BYTES_MAX = 33_554_432;
 
 /** Stands in for Cloudflare's cache in front of one entrypoint, which workerd does not have. */
@@ -31,7 +31,7 @@ export class SimulatedCache {
   readonly #stored = new Map<string, Stored>();
   readonly #filling = new Map<string, Promise<Stored>>();
   #bytes = 0;
-  /** When the account has its whole burst of purges again. */
+  /** When the rate limit on purges will have refilled completely. */
   #purgesPaidAt = 0;
 
   constructor(now: () => number) {
@@ -39,8 +39,8 @@ export class SimulatedCache {
   }
 
   /**
-   * Answers from the cache, or with the answer of `run`. Equal requests wait for one run, and share an answer
-   * that may be stored.
+   * Responds from the cache, or calls `run` on a miss. Concurrent requests for the same URL wait for one
+   * call, and share its response if that is cacheable.
    */
   async fetch(request: Request, run: () => Promise<Response>): Promise<Response> {
     const { pathname, search } = new URL(request.url);
@@ -101,8 +101,8 @@ async function storedOf(response: Response, now: number): Promise<Stored> {
 }
 
 /**
- * The body comes as it is read: Cloudflare's cache is outside of the isolate, so an unread answer takes no
- * memory there.
+ * Streams the body on demand. The real cache is outside the isolate, so an unread response must not use the
+ * isolate's memory.
  */
 const responseOf = ({ body, status, headers }: Stored): Response =>
   new Response(body.length === 0 ? null : inPieces(body), { status, headers });

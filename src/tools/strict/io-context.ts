@@ -1,3 +1,6 @@
+/**
+ * Enforces Cloudflare's limits on subrequests, connections and call depth, by wrapping bindings and `fetch`.
+ */
 import { env as currentEnv, withEnv } from "cloudflare:workers";
 import { type Activity, account, overlay } from "./account.ts";
 import { failures, limits } from "./rules.ts";
@@ -34,7 +37,7 @@ export class IoContext<E extends object = object> {
     this.env = { ...Object.fromEntries(bindings), [IO_CONTEXT]: this };
   }
 
-  /** Runs an event. All calls from now on count as calls of this event, whatever causes them. */
+  /** Runs an event. Subrequests are charged to the latest event, even if an earlier one caused them. */
   enter<T>(depth: number, run: () => T): T {
     this.#depth = depth;
     this.#made = { fetches: 0, calls: 0 };
@@ -42,8 +45,8 @@ export class IoContext<E extends object = object> {
   }
 
   /**
-   * The runtime calls the listeners of a request's signal without the `env`. This adds it, for their timers
-   * and fetches.
+   * The runtime calls a signal's listeners without the current `env`. This restores it, so that their timers
+   * and fetches are still attributed to this context.
    */
   adopt(signal: AbortSignal): void {
     const listen = signal.addEventListener.bind(signal);
@@ -107,8 +110,8 @@ export class IoContext<E extends object = object> {
   }
 
   /**
-   * workerd has no jurisdictions. Here the name of an object in one has a prefix, so that it is another
-   * object: see `placed`.
+   * Wraps a namespace. workerd has no jurisdictions, so they are simulated with a prefix on the object's
+   * name, which makes it a different object. `placed` hides that prefix again.
    */
   #namespace(objects: DurableObjectNamespace, prefix = ""): DurableObjectNamespace {
     const idFromName = (name: string) => placed(objects.idFromName(prefix + name));
@@ -152,8 +155,8 @@ export function placed(id: DurableObjectId): DurableObjectId {
 }
 
 /**
- * Carries a call to its object. Without faults the call is sent in the same turn, because the output gate
- * needs that.
+ * Delivers a call to its object. Without faults it goes out synchronously, because after an `await` the
+ * output gate would also hold it for the caller's later writes.
  */
 async function travel(stub: DurableObjectStub, request: Request, options?: StubOptions): Promise<Response> {
   const { maxRetries = 4, timeoutMs = 10_000 } = options?.retry ?? {};

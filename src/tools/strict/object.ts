@@ -1,3 +1,7 @@
+/**
+ * Runs a Durable Object as Cloudflare does: its events are billed, a deployment resets it, and a move leaves
+ * two instances running for a while. The old instance can never write.
+ */
 import { DurableObject } from "cloudflare:workers";
 import { Activity, account, type ObjectPlacement, overlay } from "./account.ts";
 import { DEPTH_HEADER, IoContext, placed } from "./io-context.ts";
@@ -6,7 +10,7 @@ import { type StorageAccess, strictStorage } from "./storage.ts";
 
 type ObjectClass<E> = new (ctx: DurableObjectState, env: E) => DurableObject<unknown>;
 
-/** The same class of objects under the platform's rules. It passes on events, and has no methods for RPC. */
+/** Wraps a Durable Object class in the platform's rules. It forwards events, but not RPC methods. */
 export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectClass<E> {
   return class extends DurableObject<E> {
     readonly #placement: ObjectPlacement;
@@ -45,7 +49,7 @@ export function strictObject<E extends object>(Program: ObjectClass<E>): ObjectC
       return this.#event(0, null, async (object) => object.webSocketError?.(socket, error));
     }
 
-    /** Serves an event. `billed`: how many requests the event counts as. */
+    /** Serves an event, which is billed as `billed` requests. */
     async #event<T>(billed: number, request: Request | null, handle: Handle<T>): Promise<T> {
       account.used.requests += billed;
       const { updateAt, isMoved } = this.#placement;
@@ -68,7 +72,7 @@ const leftSockets = new WeakSet<WebSocket>();
 
 /** One instance of the program's class. An object has two for a while if the platform moves it. */
 class Instance<E extends object> {
-  /** Resolves when the instance takes events. */
+  /** Resolves when the instance accepts events. */
   started: Promise<unknown> = Promise.resolve();
   readonly #real: DurableObjectState;
   readonly #activity = new Activity();

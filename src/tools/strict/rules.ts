@@ -19,7 +19,7 @@ export interface Billed {
 export interface BilledUsage extends Billed {
   /** The longest chain of calls. The Worker's call to an object has depth 1. */
   readonly depth: number;
-  /** The most subrequests of one invocation. */
+  /** The highest number of subrequests made by one invocation. */
   readonly subrequests: number;
   /** Connections that had to wait, because six others were open. */
   readonly queued: number;
@@ -85,14 +85,16 @@ export const limits = {
 } as const;
 
 const tooMany = (what: string): string =>
-  `Too many ${what} by single Worker invocation. To configure this limit, refer to https://developers.cloudflare.com/workers/wrangler/configuration/#limits`;
+  `Too many ${what} by single Worker invocation. To configure this limit, refer to ` +
+  "https://developers.cloudflare.com/workers/wrangler/configuration/#limits";
 
 const exceeded = (what: string): string => `Exceeded allowed ${what} in Durable Objects free tier.`;
 
 /** The platform's message for each rule. */
 export const refusals = {
   depth:
-    "Subrequest depth limit exceeded. This request recursed through Workers too many times. This can happen e.g. if you have a Worker or Durable Object that calls other Workers or objects recursively.",
+    "Subrequest depth limit exceeded. This request recursed through Workers too many times. This can " +
+    "happen e.g. if you have a Worker or Durable Object that calls other Workers or objects recursively.",
   fetches: tooMany("subrequests"),
   calls: tooMany("API requests"),
   urlBytes: "414 Request-URI Too Large",
@@ -116,13 +118,16 @@ export const failures = {
   moved: "cannot access storage because object has moved to a different machine",
 } as const;
 
-/** A line of the log begins with this when a rule refuses something for the first time. */
+/** The prefix of the message that is logged the first time a rule refuses something. */
 export const REFUSAL_NOTICE = "Cloudflare would refuse this:";
 
 /** The routes that control the runtime are below this path. */
 export const CONTROL_PATH = "/__strict/";
 
-/** No web page may control the runtime. If the cluster has an admin token, a request needs that token. */
+/**
+ * Whether a request may use the control routes. Any website that the developer visits can send requests to
+ * localhost, so those with an `Origin` are refused. If the cluster has an admin token, it is required.
+ */
 export function mayControl(
   { headers }: Request,
   { TIMBERLINE_ADMIN_TOKEN }: { readonly TIMBERLINE_ADMIN_TOKEN?: string },

@@ -1,3 +1,6 @@
+/**
+ * Wraps a Durable Object's storage to count billed rows, and to enforce the limits on row and database size.
+ */
 import { account, type ObjectPlacement, overlay } from "./account.ts";
 import { limits } from "./rules.ts";
 
@@ -11,7 +14,7 @@ type Touch = (access: StorageAccess) => void;
 
 const growing = /^\s*(INSERT|REPLACE|UPDATE)\b|\)\s*(INSERT|UPDATE)\s/i;
 const reading = /^\s*(SELECT|WITH|PRAGMA|EXPLAIN)\b(?!.*\b(INSERT|UPDATE|DELETE)\s)/is;
-/** Such a statement usually changes nothing. */
+/** `CREATE … IF NOT EXISTS` usually changes nothing, so it is not treated as a write. */
 const ensuring = /^\s*CREATE\b[^(]*\bIF NOT EXISTS\b/i;
 
 /** The storage of an object, with the platform's limits and its bill. */
@@ -53,7 +56,7 @@ class Meter {
   readonly #placement: ObjectPlacement;
   readonly #touch: Touch;
   /**
-   * A cursor reads its rows only when it is asked for them. So the cursors are billed at the end of the turn.
+   * The cursors to bill in a later microtask. They read lazily, so their counts aren't final after `exec`.
    */
   readonly #cursors: { readonly rowsRead: number; readonly rowsWritten: number }[] = [];
 

@@ -52,7 +52,7 @@ interface Cached {
 type CachedClass<E> = new (ctx: ExecutionContext, env: E) => Cached;
 
 /**
- * The same entrypoint under the platform's rules, behind a stand-in for Cloudflare's cache.
+ * Wraps the cached entrypoint in the platform's rules, behind a simulation of Cloudflare's cache.
  *
  * @example
  * ```ts
@@ -67,9 +67,10 @@ export function strictCache<E extends object>(Program: CachedClass<E>): CachedCl
       const answer = invoke(this.env, (env) =>
         cache.fetch(request, () => new Program(this.ctx, env).fetch(request)),
       );
-      // Others may wait for this answer, even if its own caller hangs up.
+      // Other requests may be waiting for this response, so finish it even if its own caller disconnects.
       this.ctx.waitUntil(answer);
-      // workerd ends a request that waits only for a promise of another request, unless it also has a timer.
+      // workerd cancels a request that only waits on another request's promise. A pending timer prevents
+      // that.
       const timer = setInterval(() => {}, 60_000);
       return answer.finally(() => clearInterval(timer));
     }

@@ -32,7 +32,7 @@ async function act(button: string, node: number | null, region?: string): Promis
   await opened.page.getByRole("button", { name: button }).click();
   const dialog = opened.page.getByRole("dialog");
   await expectSound(opened);
-  if (region !== undefined) await dialog.getByLabel("Where the new node lives").selectOption(region);
+  if (region !== undefined) await dialog.getByLabel("Region of the new node").selectOption(region);
   await dialog.getByRole("button", { name: button }).click();
   await dialog.waitFor({ state: "detached" });
 }
@@ -95,7 +95,7 @@ test("nodes are added, replaced and removed, and that is seen", async () => {
   const voters = async () => (await cluster.status()).configuration?.voters;
   // Two nodes in one region fail together.
   await opened.page.getByRole("button", { name: "Add a node" }).click();
-  const proposed = await opened.page.getByLabel("Where the new node lives").inputValue();
+  const proposed = await opened.page.getByLabel("Region of the new node").inputValue();
   expect((await cluster.status()).members.map(({ region }) => region)).not.toContain(proposed);
   await opened.page.getByRole("button", { name: "Cancel" }).click();
   await act("Add a node", null, "oc");

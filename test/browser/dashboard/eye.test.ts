@@ -37,7 +37,7 @@ const places: readonly (readonly [address: string, shows: string, dialogs: reado
   [
     `logs/${encodeURIComponent(longName)}`,
     "main:has(.records li):has(.tree):has([popovertarget]) .reader [aria-haspopup=dialog]",
-    ["Move", "Fork", "Fence", "Limit what it keeps", "Make public", "Trim", "Close the log", "Delete"],
+    ["Move", "Fork", "Fence", "Set retention", "Make public", "Trim", "Close the log", "Delete"],
   ],
   ["rates", "figure li", []],
   ["tenants", "tbody button", ["Set limits"]],

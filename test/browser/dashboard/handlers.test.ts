@@ -32,7 +32,7 @@ test("a handler beside its log is paused, resumed and replayed", async () => {
   const card = opened.page.getByRole("article", { name: "Handler invoicing" });
   await act(card, "Pause");
   await log("sales/1").append([{ json: 6 }, { json: 7 }]);
-  await card.filter({ hasText: /paused.*Lag in all2Lag age/ }).waitFor();
+  await card.filter({ hasText: /paused.*Total lag2Lag age/ }).waitFor();
   await expectInSight(opened.page);
   await act(card, "Resume");
   await expect.poll(invoices).toBe(3);

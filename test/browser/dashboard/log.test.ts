@@ -172,13 +172,13 @@ describe("a record is appended", () => {
   test("with headers, if the conditions hold", async () => {
     await page.getByLabel("Value").fill('{"by": "hand"}');
     await page.getByText("Headers and conditions").click();
-    await page.getByLabel("Headers, one on each line").fill("source: a page");
+    await page.getByLabel("Headers, one per line").fill("source: a page");
     await page.getByLabel("Only if the next number is").fill("7");
     await press("Append");
     expect(await page.getByRole("alert").textContent()).toContain("250");
     await page.getByLabel("Only if the next number is").fill("250");
     await press("Append");
-    await page.getByText("It is record 250.").waitFor();
+    await page.getByText("Appended as record 250.").waitFor();
     const { records } = await log.page({ from: 250 });
     expect(records).toMatchObject([{ json: { by: "hand" }, headers: { source: "a page" } }]);
   });
@@ -189,7 +189,7 @@ describe("a record is appended", () => {
     expect(await page.getByRole("alert").textContent()).toContain("This is not JSON.");
     await page.getByLabel("Text", { exact: true }).check();
     await press("Append");
-    await page.getByText("It is record 250.").waitFor();
+    await page.getByText("Appended as record 250.").waitFor();
     expect((await log.page({ from: 250 })).records).toMatchObject([{ data: "plain" }]);
   });
 });
@@ -205,7 +205,7 @@ describe("a log is changed after its dialog has said how:", () => {
     await confirm("Trim");
     await page.getByText("Trimmed before").waitFor();
     await choose("Close");
-    await dialog().getByText("never takes records again").waitFor();
+    await dialog().getByText("stops accepting records").waitFor();
     await confirm("Cancel");
     expect(await log.describe()).toMatchObject({ earliest: 240, closed: false });
     await choose("Close");
@@ -216,7 +216,7 @@ describe("a log is changed after its dialog has said how:", () => {
 
   test("fence and fork", async () => {
     await choose("Fence");
-    await page.getByLabel("Fencing token; empty: none").fill("writer-2");
+    await page.getByLabel("Fencing token (leave empty to clear it)").fill("writer-2");
     await confirm("Fence");
     await page.getByText("writer-2").waitFor();
     await choose("Fork");
@@ -224,7 +224,7 @@ describe("a log is changed after its dialog has said how:", () => {
     await page.getByLabel("With the records before").fill("10");
     await confirm("Fork");
     await page.waitForSelector("h1:text('b')");
-    await page.getByText("has its own records from 10").waitFor();
+    await page.getByText("forked at record 10").waitFor();
     await expectSound(opened);
     await page.getByRole("link", { name }).click();
     await record(249).waitFor();
@@ -244,20 +244,20 @@ describe("a log is changed after its dialog has said how:", () => {
   test("retention", async () => {
     await log.create({ retention: { ageMs: 90_000, records: null, bytes: null } });
     await page.getByText("90 seconds").waitFor();
-    await choose("Limit what it keeps");
+    await choose("Set retention");
     expect(await page.getByLabel("Age").inputValue()).toBe("90");
     await page.getByLabel("Age").fill("36");
     await page.getByLabel("Unit").selectOption("hours");
     await dialog().getByLabel("Records").fill("100");
     await expectSound(opened);
-    await confirm("Limit what it keeps");
+    await confirm("Set retention");
     await page.getByText("36 hours, 100 records").waitFor();
     const retention = { ageMs: 129_600_000, records: 100, bytes: null };
     expect(await log.describe()).toMatchObject({ retention });
-    await choose("Limit what it keeps");
+    await choose("Set retention");
     expect(await page.getByLabel("Age").inputValue()).toBe("36");
     await page.getByLabel("Age").fill("");
-    await confirm("Limit what it keeps");
+    await confirm("Set retention");
     await page.getByRole("definition").getByText("100 records", { exact: true }).waitFor();
   });
 
@@ -307,7 +307,7 @@ test("a log whose restore has not ended says so", async () => {
   const body = new Uint8Array(pack([{ kind: "restore", name: "begun", from: "file", step }]));
   await fetch(`${cluster.url}/v1/cluster/restore`, { method: "POST", body });
   await page.goto(`${cluster.url}/#/logs/begun`);
-  await page.getByText("not whole yet").waitFor();
+  await page.getByText("incomplete").waitFor();
 });
 
 test("a log's snapshot is shown below its records, and opens like a record", async () => {

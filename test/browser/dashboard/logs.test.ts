@@ -71,7 +71,7 @@ test("the dashboard opens on folders and totals, and finds logs by name, size an
   await search.fill("many/11*");
   await rows(10);
   await search.fill("nothing");
-  await page.getByText("No log has such a name.").waitFor();
+  await page.getByText("No logs match your search.").waitFor();
   await expectSound(opened);
   await page.close();
 });

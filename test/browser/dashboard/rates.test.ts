@@ -34,7 +34,7 @@ const status = (): Promise<ClusterStatus> => client.cluster().status();
 test("the rates follow what the cluster does, and are still there when one comes back", async () => {
   const { page } = opened;
   const { leader } = await status();
-  const appends = caption("Appends a second").filter({ hasText: `node ${leader}` });
+  const appends = caption("Appends per second").filter({ hasText: `node ${leader}` });
   await appends.getByText(/^0$/).waitFor();
   let isSeen = false;
   const seen = appends
@@ -45,7 +45,7 @@ test("the rates follow what the cluster does, and are still there when one comes
     });
   while (!isSeen) await client.log("a").append({ data: "x" });
   await seen;
-  const highest = page.getByRole("figure").filter({ hasText: "until an append is committed" });
+  const highest = page.getByRole("figure").filter({ hasText: "Commit latency" });
   await highest.getByText(/^highest [1-9]/).waitFor();
 
   // All charts show their values at the time that the pointer is on.
@@ -85,7 +85,7 @@ test("a node that does not answer has no values", async () => {
   const { leader } = await status();
   const other = leader === 3 ? 2 : 3;
   await fetch(`${cluster.url}/lose/${other}`, { method: "POST" });
-  const sizes = [leader, other].map((node) => caption("Storage, MB").filter({ hasText: `node ${node}` }));
+  const sizes = [leader, other].map((node) => caption("Storage (MB)").filter({ hasText: `node ${node}` }));
   // After a time in which nobody looked, no node has values for a moment.
   await expect
     .poll(async () => (await Promise.all(sizes.map((size) => size.textContent()))).join())

@@ -19,10 +19,10 @@ test("a shard is split after a warning, and the dashboard shows how far that is"
   const button = page.getByRole("button", { name: "Split" });
   await button.click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByText("Shards never join again").waitFor();
+  await dialog.getByText("Shards can't be merged again").waitFor();
   await dialog.getByRole("button", { name: "Split" }).click();
   await dialog.waitFor({ state: "detached" });
-  await page.getByText(/step 1 of 3: .* It waits for node 3 \(\w+\) of shard 8\./).waitFor();
+  await page.getByText(/step 1 of 3: .* It is waiting for node 3 \(\w+\) of shard 8\./).waitFor();
   expect(await button.isDisabled()).toBe(true);
   await setNewNode("none");
   await page.getByRole("heading", { name: "2 shards" }).waitFor();

@@ -16,7 +16,7 @@ test("an administrator looks up a tenant, sees what it holds, and limits it", as
   await page.getByRole("button", { name: "Set limits" }).click();
   const dialog = page.getByRole("dialog");
   await dialog.getByLabel("Logs").fill("10");
-  await dialog.getByLabel("Stored, MiB").fill("1.5");
+  await dialog.getByLabel("Stored (MiB)").fill("1.5");
   await dialog.getByRole("button", { name: "Set limits" }).click();
   await page.getByText("1 of 10").waitFor();
   const { limits } = await client.cluster().tenant("acme/");

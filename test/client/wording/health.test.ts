@@ -37,12 +37,12 @@ describe("the health of a cluster", () => {
     ["warning", "node 3 (region-3) can't be reached", status([member(1), member(2), member(3, lost)])],
     [
       "warning",
-      "the storage of node 2 (region-2) is lost or damaged. The cluster replaces such a node by itself",
+      "the storage of node 2 (region-2) is lost or damaged. The cluster replaces such nodes automatically",
       status([member(1), member(2, { state: "damaged" }), member(3)]),
     ],
     [
       "warning",
-      "calls to the archive fail",
+      "calls to the archive are failing",
       status([member(1), member(2, { archiveFailing: true }), member(3)]),
     ],
     [
@@ -57,7 +57,7 @@ describe("the health of a cluster", () => {
     ],
     [
       "warning",
-      "nodes 1 (region-1), 2 (region-2), and 3 (region-3) are far behind, and receive what they lack",
+      "nodes 1 (region-1), 2 (region-2), and 3 (region-3) are far behind and still catching up",
       status([1, 2, 3, 4, 5, 6, 7].map((id) => member(id, { lag: id < 4 ? 20_000 : 0 }))),
     ],
     [
@@ -66,10 +66,10 @@ describe("the health of a cluster", () => {
       status([member(1, { storageBytes: 81, storageLimitBytes: 100 }), member(2), member(3)]),
     ],
     ["well", "only one node. Its logs are unavailable while its region is down", status([member(1)])],
-    ["warning", "no node may fail", status([member(1), member(2)])],
+    ["warning", "can't survive a node failure", status([member(1), member(2)])],
     [
       "warning",
-      "Shard 8: It serves, but has only one node, while other shards have more",
+      "Shard 8: The cluster is up, but this shard has only one node, while other shards have more",
       status(three, {
         shard: "0",
         shards: [
@@ -164,9 +164,13 @@ describe("the health of a cluster with several shards", () => {
 
   test.each([
     ["well", /^All is well: each shard has a leader, and 1 node may fail in each\.$/, ofShards(well, well)],
-    ["warning", /^Shard 4: It serves, .*`timberline members replace 3 --shard 4`\.$/, ofShards(well, weak)],
-    ["warning", /^Shards 0 and 8: It serves, .* --shard ID`\.$/, ofShards(weak, well, weak, well)],
-    ["down", /^Shard c: Only 1 of 3 .* other trouble in shard 4\.$/, ofShards(well, weak, well, down)],
+    [
+      "warning",
+      /^Shard 4: The cluster is up, .*`timberline members replace 3 --shard 4`\.$/,
+      ofShards(well, weak),
+    ],
+    ["warning", /^Shards 0 and 8: The cluster is up, .* --shard ID`\.$/, ofShards(weak, well, weak, well)],
+    ["down", /^Shard c: Only 1 of 3 .* Also check shard 4\.$/, ofShards(well, weak, well, down)],
   ])("is %s, and names only the shards with trouble: %s", (level, text, whole) => {
     expect(healthOf(whole)).toEqual({ level, text: expect.stringMatching(text) });
     expect(lacksMajority(whole)).toBe(level === "down");
@@ -190,7 +194,7 @@ describe("the health of a shard that splits, or needs to", () => {
     ["well", /^All is well/, splitting("bootstrapping", 2_000)],
     [
       "warning",
-      /copying for 2 h\. It waits for node 3 \(oc\).*shards cancel`/,
+      /copying for 2 h\. It is waiting for node 3 \(oc\).*shards cancel`/,
       splitting("copying", 7_200_000),
     ],
     [
@@ -200,12 +204,12 @@ describe("the health of a shard that splits, or needs to", () => {
     ],
     [
       "warning",
-      /would not help: one busy log/,
+      /would not help: most writes go to/,
       status(three, { overload: { threshold: "load", reason: "uneven" } }),
     ],
     [
       "warning",
-      /storage is used, and it is too small to split/,
+      /storage is half full, and it is too small to split/,
       status(three, { overload: { threshold: "storage", reason: "shards-max" } }),
     ],
     [
@@ -253,7 +257,7 @@ describe("the health of handlers", () => {
   test("shows beside a warning about nodes, the worst handler first, but not in an outage", () => {
     const handlers = [handler({ deadLetters: 1 }), handler({ name: "mail", status: "stopped" })];
     const { text } = healthOf(status([member(1), member(2)], { handlers }));
-    expect(text).toMatch(/no node may fail.+mail has stopped.+other trouble in handler bill/);
+    expect(text).toMatch(/can't survive a node failure.+mail has stopped.+Also check handler bill/);
     expect(healthOf(status(three, { handlers, leader: null })).level).toBe("down");
   });
 });

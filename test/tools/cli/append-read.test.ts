@@ -116,17 +116,17 @@ describe("append and read", () => {
     const path = file("long", numbers(20_000));
     const variables = { TIMBERLINE_URL: await onlyFirstBatch(), npm_lifecycle_event: "npx" };
     const first = new Program(cluster.directory, variables).start("append", "once", "--", path);
-    await first.until("stderr", /go on with:\n/);
+    await first.until("stderr", /resume with:\n/);
     first.child.kill("SIGINT");
     const { code, stderr } = await first.ended;
     expect(code).toBe(130);
-    const goOn = /Nothing is half done\. To go on:\n {2}npx timberline append once --id (\S+) -- \S+/;
+    const goOn = /No batch was partly stored\. To resume:\n {2}npx timberline append once --id (\S+) -- \S+/;
     const [, id = ""] = goOn.exec(stderr) ?? [];
     const [again] = await Promise.all([
       program.run("append", "once", path, "--id", id),
       crashLeader(cluster.url),
     ]);
-    expect(again).toMatchObject({ code: 0, stdout: expect.stringMatching(/of them stored before/) });
+    expect(again).toMatchObject({ code: 0, stdout: expect.stringMatching(/of them already stored/) });
     expect((await program.run("read", "once")).stdout).toBe(numbers(20_000));
   });
 
@@ -140,7 +140,7 @@ describe("append and read", () => {
       fetch(`${cluster.url}/v1/logs/trimmed/records`, { method: "POST", headers, body: "0" });
     await expect.poll(async () => (await retry()).status, { timeout: 60_000 }).toBe(410);
     const again = await program.run("append", "trimmed", file("all", all), "--id", "p");
-    expect(again.stdout).toMatch(/^Appended 3000 records, 2000 of them stored before/);
+    expect(again.stdout).toMatch(/^Appended 3000 records, 2000 of them already stored/);
     expect((await program.run("read", "trimmed")).stdout).toBe(all.slice(begin.length));
   });
 

@@ -178,7 +178,7 @@ describe("a backup", () => {
     const foreign = await another();
     expect(
       await program.run("backup", path("thursday"), "--since", path("monday"), ...foreign.at),
-    ).toMatchObject({ code: 1, stderr: expect.stringContaining("of another cluster") });
+    ).toMatchObject({ code: 1, stderr: expect.stringContaining("from another cluster") });
     expect(existsSync(path("thursday.partial"))).toBe(false);
   });
 
@@ -202,7 +202,7 @@ describe("a backup", () => {
     const backup = program.start("backup", path("interrupted"), "--url", `http://127.0.0.1:${port}`);
     await once(silent, "request");
     backup.child.kill("SIGINT");
-    expect(await backup.ended).toMatchObject({ code: 130, stderr: expect.stringContaining("to go on") });
+    expect(await backup.ended).toMatchObject({ code: 130, stderr: expect.stringContaining("to resume") });
     silent.closeAllConnections();
     silent.close();
     await run("backup", path("interrupted"));
@@ -255,7 +255,7 @@ describe("a backup", () => {
     await second.create();
     expect(await program.run("restore", path("whole"), ...used.at)).toMatchObject({
       code: 3,
-      stderr: expect.stringContaining("a log second that this restore has not made"),
+      stderr: expect.stringContaining("a log second that this restore did not create"),
     });
   });
 
@@ -306,10 +306,10 @@ describe("a backup", () => {
       method: "POST",
       body: new Uint8Array(pack([step])),
     });
-    expect(await run("logs", "describe", "begun", ...half.at)).toContain("not whole yet");
+    expect(await run("logs", "describe", "begun", ...half.at)).toContain("incomplete");
     expect(await program.run("export", "begun", ...half.at)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining("not whole yet"),
+      stderr: expect.stringContaining("incomplete"),
     });
     await run("backup", path("half"), ...half.at);
     for (let time = 0; time < 2; time += 1)
@@ -318,7 +318,7 @@ describe("a backup", () => {
       ).toMatchObject({
         code: 1,
         stdout: expect.stringMatching(
-          /^begun-again has all that the backup has.*not whole yet.*: begun-again\./s,
+          /^begun-again now has everything in the backup.*incomplete.*: begun-again\./s,
         ),
       });
     await client.log("begun-again").delete();

@@ -106,7 +106,9 @@ test("consumers are made, shown and deleted", async () => {
     lease: null,
   });
   expect((await program.run("consumers", "ls", "work")).stdout).toMatch(/^billing +1 +2$/m);
-  expect((await program.run("consumers", "get", "work", "billing")).stdout).toContain("goes on at record 1");
+  expect((await program.run("consumers", "get", "work", "billing")).stdout).toContain(
+    "continues at record 1",
+  );
   expect((await program.run("consumers", "rm", "work", "billing", "--yes")).code).toBe(0);
   await program.run("consumers", "move", "work", "billing", "2", "--create");
   await program.run("consumers", "move", "work", "mailing", "3", "--create");
@@ -153,9 +155,9 @@ describe("clusters", () => {
     expect(await jsonOf("status")).toMatchObject({ name: "main", leader: 3 });
     const replaced = await program.run("members", "replace", "1", "sam", "--json");
     expect(JSON.parse(replaced.stdout)).toMatchObject({ added: [4], configuration: { voters: [2, 3, 4] } });
-    const misplaced = "Cloudflare has no objects in sam: such a node starts in enam.";
+    const misplaced = "Cloudflare has no objects in sam, so a node placed there starts in enam.";
     expect(replaced.stderr).toContain(misplaced);
-    expect((await program.run("doctor")).stdout).toContain(`look   regions  ${misplaced}`);
+    expect((await program.run("doctor")).stdout).toContain(`warn   regions  ${misplaced}`);
     const { stdout } = await program.run("status");
     expect(stdout).toMatch(/All is well: node 3 leads, and 1 node may fail\.[\s\S]*^4 +sam +follower/m);
     expect(await program.run("members", "remove", "9")).toMatchObject({ code: 1, stdout: "" });
@@ -193,7 +195,7 @@ describe("with a lost majority", () => {
 
   test("doctor says so at once: it asks for nothing that needs a leader", async () => {
     const { stdout, code } = await program.run("doctor", "--url", url());
-    expect(stdout).toMatch(/^wrong +health +Only 2 of 5 nodes answer/m);
+    expect(stdout).toMatch(/^error +health +Only 2 of 5 nodes answer/m);
     expect(code).toBe(1);
     expect(requests).toEqual(["GET /healthz", "GET /v1/cluster"]);
   });
@@ -203,7 +205,7 @@ describe("with a lost majority", () => {
     answer = { ...noMajority, leader: 1, members: [{ ...members[0], clock }, ...members.slice(1)] };
     const { stdout } = await program.run("doctor", "--url", url());
     answer = noMajority;
-    expect(stdout).toMatch(/^look +leader +The leader's clock is 8 h ahead of this machine's/m);
+    expect(stdout).toMatch(/^warn +leader +The leader's clock is 8 h ahead of this machine's/m);
   });
 
   test("transfer does not try a node that is down", async () => {
@@ -246,7 +248,7 @@ describe("tokens", () => {
     });
     const { stdout: found } = await bearer.run("doctor");
     expect(found).toMatch(/^ok +token +Allows read, append/m);
-    expect(found).toMatch(/^look +health +Not looked at/m);
+    expect(found).toMatch(/^warn +health +Skipped/m);
   });
 
   test("that are missing or wrong are explained", async () => {
@@ -301,7 +303,7 @@ test("a context keeps an address with its token, for its owner alone, and sends 
   expect((await bare.run("logs", "ls", "--context", "there")).stderr).toMatch(
     /no context there. There are here\./,
   );
-  expect((await bare.run("context", "rm", "here")).stdout).toContain("There are none");
+  expect((await bare.run("context", "rm", "here")).stdout).toContain("There are no contexts");
   expect((await bare.run("logs", "ls", "--url", "127.0.0.1:1")).code).toBe(2);
 });
 

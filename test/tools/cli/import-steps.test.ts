@@ -72,7 +72,7 @@ test.each([
   ["a record that is too long", line(0, { data: "é".repeat(524_289) }), "longer than a record may be"],
   ["no base64", '{"base64":"?"}', "base64"],
   ["a gap", line(0) + line(2), "Line 2 has the record 2, but 1 comes next"],
-  ["times in µs", line(0, { timestamp: 1_700_000_000_000_000 }), "it is ms since 1970"],
+  ["times in µs", line(0, { timestamp: 1_700_000_000_000_000 }), "milliseconds since 1970"],
   ["a position that no record can follow", line(Number.MAX_SAFE_INTEGER), "positions below 4503599627370496"],
   [
     "a wrong producer",

@@ -34,7 +34,7 @@ test("a duration is read as the client reads it, and needs a unit", () => {
   expect(texts.map(duration)).toEqual([250, 90_000, 900_000, 3_960_000, 604_800_000]);
   expect(texts.map(toMs)).toEqual(texts.map(duration));
   for (const text of ["5", "0s", "-1s", "1w", "1 s", `${"9".repeat(20)}d`])
-    expect(() => duration(text), text).toThrow("its unit");
+    expect(() => duration(text), text).toThrow("Expected a duration");
 });
 
 test("a terminal gets records with their control characters shown, and a pipe gets their bytes", () => {

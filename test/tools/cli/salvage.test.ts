@@ -69,7 +69,7 @@ test("a salvage can be repeated, and keeps each earlier file", async () => {
 test("a repeated salvage that fails leaves the earlier file in place", async () => {
   const { file, run } = await salvageFrom([whole(1), ...neverEnding]);
   const earlier = readFileSync(file);
-  expect((await run()).stderr).toContain("does not end");
+  expect((await run()).stderr).toContain("could not finish");
   expect(readFileSync(file)).toEqual(earlier);
 });
 
@@ -77,7 +77,7 @@ test("a salvage gives up if its survivor changes again and again", async () => {
   const { code, stdout, stderr, file } = await salvageFrom(neverEnding);
   expect([code, stdout + stderr, existsSync(file)]).toEqual([
     1,
-    expect.stringContaining("does not end"),
+    expect.stringContaining("could not finish"),
     false,
   ]);
 });

@@ -1,3 +1,7 @@
+/**
+ * `timberline backup`. A backup is downloaded under a temporary name, and renamed once it is complete and on
+ * disk. So a file with the final name is always complete, and an interrupted run can be resumed.
+ */
 import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { type Destination, download } from "../../../client/download-backup.ts";
@@ -21,21 +25,21 @@ import { reportOn } from "./salvage.ts";
 import { momentOf, shardsInFile, timeOf } from "./sections-in.ts";
 
 interface BackupOptions {
-  /** An earlier backup: only what came after it is written. */
+  /** The path of an earlier backup, which makes this one incremental. */
   readonly since?: string;
   readonly salvage?: true;
 }
 
-/** Backs up the cluster that the global options name. */
+/** Backs up the cluster that the global options select. */
 export async function backUp(path: string, { since, salvage }: BackupOptions): Promise<void> {
   if (salvage && since !== undefined)
-    throw misuse("--salvage reads the whole cluster, so it takes no --since.");
+    throw misuse("--salvage reads the whole cluster, so it can't be used with --since.");
   await assertDirectoryOf(path);
   if (since !== undefined) await assertRegularFile(since);
   const lockPath = `${path}.lock`;
   const lock = takeFileLock(lockPath);
   if (lock === null)
-    throw new CliError(`Another backup writes ${path} now. Wait for it, or choose another name.`);
+    throw new CliError(`Another backup is writing ${path} now. Wait for it, or choose another name.`);
   try {
     if (existsSync(path) && !(salvage && (await stat(path)).isFile()))
       throw new CliError(`${path} exists. Choose another name, or delete it.`);
@@ -44,7 +48,8 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
     await printResult(path, shards, salvage);
   } finally {
     lock.close();
-    // Remove the lock file only once the backup is complete: another process may have it open.
+    // Keep the lock file until the backup exists. Another process may already have it open, and if it were
+    // deleted, that process and a third one could each lock a different file.
     if (existsSync(path)) await rm(lockPath, { force: true });
   }
 }
@@ -74,10 +79,10 @@ async function writeBackup(path: string, earlier: readonly WholeShard[]): Promis
   return shards;
 }
 
-/** How often a salvage begins, if the source of a shard changes while it is read. */
+/** The maximum number of attempts. A salvage starts over if a shard's source node changes midway. */
 const SALVAGES_MAX = 3;
 
-/** A salvage never continues an earlier run, because its shards would lack all that came since. */
+/** A salvage never resumes an earlier run: the shards saved by that run would be missing all later writes. */
 async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
   const partial = `${path}.salvaging`;
   for (let attempt = 1; attempt <= SALVAGES_MAX; attempt += 1) {
@@ -89,10 +94,10 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
       return shards;
     } catch (error) {
       if (!isOther(error)) throw error;
-      say("A shard got another leader or survivor while it was read.");
+      say("A shard's leader or surviving node changed while it was being read.");
     }
   }
-  throw new CliError("The salvage does not end. Look at `timberline status`: the lost nodes may be back.");
+  throw new CliError("The salvage could not finish. Check `timberline status`: the lost nodes may be back.");
 }
 
 /**
@@ -112,24 +117,21 @@ async function printResult(path: string, shards: readonly WholeShard[], salvage?
   const { size: bytes } = await stat(path);
   const cluster = shards[0]?.head.shard;
   const done = { file: path, cluster, ...momentOf(shards), bytes, ...report?.facts };
-  const text = `${path} has ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
+  const text = `${path} contains ${cluster} as of ${timeOf(shards)} (${size(bytes)}).`;
   await printOutput(done, () => (report === undefined ? text : `${report.text}\n${text}`));
 }
 
-/**
- * Why a backup makes no progress. An answer that breaks off gives no reason, but the cluster's status may
- * show it.
- */
+/** Explains why a backup has stalled. A truncated response gives no reason, but the status may show one. */
 async function reasonOf(error: unknown, target: ClusterAddress, isSalvage: boolean): Promise<string> {
   const status = await tryStatus(target);
   if (!isSalvage && status !== null && lacksMajority(status)) return healthOf(status).text;
   if (error instanceof TimberlineError) return error.problem.detail;
   return status?.members.some(({ archiveFailing }) => archiveFailing)
     ? "The backup needs the archive, and calls to it fail. The Worker's log says why."
-    : "The backup does not go on.";
+    : "The backup has stalled.";
 }
 
-const OTHER_CLUSTER = "The earlier backup is of another cluster.";
+const OTHER_CLUSTER = "The earlier backup is from another cluster.";
 
 /** A backup that is being written. It may continue an earlier backup. */
 export class BackupFile implements Destination {
@@ -142,7 +144,7 @@ export class BackupFile implements Destination {
   }
 
   /**
-   * Opens a file to go on after its last whole section, or begins a new one. Throws `CliError` if the file is
+   * Opens a file to resume after its last complete section, or creates it. Throws `CliError` if the file is
    * not a backup.
    */
   static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
@@ -161,10 +163,11 @@ export class BackupFile implements Destination {
     }
   }
 
-  /** Reads the sections that an earlier run has written. Returns their length, bytes. */
+  /** Reads the sections that an earlier run wrote, and returns how many bytes of the file to keep. */
   async #readWholeSections(path: string): Promise<number> {
     const { position } = this;
-    let [length, read] = [0, 0];
+    let length = 0;
+    let read = 0;
     let end: Section | null = null;
     try {
       for await (const payload of framesOf(createReadStream(path))) {
@@ -175,8 +178,8 @@ export class BackupFile implements Destination {
         }
         if (!position.isNext(section)) break;
         if (section.kind === "head" && !position.continuesEarlier(section)) throw new CliError(OTHER_CLUSTER);
-        // An end at the end of the file is asked for again, so that its shard confirms that this is the same
-        // cluster.
+        // If the file stops with an `end` section, drop it and fetch it again. That way its shard confirms
+        // that this run is talking to the same cluster as the last one.
         end = section.kind === "end" ? section : null;
         if (end === null) position.pass(section);
         read += frame(payload).length;

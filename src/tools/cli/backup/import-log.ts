@@ -1,3 +1,7 @@
+/**
+ * `timberline import`. An import turns a file into the same steps that a restore sends, so it can keep the
+ * records' positions, times and producers, and can be resumed.
+ */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
@@ -25,7 +29,7 @@ import { printOutput, resumable, withProgress } from "../output.ts";
 import { type Imported, importedFrom } from "./imported.ts";
 import { assertRestored, sendSteps, tailsOf } from "./send-steps.ts";
 
-/** Makes a log of a file. */
+/** Creates a log from a file. */
 export async function importFile(path: string, wanted: Omit<ImportTarget, "from" | "now">): Promise<void> {
   const { name } = wanted;
   await assertRegularFile(path);
@@ -53,18 +57,18 @@ async function digestOf(path: string): Promise<string> {
 
 interface ImportTarget {
   readonly name: string;
-  /** Names the file, like `from` of `Restored`. */
+  /** Identifies the source file. It is stored as `Restored.from`. */
   readonly from: string;
   readonly format: ImportFormat;
   readonly contentType: string | null;
-  /** The time of records that have none, ms since the epoch. */
+  /** The timestamp for records that have none, in milliseconds since the epoch. */
   readonly now: number;
 }
 
 /** The state that an imported log gets in the last step. */
 const plain = { closed: false, closedBy: null, fencingToken: null, writerSeq: null };
 
-/** The steps that make a log of a file's records. Throws `CliError` for a line that is not a record. */
+/** Yields the restore steps for a file. Throws `CliError` for a line that is not a record. */
 export async function* importSteps(path: string, target: ImportTarget): AsyncGenerator<RestoreCommand> {
   const { name, from, contentType } = target;
   const toCommand = (step: RestoreStep): RestoreCommand => ({ kind: "restore", name, from, step });
@@ -95,8 +99,8 @@ async function* batchesIn(path: string, target: ImportTarget): AsyncGenerator<Ba
   let batch: Imported[] = [];
   let bytes = 0;
   let next: number | null = null;
-  // A log's times never decrease. If a message without a time got the present, all later messages would get
-  // it too.
+  // A message without a timestamp borrows its neighbour's. Timestamps in a log never decrease, so using the
+  // current time would push all later messages to the current time as well.
   let neighbourTime = target.format === "kafka" ? await firstKafkaTime(path) : undefined;
   for await (const lines of linesOf(createReadStream(path), WRITTEN_BYTES_MAX)) {
     for (const line of jsonLines(lines)) {
@@ -138,9 +142,11 @@ function assertFits({ number }: Line, imported: Imported, next: number, target: 
     );
   // A time in the future is allowed, because this machine's clock may be behind.
   if (timestamp > EXPIRES_AT_MAX)
-    throw new CliError(`Line ${number} has a time after the year 9999: it is ms since 1970.`);
+    throw new CliError(
+      `Line ${number} has a time after the year 9999. Times must be in milliseconds since 1970.`,
+    );
   if (target.contentType === JSON_TYPE && record.format !== "json")
-    throw new CliError(`Line ${number} has no JSON value, as a log of ${JSON_TYPE} needs.`);
+    throw new CliError(`Line ${number} has no JSON value, which a log of ${JSON_TYPE} needs.`);
 }
 
 function isTogether(a: Imported, b: Imported): boolean {

@@ -1,3 +1,4 @@
+/** Parses and validates one line of an import: either an exported record or a Kafka message. */
 import * as z from "zod";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import { type RawRecord, recordBytes } from "../../../core/log/records.ts";
@@ -10,7 +11,7 @@ const natural = z.int().min(0);
 const wellFormed = z.string().refine((text) => text.isWellFormed(), "must be well-formed Unicode");
 const isNullable = (value: unknown): boolean => value === null || wellFormed.safeParse(value).success;
 
-/** Kafka's headers: values by name, or names and values in turn. A header may have no value. */
+/** Kafka headers, as an object or as a list of alternating names and values. A value may be null. */
 type KafkaHeaders = readonly (string | null)[] | Readonly<Record<string, string | null>>;
 
 const recordLine = z.object({
@@ -23,7 +24,7 @@ const recordLine = z.object({
       seq: natural,
     })
     .optional(),
-  headers: z.custom<HeadersInput>(isHeaders, "must be an object of texts").default({}),
+  headers: z.custom<HeadersInput>(isHeaders, "must be an object of strings").default({}),
   data: wellFormed.optional(),
   base64: z.base64().optional(),
 });
@@ -43,7 +44,7 @@ const kafkaLine = z.object({
   headers: z
     .custom<KafkaHeaders>(
       (value) => typeof value === "object" && Object.values(value ?? {}).every(isNullable),
-      "must be an object of texts, or a list of them",
+      "must be an object or an array of strings",
     )
     .nullish(),
   timestamp: kafkaTime.optional(),
@@ -89,7 +90,7 @@ function fromRecord(line: Line): Imported {
 function fromKafka(line: Line): Imported {
   const message = checked(line, kafkaLine);
   const { key, value = message.payload, timestamp = message.ts, offset } = message;
-  // A message that deletes its key has the value null, which is kept. Only a missing value is an error.
+  // A Kafka tombstone has the value null, which is kept. Only a missing value is an error.
   if (value === undefined)
     throw new CliError(`Line ${line.number} is not a Kafka message: it needs a value or a payload.`);
   const { headers: given } = message;
@@ -102,7 +103,8 @@ function fromKafka(line: Line): Imported {
   const repeated = names.find((name, at) => names.indexOf(name) < at);
   if (repeated !== undefined)
     throw new CliError(
-      `Line ${line.number} has the header ${JSON.stringify(repeated)} twice. A record has each name once, and the import adds key and offset.`,
+      `Line ${line.number} has the header ${JSON.stringify(repeated)} twice. ` +
+        "Header names must be unique, and the import adds key and offset.",
     );
   const record =
     typeof value === "string"
@@ -111,7 +113,7 @@ function fromKafka(line: Line): Imported {
   return { timestamp, record };
 }
 
-/** kcat lists names and values in turn. */
+/** Pairs up kcat's list of alternating names and values. */
 function inTurn(texts: readonly (string | null)[]): readonly (readonly [string, string | null])[] {
   return texts.flatMap((name, at) => (at % 2 === 0 ? [[name ?? "", texts[at + 1] ?? null] as const] : []));
 }

@@ -1,3 +1,7 @@
+/**
+ * `timberline restore`. The files are read and verified in full before anything is sent. Each restored log
+ * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
+ */
 import { count } from "../../../client/wording/text.ts";
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
@@ -19,14 +23,16 @@ interface RestoreOptions {
   readonly keepAll?: true;
 }
 
-/** Restores what the options select into the cluster that the global options name. */
+/** Restores a whole backup, or the log and the point in time that the options select. */
 export async function restoreBackup(paths: readonly string[], options: RestoreOptions): Promise<void> {
   const { log, as = log, until = theEnd, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   for (const path of paths) await assertRegularFile(path);
   const contents = await contentsOf(sectionsIn(paths), until);
   if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
-    throw misuse("Each shard of this backup has its own indexes. Give --until a time, or name a --log.");
+    throw misuse(
+      "Each shard of this backup has its own indexes. Pass a time to --until, or select one log with --log.",
+    );
   const files = paths.join(" with ");
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null)
@@ -34,7 +40,7 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, momentText(until, contents)), ...warnings].join("\n");
-  if (verify) return printOutput(found, () => `${files} is whole. ${text()}`);
+  if (verify) return printOutput(found, () => `${files} is intact. ${text()}`);
   const { timberline, connection } = connect();
   const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
@@ -63,8 +69,8 @@ function survivingNames({ targets }: Selection, keepsAll: boolean): readonly str
 }
 
 /**
- * Names the file and the moment, so that only the same restore can continue a log. A restore with `--as` adds
- * the log's name.
+ * Identifies the backup and the restore point, so that only the same restore can resume a log. With `--as`,
+ * the caller appends the log's original name.
  */
 function nameOf({ cluster, shards }: Contents, { index, time: last }: RestorePoint): string {
   const moment = [index, last].filter(Number.isFinite).join("");
@@ -91,7 +97,9 @@ function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
 type Summary = ReturnType<typeof summaryOf>;
 
 const restoredText = (name: string, { incomplete, lost }: Summary): string =>
-  incomplete.length === 0 && !lost ? `${name} has it all.` : `${name} has all that the backup has.`;
+  incomplete.length === 0 && !lost
+    ? `${name} is fully restored.`
+    : `${name} now has everything in the backup.`;
 
 /** The moment as of which a backup is restored. */
 const momentText = ({ index, time: last }: RestorePoint, { shards }: Contents): string =>
@@ -100,7 +108,7 @@ const momentText = ({ index, time: last }: RestorePoint, { shards }: Contents): 
 const headline = ({ cluster, logs, records }: Summary, moment: string): string =>
   `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
 
-/** What does not come back as the user may expect it. */
+/** Warnings about anything that won't be restored the way the user might expect. */
 function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
   const { incomplete, lost } = summary;
   const names = (logs: typeof targets): string => logs.map(({ name }) => name).join(", ");
@@ -112,13 +120,16 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
   });
   return [
     incomplete.length > 0 &&
-      `These logs were not whole yet when the backup was made, and take no records: ${incomplete.join(", ")}. Delete them, and bring them back from the file that they came from.`,
+      "These logs were still incomplete when the backup was taken, and refuse appends: " +
+        `${incomplete.join(", ")}. Delete them, and restore them from their original file.`,
     lost &&
-      `The salvage lacks all logs of shard ${lost.join(" and ")}. Restore them from your last backup, each with --log.`,
+      `The salvage lacks all logs of shard ${lost.join(" and ")}. ` +
+        "Restore them from your last backup, each with --log.",
     hidden.length > 0 &&
-      `These logs get a second name, because another shard had a log with theirs: ${names(hidden)}.`,
+      `These logs are renamed, because another shard had a log with the same name: ${names(hidden)}.`,
     gaps.length > 0 && `These logs begin after records that the salvage lacks: ${gaps.join(", ")}.`,
     aged.length > 0 &&
-      `By their settings, these logs at once drop the records that are too old by now: ${names(aged)}. To keep them, restore with --keep-all, under another name or into a new cluster.`,
+      `The settings of these logs will immediately drop records that are now too old: ${names(aged)}. ` +
+        "To keep them, restore with --keep-all, under another name or into a new cluster.",
   ].filter((line) => typeof line === "string");
 }

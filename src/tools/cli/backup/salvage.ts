@@ -1,17 +1,19 @@
+/** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
 import { theEnd } from "../../../core/backup/restore-point.ts";
 import type { Loss, WholeShard } from "../../../core/backup/sections.ts";
 import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";
 
-/** What a salvaged file has and lacks: as facts for its JSON, and as a text. */
+/** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */
 export async function reportOn(path: string) {
   const contents = await contentsOf(sectionsIn([path]), theEnd);
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))
     lines.push(
-      `Every shard of ${contents.cluster} has a leader, so none needed a salvage. Does TIMBERLINE_CLUSTER still have the old name?`,
+      `Every shard of ${contents.cluster} has a leader, so none needed a salvage. ` +
+        "Does TIMBERLINE_CLUSTER still have the old name?",
     );
   const warnings = shards.some(({ from }) => from !== "leader") ? [UNDONE_CHANGES] : [];
   return { facts: { salvaged: shards, warnings }, text: [...lines, ...warnings].join("\n") };
@@ -49,18 +51,27 @@ function linesOf({ shard, from, index, losses, gaps }: ReturnType<typeof factsOf
 function sourceText(from: number | string, index: number): string {
   if (from === "leader") return "read as usual, because it has a leader.";
   if (from === "nobody")
-    return "no node holds anything, so its logs are missing. Take them from your last backup.";
-  return `read from node ${from}, up to its last index, ${index}. Records that only the lost nodes had are missing. Records that were never acknowledged may have come along.`;
+    return "no node holds anything, so its logs are missing. Restore them from your last backup.";
+  return (
+    `read from node ${from}, up to its last index, ${index}. Records that only the lost nodes had are ` +
+    "missing. Records that were never acknowledged may be included."
+  );
 }
 
 function lossText({ cause, at, log }: Omit<Loss, "kind">): string {
   switch (cause) {
     case "damaged-row":
-      return `${log ?? "An unknown log"} has an unreadable row, at index ${at}. It may lack records or a change.`;
+      return (
+        `${log ?? "An unknown log"} has an unreadable row, at index ${at}. ` +
+        "It may lack records or a change."
+      );
     case "partial-snapshot":
       return "This node was still copying its shard's rows, so whole logs may be missing.";
     case "lost-split":
-      return `The new shard ${shardIdAt(at)} has no survivor that answers. Its logs are saved as they were at the split.`;
+      return (
+        `The new shard ${shardIdAt(at)} has no survivor that answers. ` +
+        "Its logs are saved as they were at the split."
+      );
     case "silent-node":
       return `Node ${at} did not answer, and may hold newer records. If it comes back, salvage again.`;
   }

@@ -15,7 +15,7 @@ export async function* sectionsIn(paths: readonly string[]): AsyncGenerator<Sect
     for await (const section of sectionsOfFile(path, position)) {
       if (section.kind === "head" && !position.continuesEarlier(section))
         throw new CliError(
-          `${path} does not continue the file before it: one is a salvage, or of another cluster.`,
+          `${path} does not continue the file before it: one is a salvage, or from another cluster.`,
         );
       yield section;
     }
@@ -30,16 +30,13 @@ export async function shardsInFile(path: string): Promise<readonly WholeShard[]>
   return position.shards;
 }
 
-/** The moment of a backup, for its JSON. Of several shards, `at` is the moment of the first and oldest. */
+/** The point in time of a backup, for JSON output. With several shards, `at` is that of the oldest. */
 export function momentOf(shards: readonly WholeShard[]) {
   const { index = 0, at = 0 } = shards[0]?.end ?? {};
   return shards.length === 1 ? { index, at } : { shards: shards.length, at };
 }
 
-/**
- * The time of a backup as a text: from its first shard to its last, and not after `until`, ms since the
- * epoch.
- */
+/** Formats the time range from a backup's first shard to its last, capped at the timestamp `until`. */
 export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_INFINITY): string {
   const times = shards.map(({ end }) => formatTime(Math.min(end.at, until)));
   return [...new Set([times[0], times.at(-1)])].join(" to ");

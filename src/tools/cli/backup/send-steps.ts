@@ -1,3 +1,4 @@
+/** Sends the steps of a restore or an import, and checks the cluster's logs before and afterwards. */
 import type { ApiCall, Connection } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
@@ -12,13 +13,14 @@ import type { RestoreCommand } from "../../../core/log/types.ts";
 import { CliError, exitCodes } from "../failure.ts";
 import { type ProgressReporter, say } from "../output.ts";
 
-/** The most bytes of records in one request. One step always fits. */
+/** The maximum size of the records in one request. A larger step is sent on its own. */
 const BYTES_MAX = 524_288;
 
-/** How long to wait for room in a full cluster, and the pause between two attempts, ms. */
-const [fullMs, fullPauseMs] = [60_000, 500];
+/** How long to wait for space in a full cluster. */
+const FULL_WAIT_MS = 60_000;
+const FULL_RETRY_MS = 500;
 
-/** The answer of a cluster with several shards that has done only the first steps of a request. */
+/** A cluster with several shards may apply only the first `done` steps of a request. */
 interface PartlyDone {
   readonly done: number;
 }
@@ -32,7 +34,7 @@ export async function sendSteps(
 ): Promise<void> {
   let done = 0;
   let isReported = false;
-  /** Sends again while the cluster is full, because its archive may make room. Throws after the deadline. */
+  /** Retries while the cluster is full, because its archive may make room. Throws after the deadline. */
   const send = async (call: ApiCall, deadline: number): Promise<PartlyDone | undefined> => {
     try {
       return await connection.json(call);
@@ -40,16 +42,17 @@ export async function sendSteps(
       if (!isProblem(error, "storage-full") || performance.now() > deadline) throw error;
       if (!isReported)
         say(
-          "The cluster is full. Waiting up to a minute for room: trim or delete logs, unless the archive makes some.",
+          "The cluster is full. Waiting up to a minute for the archive to free up space, or for you to " +
+            "trim or delete logs.",
         );
       isReported = true;
-      await pause(fullPauseMs);
+      await pause(FULL_RETRY_MS);
       return send(call, deadline);
     }
   };
   for await (const commands of requestsOf(steps)) {
     for (let left = commands; left.length > 0; ) {
-      const partly = await send(callWith(left), performance.now() + fullMs);
+      const partly = await send(callWith(left), performance.now() + FULL_WAIT_MS);
       left = left.slice(partly?.done ?? left.length);
     }
     done += commands.reduce((sum, { step }) => sum + (step.kind === "batch" ? step.count : 0), 0);
@@ -57,7 +60,7 @@ export async function sendSteps(
   }
 }
 
-/** Sends the controls of handlers. Between the two phases of a restore the handlers are paused. */
+/** Restores each handler's control state. Handlers stay paused between the `begin` and `end` phases. */
 export async function sendControls(
   connection: Connection,
   controls: Iterable<readonly [handler: string, Control]>,
@@ -76,8 +79,9 @@ const callWith = (commands: readonly object[]): ApiCall => ({
 });
 
 /**
- * Shards take the steps of a request side by side. A cursor or a whole log can lead to an output, which would
- * create its target if that has not begun yet. So those steps never share a request with an earlier `begin`.
+ * Groups steps into requests. Shards apply the steps of one request concurrently. Suppose that a request
+ * begins log B and finishes log A, whose handler emits to B. The output could arrive first and create B as an
+ * ordinary log. So `cursor` and `finish` steps never share a request with an earlier `begin`.
  */
 async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
   let commands: RestoreCommand[] = [];
@@ -99,10 +103,11 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
 }
 
 /**
- * The tails of the logs that an earlier run has begun, by name. `wanted` has the names of all logs to
- * restore. `only` is the single log to restore; null: the whole cluster. Throws `CliError` if a log with a
- * wanted name exists, but was not restored from the file that `from` names. The first run for a whole cluster
- * throws if the cluster has any log.
+ * Returns the tails of the logs that an earlier run has started, by name. `wanted` lists the logs to restore.
+ * `only` names a single log, or is null when the whole cluster is restored.
+ *
+ * Throws `CliError` if a wanted log exists but was not restored from the source `from`. The first run for a
+ * whole cluster throws if the cluster has any log at all.
  */
 export async function tailsOf(
   timberline: Timberline,
@@ -119,15 +124,14 @@ export async function tailsOf(
   if (conflict === undefined) return tails;
   const reason =
     only === null
-      ? `the cluster has a log ${conflict} that this restore has not made. For an empty cluster, give the Worker's variable TIMBERLINE_CLUSTER a new name, and deploy. With one shard, you can delete that log instead. Single logs can be restored under other names, with --log and --as.`
+      ? `the cluster has a log ${conflict} that this restore did not create. For an empty cluster, give ` +
+        "the Worker's variable TIMBERLINE_CLUSTER a new name, and deploy. With one shard, you can delete " +
+        "that log instead. Single logs can be restored under other names, with --log and --as."
       : `there is a log ${conflict} already. Choose another name.`;
   throw new CliError(`Nothing was done: ${reason}`, exitCodes.refused);
 }
 
-/**
- * Throws `CliError` if a restored log does not exist. `only` is the single log that was restored; null: the
- * whole cluster.
- */
+/** Throws `CliError` if a restored log does not exist. `only` has the same meaning as in `tailsOf`. */
 export async function assertRestored(
   timberline: Timberline,
   names: readonly string[],
@@ -137,7 +141,8 @@ export async function assertRestored(
   for await (const { name } of existingLogs(timberline, only)) missing.delete(name);
   if (missing.size === 0) return;
   throw new CliError(
-    `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. Bring each back under another name.`,
+    `These logs were deleted after an earlier run, and did not come back: ${[...missing].join(", ")}. ` +
+      "Restore each under another name.",
   );
 }
 

@@ -1,3 +1,7 @@
+/**
+ * `timberline append`. Files are sent in reproducible batches, so that an interrupted run can be resumed
+ * without duplicates. Input from a pipe or a terminal is normally sent as it arrives.
+ */
 import { randomId } from "../../../client/appending.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
 import { argument, command, log, name, option, whole } from "../command.ts";
@@ -23,25 +27,30 @@ import {
 } from "../output.ts";
 
 export const append = command({
-  about: "Append files, or what comes on the standard input. The first append creates the log.",
+  about: "Append records from files or standard input. The first append creates the log.",
   example: "orders orders.txt",
   takes: {
     log,
-    paths: argument("[files...]", "files; `-`, or none: the standard input"),
+    paths: argument("[files...]", "the files to append; omit them or use `-` to read standard input"),
     format: option(
       "--format <FORMAT>",
-      "each line a record, each line a JSON value, records of `read --json`, or each file one record",
+      "how to read the input: a record per line, a JSON value per line, the output of `read --json`, " +
+        "or a record per file",
       inputFormats,
       "lines",
     ),
     id: option(
       "--id <ID>",
-      "a name for this append: if it is run again with the same input, nothing is stored twice",
+      "an ID that makes it safe to run the command again with the same input, without storing duplicates",
       name,
     ),
-    expectedSeq: option("--expected-seq <SEQ>", "only if this is the log's next sequence number", whole()),
-    fencingToken: option("--fencing-token <TOKEN>", "only if this is the log's fencing token"),
-    close: option("--close", "close the log after the last record; that can't be undone"),
+    expectedSeq: option(
+      "--expected-seq <SEQ>",
+      "append only if this is the log's next sequence number",
+      whole(),
+    ),
+    fencingToken: option("--fencing-token <TOKEN>", "append only if this is the log's fencing token"),
+    close: option("--close", "close the log after the last record (can't be undone)"),
   },
   async run({ log, paths, format, id, ...terms }) {
     const inputs = await inputsOf(paths);
@@ -59,7 +68,8 @@ export const append = command({
     if (terms.close === true && !total.closed) {
       if (closesOnCondition)
         throw new CliError(
-          `${log} stays open: there was no new record, so the condition can't be checked. \`timberline logs close\` closes it without one.`,
+          `${log} stays open: there was no new record, so the condition can't be checked. ` +
+            "`timberline logs close` closes it without one.",
         );
       try {
         total = { ...total, closed: (await timberline.log(log).close()).closed };
@@ -74,7 +84,7 @@ export const append = command({
 });
 
 /**
- * Appends in full batches. Each run makes the same batches, so a later run can continue an interrupted one.
+ * Appends in full batches. Each run builds the same batches, so a later run can continue an interrupted one.
  */
 async function appendFiles(
   inputs: readonly Input[],
@@ -86,19 +96,22 @@ async function appendFiles(
   let total = emptyTotal;
   const send = async (progress: ProgressReporter): Promise<Total> => {
     for await (const next of appendBatches(batchesOf(recordsIn(inputs, format), false), target)) {
-      // Say it now: after a crash the program can't.
+      // Print the command up front, because a crash would leave no chance to do so.
       if (total === emptyTotal && next.records !== expected)
-        say(`If this is interrupted, go on with:${again}`);
+        say(`If this is interrupted, resume with:${again}`);
       total = next;
       progress(total.records, expected ?? total.records);
     }
     return total;
   };
   try {
-    return await resumable(() => withProgress("Appending", send), `Nothing is half done. To go on:${again}`);
+    return await resumable(
+      () => withProgress("Appending", send),
+      `No batch was partly stored. To resume:${again}`,
+    );
   } catch (error) {
     if (total !== emptyTotal || error instanceof OutcomeUnknownError)
-      say(`This did not finish. To go on:${again}`);
+      say(`This did not finish. To resume:${again}`);
     throw error;
   }
 }
@@ -109,7 +122,7 @@ async function appendLive(
   format: InputFormat,
   target: AppendTarget,
 ): Promise<Total> {
-  if (process.stdin.isTTY) say("Type records, one a line. End with Ctrl-D.");
+  if (process.stdin.isTTY) say("Type one record per line. Press Ctrl-D to finish.");
   const stop = new AbortController();
   const release = onInterrupt(() => stop.abort());
   let total = emptyTotal;
@@ -119,8 +132,8 @@ async function appendLive(
     return total;
   } catch (error) {
     const appended = total === emptyTotal ? "Appended nothing" : `Appended ${rangeOf(total)}`;
-    // Batches go one after the other, so none is in flight when the input ends. But the last batch may have
-    // failed.
+    // An interrupt only stops the input, and batches are sent one at a time, so the total is exact. Any other
+    // error may come from the last batch.
     if (error === stop.signal.reason) throw new CliError(`Interrupted. ${appended}.`, exitCodes.interrupted);
     if (total !== emptyTotal) say(`${appended}. The rest failed:`);
     throw error;
@@ -129,7 +142,7 @@ async function appendLive(
   }
 }
 
-/** The command line of this run, with its id. Without npx, the shell may not find the program. */
+/** The command that resumes this run. It keeps `npx`, because `timberline` may not be on the PATH. */
 function commandAgain(id: string): string {
   const given = process.argv.slice(2);
   // After `--` there are only files.
@@ -142,7 +155,7 @@ function commandAgain(id: string): string {
 
 function summary(total: Total, seconds: number): string {
   if (total.records === 0) return "Appended nothing: the input is empty.";
-  const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them stored before`;
+  const earlier = total.duplicates === 0 ? "" : `, ${total.duplicates} of them already stored`;
   return `Appended ${rangeOf(total)}${earlier}, in ${seconds.toFixed(1)} s.`;
 }
 

@@ -11,33 +11,39 @@ import { output, writePages } from "./read.ts";
 // The code of backups and imports is loaded on demand, because few commands need it.
 
 export const backup = command({
-  about: "Back up a cluster: its logs, consumers and producers. Appends go on meanwhile.",
+  about: "Back up a cluster's logs, consumers and producers while it keeps accepting appends.",
   example: "monday.backup",
   takes: {
-    file: argument("<file>", "a new file. After an interruption, the same command continues it"),
-    since: option("--since <FILE>", "only what came after the backup in this file; `restore` needs both"),
-    salvage: option(
-      "--salvage",
-      "after a majority is lost: take what the surviving nodes hold, without a leader",
+    file: argument(
+      "<file>",
+      "the file to create; run the same command again to resume an interrupted backup",
     ),
+    since: option(
+      "--since <FILE>",
+      "back up only the changes since this earlier backup; `restore` needs both files",
+    ),
+    salvage: option("--salvage", "recover what the surviving nodes hold after a majority is lost"),
   },
   run: async ({ file, ...options }) => (await import("../backup/back-up.ts")).backUp(file, options),
 });
 
 export const restore = command({
-  about: "Bring back what a backup has, into an empty cluster. Run it again if it is interrupted.",
+  about: "Restore a backup into an empty cluster. If it is interrupted, run it again to resume.",
   example: "monday.backup",
   takes: {
-    files: argument("<files...>", "a file that `backup` has written, then its --since files in order"),
-    verify: option("--verify", "only check the files, and say what they have"),
-    log: option("--log <LOG>", "only this log; the cluster may have others", name),
-    as: option("--as <NAME>", "with --log: its new name", name),
+    files: argument("<files...>", "a full backup, followed by its incremental (--since) backups in order"),
+    verify: option("--verify", "check the files and summarize them, without restoring anything"),
+    log: option("--log <LOG>", "restore only this log; the cluster doesn't have to be empty", name),
+    as: option("--as <NAME>", "restore the log under a new name (requires --log)", name),
     until: option(
       "--until <WHEN>",
-      "nothing later: a time such as 2026-01-31T08:00Z, or index:12345",
+      "restore up to this point: a time such as 2026-01-31T08:00Z, or index:12345",
       moment,
     ),
-    keepAll: option("--keep-all", "without retention and time to live, which may delete old records at once"),
+    keepAll: option(
+      "--keep-all",
+      "leave out retention and expiry settings, which could delete old records immediately",
+    ),
   },
   run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restoreBackup(files, options),
 });
@@ -46,11 +52,11 @@ function moment(text: string): RestorePoint {
   const [, index] = /^index:(\d+)$/.exec(text) ?? [];
   if (index !== undefined) return { ...theEnd, index: Number(index) };
   if (!text.startsWith("index:")) return { ...theEnd, time: instant(text) };
-  throw new InvalidArgumentError("After index: comes a whole number, as in index:12345.");
+  throw new InvalidArgumentError("Expected a whole number after index:, as in index:12345.");
 }
 
 export const exportLog = command({
-  about: "Write a log's records as lines of JSON, with their positions, times, headers and producers.",
+  about: "Export a log's records as JSON lines, with their positions, times, headers and producers.",
   example: "orders -o orders.ndjson",
   takes: { log, output },
   async run({ log, output }) {
@@ -59,20 +65,20 @@ export const exportLog = command({
     await writePages(readLines(connection, logPath(log, "export"), {}), { format: "json", output });
     if (restored?.whole === false)
       throw new CliError(
-        `The export lacks records: ${log} is not whole yet. Run its restore or import again.`,
+        `The export is missing records, because ${log} is incomplete. Run its restore or import again.`,
       );
   },
 });
 
 export const importLog = command({
-  about: "Make a log of what `export` has written. Run it again if it is interrupted.",
+  about: "Create a log from an exported file. If it is interrupted, run it again to resume.",
   example: "orders-copy orders.ndjson",
   takes: {
-    name: argument("<log>", "a new log"),
-    file: argument("<file>", "records, one a line"),
+    name: argument("<log>", "the name of the new log"),
+    file: argument("<file>", "a file with one record per line"),
     format: option(
       "--format <FORMAT>",
-      "lines of `export`, or messages of Kafka with their key, value and time",
+      "the output of `export`, or Kafka messages with their key, value and time",
       importFormats,
       "records",
     ),

@@ -8,15 +8,15 @@ import { CliError, exitCodes, misuse } from "../failure.ts";
 import { type Measured, measure } from "../measure.ts";
 import { onInterrupt, printOutput, say } from "../output.ts";
 
-/** The time to live of the log, s. So the log is deleted even if this program crashes. */
+/** The benchmark's log has a time to live, so that it is deleted even if this program crashes. */
 const TTL_S = 600;
 
 export const bench = command({
-  about: "Measure appends and reads from here, in a log of its own that is deleted at the end.",
+  about: "Benchmark appends and reads from this machine, using a temporary log.",
   example: "--context prod",
   takes: {
-    time: option("--time <TIME>", "how long to append, and then to read", duration, "5s"),
-    writers: option("--writers <N>", "how many requests at the same time", whole(1, 256), "16"),
+    time: option("--time <TIME>", "how long each of the two phases runs", duration, "5s"),
+    writers: option("--writers <N>", "the number of concurrent requests", whole(1, 256), "16"),
     size: option("--size <BYTES>", "the size of a record", whole(1, 1_000_000), "100"),
   },
   async run({ time, writers, size }) {
@@ -25,45 +25,46 @@ export const bench = command({
     const stop = new AbortController();
     const release = onInterrupt(() => stop.abort());
     say(`Appending and reading, ${exactSpan(time)} each.`);
-    const goesOn = (passedMs: number): boolean => passedMs < time && !stop.signal.aborted;
+    const shouldContinue = (passedMs: number): boolean => passedMs < time && !stop.signal.aborted;
     const data = "x".repeat(size);
     const both = async () => ({
-      appends: await measure(writers, goesOn, () => log.append({ data })),
-      reads: await measure(writers, goesOn, () => log.page({ from: { last: 1 } })),
+      appends: await measure(writers, shouldContinue, () => log.append({ data })),
+      reads: await measure(writers, shouldContinue, () => log.page({ from: { last: 1 } })),
     });
     const { appends, reads } = await both().finally(() => log.delete());
     release();
     if (stop.signal.aborted) throw new CliError("Interrupted. The log is deleted.", exitCodes.interrupted);
     const lines = [
-      `Appends: ${appends.perSecond} a second, of ${size} bytes each, ${writers} at a time. ${latency(appends)}`,
-      `Reads of the newest record: ${reads.perSecond} a second. ${latency(reads)}`,
-      "Batches carry far more: `timberline append LOG FILE` shows how fast.",
+      `Appends: ${appends.perSecond} per second, ${size} bytes each, ${writers} at a time. ` +
+        `${latency(appends)}`,
+      `Reads of the newest record: ${reads.perSecond} per second. ${latency(reads)}`,
+      "Batching is much faster. Try `timberline append LOG FILE` to measure it.",
     ];
     await printOutput({ time, writers, size, appends, reads }, () => lines.join("\n"));
   },
 });
 
-const latency = ({ medianMs, slowMs }: Measured): string =>
-  `Half took at most ${medianMs} ms, and 99 of 100 at most ${slowMs} ms.`;
+const latency = ({ medianMs, p99Ms }: Measured): string => `Latency: median ${medianMs} ms, p99 ${p99Ms} ms.`;
 
 export const rehearse = command({
   about:
-    "Deploy a trial cluster to your Cloudflare account, measure and check it, and remove it. It says the price first.",
+    "Deploy a trial cluster to your Cloudflare account, test it and remove it. " +
+    "Shows the cost before it starts.",
   example: "--regions weur,eeur,enam",
   takes: {
     yes,
     local: option("--local", "run the trial cluster on this machine, without an account"),
-    regions: option("--regions <A,B,C>", "where its 3, 5 or 7 nodes live", regionList, "wnam,enam,weur"),
+    regions: option("--regions <A,B,C>", "the regions of its 3, 5 or 7 nodes", regionList, "wnam,enam,weur"),
     time: option("--time <TIME>", "how long writers and live readers run", time, "10m"),
     // More writers could use up the free plan's daily limit, and so stop the account's other objects.
-    writers: option("--writers <N>", "the most appends at the same time", whole(8, 4_096), "128"),
+    writers: option("--writers <N>", "the maximum number of concurrent appends", whole(8, 4_096), "128"),
     suite: option("--suite <PATTERN>", "run only the tests of the public suite whose names match", pattern),
     output: option("-o, --output <FILE>", "a new file for the report (default: rehearsal-TIME.md)", name),
   },
   async run(options) {
     const { url, context } = globalOptions;
     if ((url ?? context) !== undefined)
-      throw misuse("A rehearsal makes its own cluster. `timberline bench` measures one that exists.");
+      throw misuse("A rehearsal creates its own cluster. Use `timberline bench` to measure an existing one.");
     // Loaded on demand, so that other commands start faster.
     const { runRehearsal } = await import("../rehearse/run.ts");
     await runRehearsal(options);
@@ -73,22 +74,20 @@ export const rehearse = command({
 function regionList(text: string): readonly Region[] {
   const list = text.split(",").map(region);
   if ([3, 5, 7].includes(list.length)) return list;
-  throw new InvalidArgumentError("It is 3, 5 or 7 regions, by commas.");
+  throw new InvalidArgumentError("Expected a comma-separated list of 3, 5 or 7 regions.");
 }
 
-/**
- * Reads the time of a rehearsal. It is limited, because all records stay in memory until they are compared.
- */
+/** Parses a rehearsal's duration. It is capped because all records stay in memory until they are compared. */
 function time(text: string): number {
   const ms = duration(text);
   if (ms <= duration("12h")) return ms;
-  throw new InvalidArgumentError("It is 12h at most.");
+  throw new InvalidArgumentError("Expected at most 12h.");
 }
 
 function pattern(text: string): string {
   try {
     return new RegExp(text).source;
   } catch {
-    throw new InvalidArgumentError("It is a regular expression.");
+    throw new InvalidArgumentError("Expected a regular expression.");
   }
 }

@@ -8,72 +8,69 @@ import { askToConfirm, printOutput, say, table } from "../output.ts";
 
 const name = argument("<consumer>", "the name of the consumer");
 
-export const consumers = commandSet(
-  "Show and move the consumers of a log: the positions that its workers share.",
-  {
-    ls: command({
-      about: "List the consumers of a log.",
-      example: "orders",
-      takes: { name: log },
-      async run({ name }) {
-        const log = connect().timberline.log(name);
-        const { earliest, tail } = await log.describe();
-        const consumers: (ConsumerState & { readonly left: number })[] = [];
-        for await (const consumer of log.consumers())
-          consumers.push({ ...consumer, left: Math.max(0, tail - consumer.position) });
-        await printOutput(consumers, (shown) => {
-          if (shown.length === 0) return `${name} has no consumers.`;
-          const rows = shown.map((one) => [one.name, one.position, one.left, leaseText(one.lease)]);
-          return table(["consumer", "position", "records left", "worker"], rows);
-        });
-        say(trimmedText(consumers, earliest));
-      },
-    }),
+export const consumers = commandSet("Manage a log's consumers: named positions that workers share.", {
+  ls: command({
+    about: "List the consumers of a log.",
+    example: "orders",
+    takes: { name: log },
+    async run({ name }) {
+      const log = connect().timberline.log(name);
+      const { earliest, tail } = await log.describe();
+      const consumers: (ConsumerState & { readonly left: number })[] = [];
+      for await (const consumer of log.consumers())
+        consumers.push({ ...consumer, left: Math.max(0, tail - consumer.position) });
+      await printOutput(consumers, (shown) => {
+        if (shown.length === 0) return `${name} has no consumers.`;
+        const rows = shown.map((one) => [one.name, one.position, one.left, leaseText(one.lease)]);
+        return table(["consumer", "position", "records left", "worker"], rows);
+      });
+      say(trimmedText(consumers, earliest));
+    },
+  }),
 
-    get: command({
-      about: "Show a consumer: its position, and the worker that has it.",
-      example: "orders billing",
-      takes: { log, name },
-      async run({ log, name }) {
-        const owner = connect().timberline.log(log);
-        await show(owner, await owner.consumer(name).get());
-      },
-    }),
+  get: command({
+    about: "Show a consumer's position and the worker that holds its lease.",
+    example: "orders billing",
+    takes: { log, name },
+    async run({ log, name }) {
+      const owner = connect().timberline.log(log);
+      await show(owner, await owner.consumer(name).get());
+    },
+  }),
 
-    move: command({
-      about: "Let the work go on at another record.",
-      example: "orders billing 1000",
-      takes: {
-        log,
-        name,
-        seq: argument("<seq>", "the next record that it gets", whole()),
-        create: option("--create", "make the consumer if there is none"),
-      },
-      async run({ log, name, seq, create }) {
-        const owner = connect().timberline.log(log);
-        // Throws `consumer-not-found` for a mistyped name.
-        if (!create) await owner.consumer(name).get();
-        await show(owner, await owner.consumer(name).move(seq));
-      },
-    }),
+  move: command({
+    about: "Move a consumer to another position.",
+    example: "orders billing 1000",
+    takes: {
+      log,
+      name,
+      seq: argument("<seq>", "the next record to process", whole()),
+      create: option("--create", "create the consumer if it doesn't exist"),
+    },
+    async run({ log, name, seq, create }) {
+      const owner = connect().timberline.log(log);
+      // Throws `consumer-not-found` for a mistyped name.
+      if (!create) await owner.consumer(name).get();
+      await show(owner, await owner.consumer(name).move(seq));
+    },
+  }),
 
-    rm: command({
-      about: "Delete a consumer. Its workers begin again at the log's first record.",
-      example: "orders billing",
-      takes: { log, name, yes },
-      async run({ log, name, yes }) {
-        await askToConfirm(`This deletes the consumer ${name} of ${log} with its position, for good.`, yes);
-        await connect().timberline.log(log).consumer(name).delete();
-        await printOutput({ name, deleted: true }, () => `Deleted ${name}.`);
-      },
-    }),
-  },
-);
+  rm: command({
+    about: "Delete a consumer. Its workers start over from the log's first record.",
+    example: "orders billing",
+    takes: { log, name, yes },
+    async run({ log, name, yes }) {
+      await askToConfirm(`This deletes the consumer ${name} of ${log} with its position, for good.`, yes);
+      await connect().timberline.log(log).consumer(name).delete();
+      await printOutput({ name, deleted: true }, () => `Deleted ${name}.`);
+    },
+  }),
+});
 
 async function show(log: Log, consumer: ConsumerState): Promise<void> {
   await printOutput(consumer, ({ name, position, lease }) => {
-    const worker = lease === null ? "No worker has it." : `Its worker is ${leaseText(lease)}.`;
-    return `${name} goes on at record ${position}. ${worker}`;
+    const worker = lease === null ? "No worker holds its lease." : `Its worker is ${leaseText(lease)}.`;
+    return `${name} continues at record ${position}. ${worker}`;
   });
   // The command has succeeded, even if its token may not read the log.
   const described = await log.describe().catch(() => null);

@@ -3,19 +3,19 @@ import { type Contexts, contextNamed, readContexts, writeContexts } from "../con
 import { misuse } from "../failure.ts";
 import { printOutput, table } from "../output.ts";
 
-const saved = argument("<name>", "one of `context ls`");
+const saved = argument("<name>", "a name from `context ls`");
 
-export const context = commandSet("Save clusters under names, and choose among them.", {
+export const context = commandSet("Save the addresses and tokens of clusters, and switch between them.", {
   add: command({
-    about: "Save the cluster of --url, and use it from now on.",
+    about: "Save the cluster at --url and make it the default.",
     example: "prod --url https://log.example --token-stdin < token.txt",
     takes: {
       name: argument("<name>", "a name of your choice"),
-      stdin: option("--token-stdin", "read its token from the standard input, not from TIMBERLINE_TOKEN"),
+      stdin: option("--token-stdin", "read the token from standard input instead of TIMBERLINE_TOKEN"),
     },
     async run({ name, stdin }) {
       const { url } = globalOptions;
-      if (url === undefined) throw misuse("--url is missing: the address of the cluster.");
+      if (url === undefined) throw misuse("--url is missing. Pass the address of the cluster.");
       const token = await secretFrom(process.env.TIMBERLINE_TOKEN, stdin);
       await save({
         current: name,
@@ -25,7 +25,7 @@ export const context = commandSet("Save clusters under names, and choose among t
   }),
 
   use: command({
-    about: "Use this cluster when no other is named.",
+    about: "Make a saved cluster the default.",
     example: "prod",
     takes: { name: saved },
     async run({ name }) {
@@ -37,7 +37,7 @@ export const context = commandSet("Save clusters under names, and choose among t
   ls: command({ about: "List the contexts.", run: () => listContexts(readContexts()) }),
 
   rm: command({
-    about: "Forget a cluster and its token. Nothing happens to the cluster.",
+    about: "Remove a saved address and token. The cluster itself is not affected.",
     example: "prod",
     takes: { name: saved },
     async run({ name }) {
@@ -63,7 +63,8 @@ async function listContexts({ current, contexts }: Contexts): Promise<void> {
     isCurrent: name === current,
   }));
   await printOutput(listed, () => {
-    if (listed.length === 0) return "There are none. `timberline context add NAME --url URL` saves one.";
+    if (listed.length === 0)
+      return "There are no contexts. Save one with `timberline context add NAME --url URL`.";
     const rows = listed.map(({ name, url, hasToken, isCurrent }) => [
       isCurrent ? "*" : "",
       name,

@@ -10,34 +10,31 @@ import { ownDevCommand } from "../project.ts";
 type Vars = Readonly<Record<string, string>>;
 
 export const dev = command({
-  about: "Run a cluster on this machine until it is interrupted. Its logs are kept.",
+  about: "Run a local cluster. Its logs are kept between runs.",
   example: "--port 8788 --auth",
   takes: {
     port: option(
       "--port <N>",
-      "port on 127.0.0.1; 0: any free one (default: 8787, or a free one if that is in use)",
+      "the port on 127.0.0.1, or 0 for any free port (default: 8787, or a free port if that is in use)",
       whole(0, 65_535),
     ),
-    data: option("--data <DIR>", "the directory of the cluster's state", name, LOCAL_DATA),
+    data: option("--data <DIR>", "where to store the cluster's data", name, LOCAL_DATA),
     worker: option("--worker <FILE>", "run your own Worker, with its routes and handlers", name),
     path: option("--path <PATH>", "where that Worker mounts the API (default: /)", name),
-    nodes: option("--nodes <N>", "how many nodes, at the first start (default: 3)", ["1", "3", "5"]),
+    nodes: option("--nodes <N>", "the number of nodes in a new cluster (default: 3)", ["1", "3", "5"]),
     shards: option(
       "--shards <N>",
-      "how many shards share the logs, at the first start: 1, 2, 4, 8 or 16 (default: 1)",
+      "the number of shards in a new cluster: 1, 2, 4, 8 or 16 (default: 1)",
       shardCount,
     ),
     distant: option(
       "--distant",
-      "put the nodes as far apart as their regions, with the timing of production; a region can then hang",
+      "simulate the latency between regions, use production timeouts, and allow simulated region hangs",
     ),
-    auth: option(
-      "--auth",
-      "ask for a token, as in production; the first start makes one that may do everything",
-    ),
+    auth: option("--auth", "require a token, as in production; the first run generates an admin token"),
     vars: option(
       "--var <NAME=VALUE>",
-      "set a variable of the Worker; without =VALUE, the value comes from the environment. May be given several times",
+      "set a Worker variable; omit =VALUE to read it from the environment (repeatable)",
       variable,
     ),
   },
@@ -45,7 +42,8 @@ export const dev = command({
     const own = data === LOCAL_DATA ? ownDevCommand(projectFolder()) : null;
     if (own !== null)
       throw new CliError(
-        `This project's Worker contains its cluster: start it with \`${own}\`. For a second cluster, with other logs and without your routes, add --data with a new directory.`,
+        `This project's Worker contains its cluster: start it with \`${own}\`. ` +
+          "For a second cluster, with other logs and without your routes, add --data with a new directory.",
       );
     const vars: Vars = {
       ...given,
@@ -57,7 +55,7 @@ export const dev = command({
     if (!auth && asksForToken(vars) && !vars.TIMBERLINE_ADMIN_TOKEN)
       throw misuse("Add --auth: creating the cluster needs an admin token.");
     if (!auth && process.env.TIMBERLINE_ADMIN_TOKEN && vars.TIMBERLINE_ADMIN_TOKEN === undefined)
-      say("TIMBERLINE_ADMIN_TOKEN of the environment is not used. Add --auth to ask for a token.");
+      say("Ignoring TIMBERLINE_ADMIN_TOKEN from the environment. Add --auth to require a token.");
     // Loaded on demand: only this command needs this code, which requires a newer Node.
     const { serveLocally } = await import("../../local/serve.ts");
     await serveLocally({
@@ -65,7 +63,7 @@ export const dev = command({
       port,
       data,
       nodes: nodes ? Number(nodes) : null,
-      makesToken: auth,
+      generatesToken: auth,
       vars,
       isTarget,
     });
@@ -76,23 +74,25 @@ function isTarget(url: string): boolean {
   try {
     return clusterAddressOf({}).url === url;
   } catch {
-    // Commands speak to another cluster of this project, and that cluster is stopped.
+    // The CLI defaults to another cluster of this project, which is not running.
     return false;
   }
 }
 
-/** Reads one variable. Commander passes the `others` of earlier options. */
+/** Parses one `--var`. Commander passes the variables that were parsed before it as `others`. */
 function variable(text: string, others: Vars = {}): Vars {
   const [, name = "", given] = /^([^=]+)(?:=(.*))?$/s.exec(text) ?? [];
-  if (!isLocalVariable(name)) throw new InvalidArgumentError(`NAME is one of ${variableNames.join(", ")}.`);
+  if (!isLocalVariable(name))
+    throw new InvalidArgumentError(`NAME must be one of ${variableNames.join(", ")}.`);
   if (given !== undefined && /^(TIMBERLINE_ADMIN_TOKEN|TIMBERLINE_JWT_SECRET)/.test(name))
     // Commander would print the secret with an `InvalidArgumentError`.
     throw misuse(
-      `Other users of this machine can see it. Set ${name} in the environment, and give only --var ${name}.`,
+      "Other users of this machine can see arguments. " +
+        `Set ${name} in the environment, and pass only --var ${name}.`,
     );
   const value = given ?? process.env[name];
   if (value === undefined) throw new InvalidArgumentError(`The environment has no ${name}.`);
-  // The data directory keeps this number, so a wrong one must not get there.
+  // Validate the count now: it is saved in the data directory, where a bad value would stick.
   if (name === "TIMBERLINE_SHARDS") shardCount(value);
   return { ...others, [name]: value };
 }

@@ -17,16 +17,17 @@ import { misuse } from "../failure.ts";
 import { askToConfirm, pairs, printOutput, table, writeOutput } from "../output.ts";
 
 const name = argument("<name>", "the name of the handler");
-const log = option("--log <LOG>", "only this log");
+const log = option("--log <LOG>", "limit the command to this log");
 
 /** The options that select dead letters. */
 const selection = {
   log,
-  seq: option("--seq <N>", "with --log: only the letter of this record", whole()),
-  all: option("--all", "the letters of all logs"),
+  seq: option("--seq <N>", "select only the dead letter for this record (requires --log)", whole()),
+  all: option("--all", "select the dead letters of all logs"),
 };
 
-// `printOutput` hides the line ends in its value. So the texts below take an error's lines from the original.
+// `printOutput` escapes line breaks in the value that it passes to its callback. The callbacks below use the
+// original value instead, because they need the lines of a stack trace.
 export const handlers = commandSet("Show and control the functions that your Worker runs for new records.", {
   ls: command({
     about: "List the handlers, with their lag, dead letters and last error.",
@@ -47,7 +48,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   pause: command({
-    about: "Let a handler take no more records until it is resumed.",
+    about: "Pause a handler. It receives no records until you resume it.",
     example: "invoicing",
     takes: { name },
     async run({ name }) {
@@ -57,7 +58,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   resume: command({
-    about: "End a pause, and try failing and stopped logs again.",
+    about: "Resume a paused handler, and retry its failing and stopped logs.",
     example: "invoicing",
     takes: { name },
     async run({ name }) {
@@ -67,17 +68,17 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   replay: command({
-    about: "Give records to a handler again. In one log, it can also skip records.",
+    about: "Run a handler again on past records. With --log, you can also skip ahead.",
     example: "invoicing --log orders/eu --from 1000",
     takes: {
       name,
       log,
       from: option(
         "--from <POSITION>",
-        "earliest (default), time:2026-01-31T08:00Z, or with --log a sequence number",
+        "where to start: earliest (default), time:2026-01-31T08:00Z, or a sequence number (requires --log)",
         start,
       ),
-      emit: option("--emit", "let the repeated records emit their outputs again"),
+      emit: option("--emit", "emit the outputs of the replayed records again"),
       yes,
     },
     async run({ name, log, from, emit, yes }) {
@@ -100,7 +101,8 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   "dead-letters": command({
-    about: "List the records that a handler has given up. --json adds each record and its error's stack.",
+    about:
+      "List the records that a handler gave up on. With --json, include their contents and stack traces.",
     example: "invoicing",
     takes: { name, log },
     async run({ name, log }) {
@@ -114,13 +116,13 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   retry: command({
-    about: "Call a handler again for the records of dead letters. A success closes the letter.",
+    about: "Retry dead letters. Each one is closed if the handler succeeds.",
     example: "invoicing --log orders --seq 7",
     takes: { name, ...selection },
     async run({ name, ...given }) {
       const options = selected(given);
       const retried = await connect().timberline.handler(name).retryDeadLetters(options);
-      const text = `${name} will retry ${count(retried.count, "dead letter")}. A letter that fails stays open.`;
+      const text = `${name} will retry ${count(retried.count, "dead letter")}. Any that fail stay open.`;
       await printOutput({ name, ...retried }, () => text);
     },
   }),
@@ -164,7 +166,7 @@ function selected({
   all,
 }: DeadLetterOptions & { readonly all?: true | undefined }): DeadLetterOptions {
   if (seq !== undefined && log === undefined) throw misuse("--seq needs --log.");
-  if ((log === undefined) === (all === undefined)) throw misuse("Give either --log or --all.");
+  if ((log === undefined) === (all === undefined)) throw misuse("Pass either --log or --all.");
   return { log, seq };
 }
 
@@ -220,7 +222,10 @@ function stateText(state: HandlerState): string {
 
 function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
   const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;
-  return `${log} waits at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n${visibleLines(message)}`;
+  return (
+    `${log} is blocked at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n` +
+    `${visibleLines(message)}`
+  );
 }
 
 function lettersText(letters: readonly DeadLetter[]): string {
@@ -235,7 +240,10 @@ function lettersText(letters: readonly DeadLetter[]): string {
   return table(["log", "record", "failed", "attempts", "error"], rows);
 }
 
-/** One line. The record is as in the HTTP API, and its JSON is the text that was appended. */
+/**
+ * A dead letter as one line of JSON, with its record in the format of the HTTP API. A JSON value is spliced
+ * in as its original text, because parsing it would round large numbers.
+ */
 function letterJson({ record, ...letter }: DeadLetter): string {
   if (record === null) return JSON.stringify({ ...letter, record });
   const { seq, timestamp, headers, data, bytes } = record;

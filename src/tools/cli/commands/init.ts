@@ -1,3 +1,7 @@
+/**
+ * `timberline init`. Edits to an existing project are collected in a draft first, and are only written if
+ * every required change can be made.
+ */
 import { misplacedText } from "../../../client/wording/settings.ts";
 import { argument, basePathOption, command, option, regionList } from "../command.ts";
 import { CliError } from "../failure.ts";
@@ -7,18 +11,20 @@ import type { FileChange } from "../setup/draft.ts";
 import type { SetupFinding } from "../setup/inspect.ts";
 
 export const init = command({
-  about: "Add Timberline to a Worker's project. Where there is none, make a new project.",
-  notes: "It shows each change. If it can't make one that is needed, it writes nothing and says what to do.",
+  about: "Add Timberline to an existing Workers project, or create a new project.",
+  notes:
+    "Prints every change. If a required change can't be made, it writes nothing and explains what to do.",
   example: "--dry-run",
   takes: {
-    directory: argument("[dir]", "its directory, which is made if it does not exist (default: .)"),
+    directory: argument("[dir]", "the project directory, which is created if necessary (default: .)"),
     path: basePathOption,
     regions: option(
       "--regions <LIST>",
-      "where the nodes live; one region costs less, and can grow later (default: wnam,enam,weur)",
+      "the regions of the nodes; a single region costs less, and you can add more later (default: " +
+        "wnam,enam,weur)",
       regionList,
     ),
-    isDryRun: option("--dry-run", "show the changes, and write nothing"),
+    isDryRun: option("--dry-run", "show the changes without writing them"),
   },
   async run({ directory = ".", path, regions, isDryRun = false }) {
     say(misplacedText(regions ?? []));
@@ -30,7 +36,7 @@ export const init = command({
       if (around !== undefined)
         throw new CliError(`${directory} is part of an application. Run: timberline init ${quoted(around)}`);
       const files = makeProject(directory, { isDryRun, regions: regions?.join(",") });
-      if (isDryRun) await printOutput({ files }, () => `Would make a project: ${files.join(", ")}`);
+      if (isDryRun) await printOutput({ files }, () => `Would create a project: ${files.join(", ")}`);
       else await printOutput({ directory }, () => newProjectText(directory) + regionsText(regions));
       return;
     }
@@ -74,7 +80,7 @@ function reportText(report: Report): string {
   paragraphs.push(...unfixed.map(findingText));
   if (changes.some(({ diff }) => diff.some((line) => line.includes("run_worker_first"))))
     paragraphs.push(
-      "Only the paths in run_worker_first reach your Worker. Check that it has all your routes.",
+      "Only the paths in run_worker_first reach your Worker. Check that it lists all your routes.",
     );
   if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
 
@@ -122,7 +128,7 @@ The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE
 
 function newProjectText(directory: string): string {
   const enter = directory === "." ? "" : `  cd ${quoted(directory)}\n`;
-  return `Made a project in ${directory}. Start a cluster on this machine:
+  return `Created a project in ${directory}. Start a cluster on this machine:
 
 ${enter}  npm install
   npm start
@@ -132,6 +138,6 @@ Then, in another terminal, append a record and follow the log:
 ${enter}  echo 'first light' | npx timberline append hello
   npx timberline tail hello -f
 
-http://127.0.0.1:8787 in a browser shows the log and the nodes.
-README.md says how to add routes and handlers, and how to deploy.`;
+Open http://127.0.0.1:8787 to see the log and the nodes.
+README.md explains how to add routes and handlers, and how to deploy.`;
 }

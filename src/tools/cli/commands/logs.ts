@@ -1,3 +1,4 @@
+/** `timberline logs`. Commands that drop records or make them public ask for confirmation first. */
 import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
 import { retentionText, settingRows, signedPermissions } from "../../../client/wording/settings.ts";
 import { formatTime, relativeTime, size } from "../../../client/wording/text.ts";
@@ -38,12 +39,11 @@ export const logs = commandSet("List, create, change and delete logs.", {
     about: "List logs by name, by size or by last change. On a terminal, public logs are marked.",
     example: "orders/",
     takes: {
-      given: argument("[prefix]", "only names that begin like this; without it all that the token allows"),
-      sort: option(
-        "--sort <BY>",
-        "put the largest logs first, or the logs that changed last, and show that value",
-        ["size", "change"],
-      ),
+      given: argument("[prefix]", "list only names with this prefix (default: all that the token allows)"),
+      sort: option("--sort <BY>", "list the largest or the most recently changed logs first", [
+        "size",
+        "change",
+      ]),
     },
     async run({ given, sort }) {
       const { target, timberline } = connect();
@@ -52,7 +52,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
       let hasSome = false;
       for await (const log of sort === undefined ? logs : await sorted(logs, sort)) {
         hasSome = true;
-        // In a pipe a line must stay a name, so that the next program can use it.
+        // When piped, print the bare name so that the next program can use it.
         const tag = log.public && process.stdout.isTTY ? "  (public)" : "";
         await printOutput(
           log,
@@ -65,7 +65,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
   }),
 
   create: command({
-    about: "Create a log, or change what an existing log keeps and who may read it.",
+    about: "Create a log, or change the retention and visibility of an existing one.",
     example: "metrics --keep-for 7d",
     takes: {
       name: log,
@@ -77,7 +77,7 @@ export const logs = commandSet("List, create, change and delete logs.", {
       afterAgeMs: option("--archive-after <TIME>", "archive older records, for example 7d", duration),
       afterBytes: option("--archive-bytes <N>", "archive the records before the newest N bytes", whole(1)),
       ...settingFlags,
-      isPrivate: option("--private", "take back --public"),
+      isPrivate: option("--private", "make a public log private again"),
     },
     async run({ name, yes, keepAll, ageMs = null, records = null, bytes = null, ...others }) {
       const { afterAgeMs = null, afterBytes = null, isPrivate, ...given } = others;
@@ -95,17 +95,20 @@ export const logs = commandSet("List, create, change and delete logs.", {
         ...(hasBound(archive) ? { archive } : {}),
       };
       const log = connect().timberline.log(name);
-      // The changeable settings are set in a second request, because they may drop records if the log exists.
+      // Changeable settings go in a second request. If the log already exists, a new retention could drop its
+      // records, so the user has to confirm first.
       const found = await log.create(fixed);
       if (!found.created) assertHas(found, fixed);
       const kept = retentionText(found.retention);
-      const warning = `${name} exists, and keeps ${kept}. With a limit of ${retentionText(retention)} it drops older records, for good.`;
+      const warning =
+        `${name} exists, and keeps ${kept}. ` +
+        `With a limit of ${retentionText(retention)} it drops older records, for good.`;
       if (mayDrop(found, retention)) await askToConfirm(warning, yes);
       if (given.public && !found.public && !found.created)
         await askToConfirm(`${name} exists. This lets everybody read its records and its snapshot.`, yes);
       const now = Object.keys(all).every((key) => key in fixed) ? found : await log.create(all);
       const before = retentionText(now.retention) === kept ? "" : ` Until now it kept ${kept}.`;
-      const what = found.created ? "Created." : `It existed already.${before}`;
+      const what = found.created ? "Created." : `The log already exists.${before}`;
       await printOutput({ ...now, created: found.created }, (shown) => `${what}\n${logText(shown)}`);
     },
   }),
@@ -118,18 +121,19 @@ export const logs = commandSet("List, create, change and delete logs.", {
   }),
 
   fork: command({
-    about: "Make a log that begins with the records of another one. From there, each goes its own way.",
+    about:
+      "Create a log that starts with the records of another. Later appends to either don't affect the other.",
     example: "orders orders-trial --until 100",
     takes: {
-      source: argument("<source>", "the log whose records it begins with"),
+      source: argument("<source>", "the log to fork"),
       name: argument("<fork>", "the new log"),
-      until: option("--until <SEQ>", "only the records before this sequence number", whole()),
+      until: option("--until <SEQ>", "include only the records before this sequence number", whole()),
     },
     run: async ({ source, name, ...options }) =>
       printOutput(await connect().timberline.log(source).fork(name, options), ({ created, tail }) =>
         created
           ? `${name} begins with the ${tail} records of ${source}.`
-          : `${name} is this fork already. It ends at ${tail}.`,
+          : `${name} has already been forked. It ends at ${tail}.`,
       ),
   }),
 
@@ -145,9 +149,9 @@ export const logs = commandSet("List, create, change and delete logs.", {
   }),
 
   trim: command({
-    about: "Drop the records before a sequence number. That can't be undone.",
+    about: "Drop the records before a sequence number. This can't be undone.",
     example: "orders 1000",
-    takes: { log, before: argument("<seq>", "the first record that stays", whole()), yes },
+    takes: { log, before: argument("<seq>", "the first record to keep", whole()), yes },
     async run({ log, before, yes }) {
       await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
       const changed = await connect().timberline.log(log).trim(before);
@@ -156,11 +160,11 @@ export const logs = commandSet("List, create, change and delete logs.", {
   }),
 
   close: command({
-    about: "Close a log: it takes no more records, and its readers learn that it ends. That can't be undone.",
+    about: "Close a log, so that it accepts no more records and readers see its end. This can't be undone.",
     example: "orders-2025",
     takes: { log, yes },
     async run({ log, yes }) {
-      await askToConfirm(`This closes ${log} for good: it never takes another record.`, yes);
+      await askToConfirm(`This permanently closes ${log}. It will never accept another record.`, yes);
       const changed = await connect().timberline.log(log).close();
       await printOutput(changed, ({ tail }) => `${log} is closed. It ends at ${tail}.`);
     },
@@ -171,8 +175,8 @@ export const logs = commandSet("List, create, change and delete logs.", {
     example: "orders writer-2 --expected writer-1",
     takes: {
       log,
-      token: argument("[token]", "the new token; without it the log has none"),
-      expected: option("--expected <TOKEN>", "only if this is the token now"),
+      token: argument("[token]", "the new token; omit it to clear the token"),
+      expected: option("--expected <TOKEN>", "change it only if this is the current token"),
     },
     async run({ log, token = null, ...condition }) {
       const has = token === null ? "no fencing token" : `the fencing token ${token}`;
@@ -201,7 +205,8 @@ function assertHas(log: LogCreated, fixed: LogSettings): void {
   if (fixedKeys.every((key) => fixed[key] === undefined || fixed[key] === log[key])) return;
   const flags = fixedKeys.flatMap((key) => settingsTable[key].flag?.[0].split(" ", 1) ?? []);
   throw new CliError(
-    `Nothing was done: ${log.name} exists with other settings, and ${new Intl.ListFormat("en-GB").format(flags)} can't be changed.`,
+    `Nothing was done: ${log.name} exists with other settings, and ` +
+      `${new Intl.ListFormat("en-GB").format(flags)} can't be changed.`,
     exitCodes.refused,
   );
 }
@@ -214,7 +219,7 @@ function mayDrop({ earliest, tail, retention }: LogCreated, wanted: Retention): 
   );
 }
 
-/** A log's description for people. Settings that are not set are left out. */
+/** Formats a log's description, leaving out the settings that are not set. */
 function logText(log: LogDescription): string {
   const records = log.tail - log.earliest;
   const range = records === 0 ? "none" : `${records}, from ${log.earliest} to ${log.tail - 1}`;
@@ -225,7 +230,7 @@ function logText(log: LogDescription): string {
     changed: formatTime(log.timestamp),
     restored:
       log.restored?.whole === false &&
-      "not whole yet: it takes no records. Run the same restore or import again, or delete it",
+      "incomplete, so it refuses appends. Run the same restore or import again, or delete it",
     closed: log.closed ? "yes: no more records will come" : null,
     ...Object.fromEntries(settingRows(log).map(([label, text]) => [label.toLowerCase(), text])),
     archived: log.archived > (log.fork?.until ?? log.earliest) ? `records before ${log.archived}` : null,

@@ -1,3 +1,7 @@
+/**
+ * `timberline members` and `timberline transfer`. The CLI only starts a membership change and watches it. The
+ * leader carries it out, so interrupting a command is safe.
+ */
 import { setTimeout } from "node:timers/promises";
 import type { Cluster, MembersChange } from "../../../client/cluster.ts";
 import type {
@@ -26,32 +30,32 @@ import { connect } from "../connect.ts";
 import { CliError, misuse, sentenceOf } from "../failure.ts";
 import { askToConfirm, printOutput, say } from "../output.ts";
 
-/** The pause between two requests for the status while a command waits for a change, ms. */
+/** How often a command polls the status while it waits for a change. */
 export const STATUS_POLL_MS = 500;
 
-export const members = commandSet("Add, remove and replace nodes while the cluster serves.", {
+export const members = commandSet("Add, remove and replace nodes without downtime.", {
   add: command({
-    about: "Add nodes. They receive the log, and count once they have all of it.",
+    about: "Add nodes. They start voting once they have caught up.",
     notes: REGION_HELP,
     example: "apac oc",
-    takes: { regions: argument("<regions...>", "where they live", region), shard: shardOption },
+    takes: { regions: argument("<regions...>", "the regions of the new nodes", region), shard: shardOption },
     run: ({ regions, shard }) => change(shard, () => ({ add: regions.map((region) => ({ region })) })),
   }),
 
   remove: command({
-    about: "Remove nodes, whether they work or are lost.",
+    about: "Remove nodes, even if they are unreachable.",
     example: "4 5",
-    takes: { remove: argument("<nodes...>", "their numbers", whole(1)), shard: shardOption },
+    takes: { remove: argument("<nodes...>", "the IDs of the nodes", whole(1)), shard: shardOption },
     run: ({ remove, shard }) => change(shard, () => ({ remove })),
   }),
 
   replace: command({
-    about: "Replace a node by a new one, whether it works or is lost.",
+    about: "Replace a node with a new one, even if it is unreachable.",
     notes: REGION_HELP,
     example: "2 eeur",
     takes: {
-      node: argument("<node>", "its number", whole(1)),
-      region: argument("[region]", "where the new one lives; without it where the old one did", region),
+      node: argument("<node>", "the ID of the node", whole(1)),
+      region: argument("[region]", "the region of the new node (default: the same region)", region),
       shard: shardOption,
     },
     run: ({ node, region, shard }) =>
@@ -59,19 +63,20 @@ export const members = commandSet("Add, remove and replace nodes while the clust
   }),
 
   move: command({
-    about: "Replace all nodes of a region by new ones in another region, whether they work or are lost.",
-    notes: `It does that in all shards of the cluster. After a failure, run it again.\n\n${REGION_HELP}`,
+    about: "Move all nodes from one region to another, even if they are unreachable.",
+    notes: `This applies to every shard. If it fails, run it again.\n\n${REGION_HELP}`,
     example: "weur eeur",
     takes: {
       from: argument("<from>", "the region to leave", region),
-      to: argument("<to>", "where the new nodes live", region),
+      to: argument("<to>", "the region to move to", region),
     },
     run: ({ from, to }) => moveRegion(from, to),
   }),
 
   set: command({
-    about: "Give every shard one node in each of these regions, such as to grow from one region to three.",
-    notes: `It removes all other nodes. After a failure or an interruption, run it again.\n\n${REGION_HELP}`,
+    about:
+      "Give every shard one node in each of these regions, for example to grow from one region to three.",
+    notes: `All other nodes are removed. If it fails or is interrupted, run it again.\n\n${REGION_HELP}`,
     example: "weur,eeur,enam",
     takes: {
       regions: argument("<regions>", "an odd number of regions, separated by commas", regionList),
@@ -82,8 +87,8 @@ export const members = commandSet("Add, remove and replace nodes while the clust
 });
 
 /**
- * The status of a cluster. Throws `CliError` at a limit of the account: it may last for hours, and each poll
- * uses up more.
+ * Fetches the status, and throws `CliError` if the Cloudflare account has hit a limit. That can last for
+ * hours, and a command that kept polling would only use up more of the quota.
  */
 export async function fetchClusterStatus(cluster: Cluster, shard?: string): Promise<ClusterStatus> {
   const status = await cluster.status({ shard });
@@ -92,13 +97,14 @@ export async function fetchClusterStatus(cluster: Cluster, shard?: string): Prom
 }
 
 /**
- * Throws if the status is that of several shards. Each shard has its own nodes, so a command must not guess
- * which one is meant.
+ * Throws if the status covers several shards. Each shard has its own nodes, so a command must not guess which
+ * one is meant.
  */
 function assertOneShard({ name, shards }: ClusterStatus): void {
   if (shards === undefined) return;
   throw misuse(
-    `${name} has ${shards.length} shards, each with its own nodes. Choose one with --shard: ${shards.map(({ id }) => id).join(", ")}.`,
+    `${name} has ${shards.length} shards, each with its own nodes. Choose one with --shard: ` +
+      `${shards.map(({ id }) => id).join(", ")}.`,
   );
 }
 
@@ -125,7 +131,10 @@ async function moveRegion(from: Region, to: Region): Promise<void> {
   say(`No node is in ${from} now.`);
 }
 
-/** A shard gets all its new nodes in one change. Two voters would stop when either of them fails. */
+/**
+ * Each shard gets all its new nodes in a single change. Growing one node at a time would pass through two
+ * voters, where the failure of either stops the shard.
+ */
 async function setRegions(regions: readonly Region[], yes: true | undefined): Promise<void> {
   const status = await fetchClusterStatus(connect().timberline.cluster());
   const before = Math.max(...shardsIn(status).map(({ configuration }) => configuration?.voters.length ?? 0));
@@ -148,8 +157,8 @@ async function setRegions(regions: readonly Region[], yes: true | undefined): Pr
 type Plan = (members: readonly ClusterMember[]) => Required<Pick<MembersChange, "add" | "remove">>;
 
 /**
- * Changes all shards at once. A shard that fails does not stop the others. `regions` may get new nodes.
- * `unfinished` describes a shard in which something is left to do.
+ * Changes all shards concurrently. A failure in one does not stop the others. `regions` lists where nodes may
+ * be added, and `unfinished` describes an incomplete shard in error messages.
  */
 async function changeAllShards(regions: readonly Region[], unfinished: string, plan: Plan): Promise<void> {
   const cluster = connect().timberline.cluster();
@@ -179,17 +188,17 @@ async function changeAllShards(regions: readonly Region[], unfinished: string, p
   const again = `Some shards ${unfinished}. Run the same command again: it does only what is left.`;
   if (results.some((result) => result.status === "rejected")) throw new CliError(again);
   const after = shardsIn(await fetchClusterStatus(cluster));
-  // A split takes the regions that its shard had when it began, and the new shard is listed only when it has
-  // the logs.
+  // Suppose that a split began just before this command. Its new shard uses the old regions, but is not
+  // listed until the logs have moved, so the changes above missed it.
   const missed = after
     .flatMap(({ id, split }) => [id, split?.into ?? id])
     .find((id) => !shardsIn(status).some((changed) => changed.id === id));
   if (missed !== undefined)
     throw new CliError(
       `Shard ${missed} comes from a split, and ${unfinished}. Run the same command again when ` +
-        "`timberline shards` lists it. If the split can't go on: `timberline shards cancel`.",
+        "`timberline shards` lists it. If the split is stuck, run `timberline shards cancel`.",
     );
-  // A change also ends if a new node loses its storage, or somebody removes it.
+  // A stable shard may still be wrong: a change also ends when a new node loses its storage or is removed.
   if (!after.every(isDone)) throw new CliError(again);
 }
 
@@ -221,7 +230,7 @@ async function applyChange(
   wanted: MembersChange,
 ): Promise<void> {
   if (seen === null) throw new CliError("No node answers. `timberline status` shows more.");
-  // With this condition the request can be repeated after a lost answer, and the members change only once.
+  // `expectedIndex` makes a retry safe. Without it, a retry after a lost response would add the nodes twice.
   const { configuration, added } = await cluster.changeMembers(
     { ...wanted, expectedIndex: seen.index },
     { shard },
@@ -234,14 +243,14 @@ async function applyChange(
 }
 
 function begunText(added: readonly number[]): string {
-  const verb = added.length === 1 ? "receives" : "receive";
-  const more = added.length === 0 ? "" : ` ${formatList("Node", added.map(String))} ${verb} the log.`;
-  return `The change has begun, and ends by itself: you may interrupt this.${more}`;
+  const verb = added.length === 1 ? "is" : "are";
+  const more = added.length === 0 ? "" : ` ${formatList("Node", added.map(String))} ${verb} catching up.`;
+  return `The change has begun, and continues even if you interrupt this command.${more}`;
 }
 
 /**
- * Waits for the end of the change that began at the index `from`. It goes on even if this program ends.
- * Until its last step is committed, a shard that had one node may still depend on that node.
+ * Waits until the change that began at index `from` is committed. Seeing the final configuration is not
+ * enough: until it commits, a shard that had a single node may still depend on that node.
  */
 async function untilStable(cluster: Cluster, shard: string | undefined, from = 0) {
   for (;;) {
@@ -259,16 +268,16 @@ function regionOf({ members }: ClusterStatus, node: number): Region {
 }
 
 export const transfer = command({
-  about: "Make another node the leader. Nothing is lost; appends wait for a moment.",
+  about: "Transfer leadership to another node. Appends pause briefly, and none are lost.",
   example: "2",
   takes: {
-    node: argument("<node>", "its number, as `timberline status` shows it", whole(1)),
+    node: argument("<node>", "the ID of the node, as shown by `timberline status`", whole(1)),
     shard: shardOption,
   },
   async run({ node, shard }) {
     const cluster = connect().timberline.cluster();
-    // Appends wait during a transfer, so don't try one that must fail. The token may not be allowed to read
-    // the status.
+    // Appends wait during a transfer, so don't start one that is bound to fail. The check is skipped if the
+    // status can't be read, for example because the token doesn't allow it.
     const status = await cluster.status({ shard }).catch(() => null);
     if (status !== null) assertOneShard(status);
     if (status?.members.some(({ id, state }) => id === node && state !== "started"))

@@ -11,13 +11,13 @@ export const output = option("-o, --output <FILE>", "write to a file");
 
 const format = option(
   "--format <FORMAT>",
-  "the bytes as they were appended, with position and time, or JSON (as --json)",
+  "print the raw records, add their positions and times, or print JSON (same as --json)",
   outputFormats,
   "text",
 );
 
 export const read = command({
-  about: "Write a log's records, up to its present end: the same bytes that `append` took.",
+  about: "Print a log's records up to its current end, exactly as they were appended.",
   example: "orders --from -100",
   takes: {
     log,
@@ -27,8 +27,8 @@ export const read = command({
       position,
       "earliest",
     ),
-    until: option("--until <SEQ>", "no record at or after this sequence number", whole()),
-    limit: option("-n, --limit <N>", "records, at most", whole(1)),
+    until: option("--until <SEQ>", "stop before this sequence number", whole()),
+    limit: option("-n, --limit <N>", "the maximum number of records", whole(1)),
     format,
     output,
   },
@@ -61,16 +61,16 @@ export function writePages(
 }
 
 export const tail = command({
-  about: "Show the newest records of a log, and with -f each new one until the log is closed.",
+  about: "Show the newest records of a log. With -f, follow it until it is closed.",
   example: "orders -f",
   takes: {
     log,
-    lines: option("-n, --lines <N>", "how many records", whole(), "10"),
-    follow: option("-f, --follow", "wait for more"),
-    allowMissing: option("--allow-missing", "read a log that does not exist yet as an empty one"),
+    lines: option("-n, --lines <N>", "the number of records to show", whole(), "10"),
+    follow: option("-f, --follow", "keep printing new records"),
+    allowMissing: option("--allow-missing", "treat a log that doesn't exist yet as empty"),
     start: option(
       "--from <POSITION>",
-      "begin there instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
+      "start here instead: a sequence number, earliest, tail, snapshot or time:2026-01-31T08:00Z",
       position,
     ),
     format,
@@ -91,12 +91,12 @@ export const tail = command({
   },
 });
 
-/** Each page waits this long for the next record, ms. */
+/** The timeout of each long poll. */
 const WAIT_MS = 30_000;
 
 /**
- * The records from a position on, and then each new one, until the log is closed. It waits through an outage
- * of any length.
+ * Follows a log from a position until it is closed. After the first page, it retries through outages of any
+ * length.
  */
 export async function* followLines(
   connection: Connection,

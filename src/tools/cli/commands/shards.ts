@@ -12,7 +12,7 @@ import { fetchClusterStatus, STATUS_POLL_MS } from "./members.ts";
 import { shardsText, withSplits } from "./status.ts";
 
 const ls = command({
-  about: "List the shards. `timberline shards` alone does the same.",
+  about: "List the shards (the default command).",
   async run() {
     const status = await connect().timberline.cluster().status();
     await printOutput(shardsIn(status), (shards) => withSplits(shardsText(shards), shards));
@@ -24,27 +24,34 @@ const split = command({
   notes: SPLIT_EXPLANATION,
   example: "8",
   takes: {
-    id: argument("[shard]", "its id; without it the shard with the largest share of the names", parseShardId),
+    id: argument(
+      "[shard]",
+      "the ID of the shard (default: the one with the largest share of the log names)",
+      parseShardId,
+    ),
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
     const shard = id ?? widest(shardsIn(await fetchClusterStatus(cluster)));
     const { into } = await cluster.split({ shard });
-    say(`The split of shard ${shard} has begun, and ends by itself: you may interrupt this.`);
+    say(`The split of shard ${shard} has begun, and continues even if you interrupt this command.`);
     const shards = await untilOver(cluster, shard, into);
     if (!shards.some((one) => one.id === into))
       throw new CliError(
-        `The split was cancelled, and shard ${shard} keeps all its logs. Somebody asked for that, or a node made no progress. If \`timberline status\` says that all is well, try again.`,
+        `The split was cancelled, and shard ${shard} keeps all its logs. Either somebody cancelled it, ` +
+          "or a node made no progress. If `timberline status` says that all is well, try again.",
       );
-    const text = `Shard ${shard} has split, and the new shard ${into} has about half of its logs. There are ${shards.length} shards now.`;
+    const text =
+      `Shard ${shard} has split, and the new shard ${into} has about half of its logs. ` +
+      `There are ${shards.length} shards now.`;
     await printOutput({ shard, into, shards: shards.length }, () => text);
   },
 });
 
 const cancel = command({
-  about: "Cancel a split that still copies. The shard keeps all its logs.",
+  about: "Cancel a split that is still copying. The shard keeps all its logs.",
   takes: {
-    id: argument("[shard]", "the id of the shard that splits; needed only if several do", parseShardId),
+    id: argument("[shard]", "the ID of the shard; only needed if several are splitting", parseShardId),
   },
   async run({ id }) {
     const cluster = connect().timberline.cluster();
@@ -54,11 +61,9 @@ const cancel = command({
     );
     const [first] = open;
     if (first === undefined)
-      throw new CliError(
-        "No split can be cancelled now. Once the logs have moved, a split only goes forward.",
-      );
+      throw new CliError("No split can be cancelled now. Once the logs have moved, a split has to finish.");
     if (open.length > 1)
-      throw misuse(`Several shards split. Name one: ${open.map((one) => one.shard).join(", ")}.`);
+      throw misuse(`Several shards are splitting. Name one: ${open.map((one) => one.shard).join(", ")}.`);
     const { shard, into } = first;
     await cluster.cancelSplit(into, { shard });
     const text = `The split is cancelled, and shard ${shard} keeps all its logs.`;
@@ -79,11 +84,9 @@ function widest(shards: readonly ShardSummary[]): string {
   return shards[widths.indexOf(Math.max(...widths))]?.id ?? "0";
 }
 
-/**
- * Tells how a split goes on, until it is complete or cancelled. Returns the shards that the cluster has then.
- */
+/** Prints the progress of a split until it completes or is cancelled, and returns the resulting shards. */
 async function untilOver(cluster: Cluster, shard: string, into: string): Promise<readonly ShardSummary[]> {
-  for (let told = ""; ; await setTimeout(STATUS_POLL_MS)) {
+  for (let lastReport = ""; ; await setTimeout(STATUS_POLL_MS)) {
     const status = await fetchClusterStatus(cluster);
     const both = shardsIn(status).filter(({ id }) => id === shard || id === into);
     // Only a leader is certain to know the last step.
@@ -91,7 +94,7 @@ async function untilOver(cluster: Cluster, shard: string, into: string): Promise
     if (isOver && both[0]?.id === shard) return shardsIn(status);
     const { level, text } = healthOf(status);
     const report = [...progressIn(both), ...(level === "well" ? [] : [text])].join("\n");
-    if (report !== told) say(report);
-    told = report;
+    if (report !== lastReport) say(report);
+    lastReport = report;
   }
 }

@@ -12,14 +12,19 @@ const contentTypes = { json: "application/json", text: "text/plain", bytes: "app
 
 export const snapshot = commandSet("Save or delete the snapshot of a log. `read --from snapshot` shows it.", {
   save: command({
-    about: "Save the state that the records before a sequence number result in.",
+    about: "Save your application's state as of a sequence number.",
     example: "cart 1000 cart.json --trim",
     takes: {
       log,
       before: argument("<seq>", "the first record that the state does not include", whole()),
-      file: argument("<file>", "the state: at most 1 MiB"),
-      format: option("--format <FORMAT>", "how readers get the state", ["json", "text", "bytes"], "json"),
-      trim: option("--trim", "then drop the records before it"),
+      file: argument("<file>", "a file with the state, up to 1 MiB"),
+      format: option(
+        "--format <FORMAT>",
+        "the format in which readers receive the state",
+        ["json", "text", "bytes"],
+        "json",
+      ),
+      trim: option("--trim", "also drop the records that the snapshot covers"),
       yes,
     },
     async run({ log, before, file, format, trim, yes }) {
@@ -28,7 +33,7 @@ export const snapshot = commandSet("Save or delete the snapshot of a log. `read 
       if (format !== "bytes" && !isUtf8(bytes))
         throw new CliError(`${file} is not UTF-8: use --format bytes.`);
       if (trim) await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
-      // The file goes as it is: parsing it would round large numbers.
+      // Send the file unparsed, because parsing JSON would round large numbers.
       const saved = await connect().connection.json<SnapshotSaved>({
         method: "PUT",
         path: logPath(log, "snapshot"),

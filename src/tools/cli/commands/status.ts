@@ -1,3 +1,4 @@
+/** `timberline status` and `timberline doctor`. Both are read-only, and work without a leader. */
 import { setTimeout } from "node:timers/promises";
 import type { ClusterMember, ClusterStatus, ShardSummary } from "../../../client/cluster-status.ts";
 import { isProblem } from "../../../client/errors.ts";
@@ -31,7 +32,7 @@ import { CliError, exitCodes, sentenceOf } from "../failure.ts";
 import { printOutput, styled, table } from "../output.ts";
 import { handlerColumns, handlerRow } from "./handlers.ts";
 
-/** How often the nodes are asked, ms. */
+/** The refresh interval of `--watch`. */
 const EVERY_MS = 1_000;
 
 const colours = { well: "green", warning: "yellow", down: "red" } as const;
@@ -39,7 +40,7 @@ const colours = { well: "green", warning: "yellow", down: "red" } as const;
 export const status = command({
   about: "Show the nodes of a cluster, and what needs attention.",
   example: "--watch",
-  takes: { watch: option("-w, --watch", "show it again each second"), shard: shardOption },
+  takes: { watch: option("-w, --watch", "refresh every second"), shard: shardOption },
   async run({ watch, shard }) {
     const cluster = connect().timberline.cluster();
     let before: { readonly index: number; readonly at: number } | null = null;
@@ -70,7 +71,7 @@ export function shardsText(shards: readonly ShardSummary[]): string {
   return table(["shard", "leader", "term", "state", "storage", "nodes down"], rows);
 }
 
-/** A status for people. `rate`: committed batches a second. */
+/** Formats a status. `rate` is the number of batches committed per second. */
 function statusText(status: ClusterStatus, rate: number | null): string {
   const { level, text } = healthOf(status);
   const speed = rate === null ? "" : `  ${rate} batches/s`;
@@ -78,7 +79,13 @@ function statusText(status: ClusterStatus, rate: number | null): string {
   const headline = (what: string): string =>
     `${styled("bold", status.name)}  ${where}${what}${speed}  ${styled(colours[level], text)}\n\n`;
   if (status.shards !== undefined)
-    return `${headline(`${status.shards.length} shards`)}${shardsText(status.shards)}\n\n\`timberline status --shard ID\` shows the nodes of a shard.${handlersText(status)}${replacementsText(status)}`;
+    return (
+      headline(`${status.shards.length} shards`) +
+      shardsText(status.shards) +
+      "\n\n`timberline status --shard ID` shows the nodes of a shard." +
+      handlersText(status) +
+      replacementsText(status)
+    );
   const rows = status.members.map((member) => [
     member.id,
     member.region,
@@ -122,11 +129,11 @@ function roleOf({ state, role, suffrage }: ClusterMember): string {
   return name === "leader" ? styled("green", name) : name;
 }
 
-const labels = { well: "ok", warning: "look", down: "wrong" };
+const labels = { well: "ok", warning: "warn", down: "error" };
 
 export const doctor = command({
   about: "Check a project's files, and its cluster: address, version, clock, token, nodes and regions.",
-  notes: "It changes nothing. With --url, --context or TIMBERLINE_URL, it checks only that cluster.",
+  notes: "This command is read-only. With --url, --context or TIMBERLINE_URL, it checks only that cluster.",
   example: "--context prod",
   takes: {
     files: option("--files", "check only the files, in all environments; needs no server"),
@@ -156,7 +163,7 @@ async function* fileChecks(basePath: string, isAsked: boolean): AsyncGenerator<C
     throw new CliError("There is no wrangler.jsonc, wrangler.json or wrangler.toml here.");
   const what = "files";
   if (project.findings.length === 0)
-    yield { what, ...well(`${project.file} has all that Timberline needs.`) };
+    yield { what, ...well(`${project.file} has everything Timberline needs.`) };
   for (const { file, lines, isWarning, isFixed } of project.findings) {
     const text = `${file}: ${lines.join(" ")}${isFixed ? " (`timberline init` fixes this.)" : ""}`;
     yield { what, ...(isWarning ? warning(text) : down(text)) };
@@ -171,11 +178,11 @@ interface Check extends Health {
   readonly what: string;
 }
 
-/** The clock difference that the server allows when it checks a token, ms. */
+/** The clock skew that the server tolerates when it checks a token. */
 const CLOCK_MS_MAX = 5_000;
 const ANSWER_MS = 10_000;
 
-/** Looks at a deployment from outside, and changes nothing. If nothing answers, there is only one finding. */
+/** Checks a deployment from the outside. Stops after the first check if it is unreachable. */
 export async function* checksOf(client: Client, version: string): AsyncGenerator<Check> {
   const { url } = client.target;
   const startedAt = performance.now();
@@ -193,8 +200,8 @@ export async function* checksOf(client: Client, version: string): AsyncGenerator
 }
 
 /**
- * Asks the cheapest route, because the free plan gives a request 10 ms of processor time. Throws unless
- * Timberline answers.
+ * Throws unless Timberline answers at the address. It uses the cheapest route, because the free plan allows a
+ * request only 10 ms of CPU time.
  */
 async function serviceAt({ target: { url } }: Client) {
   const health = `${url.replace(/\/+$/, "")}/healthz`;
@@ -205,29 +212,28 @@ async function serviceAt({ target: { url } }: Client) {
   if (limit !== null) throw new CliError(limit.detail);
   const { name, version } = Object(await response.json().catch(() => null));
   if (name === "timberline") return { version: String(version), date: response.headers.get("Date") };
-  throw new CliError(`${url} answers, but is not Timberline. Maybe the address lacks a path.`);
+  throw new CliError(`${url} answers, but is not Timberline. The address may be missing a path.`);
 }
 
 function versionCheck(theirs: string, own: string): Health {
-  if (theirs === own) return well(`${own}, here and there.`);
-  return warning(`It runs ${theirs}, and this program is ${own}. Deploy or install the newer one.`);
+  if (theirs === own) return well(`${own} on both the server and the CLI.`);
+  return warning(`The server runs ${theirs}, and the CLI is ${own}. Deploy or install the newer one.`);
 }
 
 /**
- * Checks this machine's clock. `aheadMs`: how far the server's clock is ahead. Its `Date` header has only
- * whole seconds.
+ * Checks this machine's clock, given how far the server's is ahead. The server's time comes from the `Date`
+ * header, so it is only accurate to a second.
  */
 function clockCheck(aheadMs: number): Health {
   if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return well("This machine's clock is right.");
   const way = aheadMs > 0 ? "slow" : "fast";
-  const text = `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. Tokens that it makes may be refused: set it.`;
+  const text =
+    `This machine's clock is ${span(Math.abs(aheadMs))} ${way}. ` +
+    "Correct it, or tokens created here may be refused.";
   return warning(text);
 }
 
-/**
- * Checks the clocks of the leaders. A leader's clock decides all times in its logs, and when leases and logs
- * end.
- */
+/** Checks the leaders' clocks, which timestamp all records and decide when leases and logs expire. */
 function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check> {
   const clockOf = ({ leader, members }: ShardSummary) => members.find(({ id }) => id === leader)?.clock;
   if (shardsIn(status).every((shard) => clockOf(shard) === undefined)) return;
@@ -238,7 +244,10 @@ function* leaderClockCheck(status: ClusterStatus, now: number): Generator<Check>
 function wrongClock(aheadMs: number, { flag }: ShardWording): Health | null {
   if (Math.abs(aheadMs) <= CLOCK_MS_MAX) return null;
   const way = aheadMs > 0 ? "ahead of" : "behind";
-  const text = `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. If this one is right, logs get wrong times, and leases and logs end at the wrong time: let another node lead (\`timberline transfer${flag}\`).`;
+  const text =
+    `The leader's clock is ${span(Math.abs(aheadMs))} ${way} this machine's. ` +
+    "If the local clock is right, records get wrong timestamps, and leases and logs expire at the wrong " +
+    `time. Transfer leadership to another node (\`timberline transfer${flag}\`).`;
   return warning(text);
 }
 
@@ -254,7 +263,10 @@ async function* clusterChecks({ target: { token }, timberline }: Client): AsyncG
   } catch (error) {
     if (isProblem(error, "forbidden")) {
       yield accepted;
-      yield { what: "health", ...warning("Not looked at: that needs a token for `read` on all logs.") };
+      yield {
+        what: "health",
+        ...warning("Skipped: this check needs a token that allows `read` on all logs."),
+      };
     } else {
       const what = isProblem(error, "unauthorized") ? "token" : "health";
       yield { what, ...down(sentenceOf(error)) };
@@ -263,12 +275,15 @@ async function* clusterChecks({ target: { token }, timberline }: Client): AsyncG
 }
 
 function tokenText(token: string | undefined): string {
-  if (token === undefined) return "It needs none: a cluster on this machine lets everyone do everything.";
+  if (token === undefined) return "No token is needed: this local cluster gives everyone full access.";
   const permissions = signedPermissions(token);
-  return permissions === null ? "It is an admin token: it may do everything." : permissionsText(permissions);
+  return permissions === null ? "This is an admin token with full access." : permissionsText(permissions);
 }
 
-/** Checks the regions. Two nodes in one region may fail together, but a jurisdiction has only two regions. */
+/**
+ * Warns about nodes that share a region, because they may fail together. A jurisdiction has only two regions,
+ * so there it only warns if all nodes of a shard are in the same one.
+ */
 function regionCheck(status: ClusterStatus): Health {
   const regions = new Set(shardsIn(status).flatMap(({ members }) => members.map(({ region }) => region)));
   const { jurisdiction, shards } = status;

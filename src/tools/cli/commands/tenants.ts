@@ -24,23 +24,31 @@ import { printOutput, say, table } from "../output.ts";
 
 const prefix = argument("<prefix>", "the prefix of the tenant's tokens", name);
 
-/** Reads a limit. Commander can't keep null as a value, so `none` stays a text until `limitsOf`. */
+/** Parses a limit. Commander can't store null, so `none` stays a string until `limitsOf` converts it. */
 const limitFrom = (min: number) => (text: string) => (text === "none" ? text : whole(min)(text));
 
 const limitOptions = {
-  appendsPerSecond: option("--max-appends <N>", "appends a second, or `none` for no limit", limitFrom(1)),
-  bytes: option("--max-bytes <N>", "bytes in all logs with the prefix, or `none`", limitFrom(0)),
-  logs: option("--max-logs <N>", "logs with the prefix, or `none`", limitFrom(0)),
+  appendsPerSecond: option(
+    "--max-appends <N>",
+    "the maximum number of appends per second, or `none`",
+    limitFrom(1),
+  ),
+  bytes: option(
+    "--max-bytes <N>",
+    "the maximum total size of the logs with the prefix, or `none`",
+    limitFrom(0),
+  ),
+  logs: option("--max-logs <N>", "the maximum number of logs with the prefix, or `none`", limitFrom(0)),
 };
 
-/** The limits that these options name; null if they name none. */
+/** The limits that these options set, or null if they set none. */
 function limitsOf(options: Readonly<Record<string, number | "none">>): Partial<Limits> | null {
   const named = Object.entries(options).map(([key, value]) => [key, value === "none" ? null : value]);
   return named.length === 0 ? null : Object.fromEntries(named);
 }
 
 export const tenants = commandSet(
-  "Show who uses what, and set limits. A tenant is all tokens with one prefix.",
+  "Show usage and set limits per tenant. Tokens with the same prefix belong to one tenant.",
   {
     ls: command({
       about: "List the tenants that have limits, and the busiest ones.",
@@ -52,7 +60,7 @@ export const tenants = commandSet(
     }),
 
     get: command({
-      about: "Show what the logs with a prefix hold, and their limits.",
+      about: "Show a tenant's usage and limits.",
       example: "acme/",
       takes: { prefix },
       run: async ({ prefix }) =>
@@ -61,7 +69,7 @@ export const tenants = commandSet(
 
     limit: command({
       about:
-        "Change limits of all tokens whose prefixes begin with this one. Limits that are not named stay.",
+        "Set limits for all tokens whose prefix starts with this one. Limits that you omit are unchanged.",
       example: "acme/ --max-logs 100 --max-appends none",
       takes: { prefix, ...limitOptions },
       async run({ prefix, ...options }) {
@@ -81,23 +89,25 @@ const tableOf = (tenants: readonly Tenant[]): string =>
     tenants.map((tenant) => [tenantName(tenant), ...tenantColumns.map(([, text]) => text(tenant))]),
   );
 
-/** HS256 needs a key of this length (RFC 7518 §3.2), bytes. */
+/** The minimum key length for HS256 (RFC 7518 §3.2). */
 const SECRET_BYTES_MIN = 32;
 
-export const token = commandSet("Make signed tokens, and see what one allows.", {
+export const token = commandSet("Create and inspect signed tokens.", {
   create: command({
-    about: "Make a token, signed with the secret of the deployment: its variable TIMBERLINE_JWT_SECRET.",
+    about: "Create a token, signed with the deployment's TIMBERLINE_JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",
     takes: {
-      actions: argument("<actions...>", "what it allows", ["read", "append", "admin"]),
-      prefix: option("--prefix <PREFIX>", "only for logs whose names begin like this"),
-      expires: option("--expires <TIME>", "after this time, for example 1h or 30d, or `never`", expiry, "1d"),
-      issuer: option("--issuer <NAME>", "if the deployment has a TIMBERLINE_JWT_ISSUER"),
-      audience: option("--audience <NAME>", "if the deployment has a TIMBERLINE_JWT_AUDIENCE"),
-      stdin: option(
-        "--secret-stdin",
-        "read the secret from the standard input, not from TIMBERLINE_JWT_SECRET",
+      actions: argument("<actions...>", "the actions to allow", ["read", "append", "admin"]),
+      prefix: option("--prefix <PREFIX>", "restrict the token to logs with this prefix"),
+      expires: option(
+        "--expires <TIME>",
+        "how long the token is valid, such as 1h or 30d, or `never`",
+        expiry,
+        "1d",
       ),
+      issuer: option("--issuer <NAME>", "the deployment's TIMBERLINE_JWT_ISSUER, if it has one"),
+      audience: option("--audience <NAME>", "the deployment's TIMBERLINE_JWT_AUDIENCE, if it has one"),
+      stdin: option("--secret-stdin", "read the secret from standard input instead of TIMBERLINE_JWT_SECRET"),
       ...limitOptions,
     },
     async run({ actions, prefix = "", expires, issuer, audience, stdin, ...options }) {
@@ -118,9 +128,9 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
   }),
 
   inspect: command({
-    about: "Show what a token allows, and until when: TIMBERLINE_TOKEN, or the context's token.",
+    about: "Show the permissions and expiry of TIMBERLINE_TOKEN, or of the context's token.",
     example: "--token-stdin < token.txt",
-    takes: { stdin: option("--token-stdin", "read it from the standard input") },
+    takes: { stdin: option("--token-stdin", "read the token from standard input") },
     async run({ stdin }) {
       const token = await secretFrom(clusterAddressOf(globalOptions).token, stdin);
       if (token === undefined)
@@ -128,7 +138,7 @@ export const token = commandSet("Make signed tokens, and see what one allows.", 
       const permissions = signedPermissions(token);
       if (permissions === null)
         throw new CliError(
-          "This is not a signed token with permissions. The admin token may do everything, and never expires.",
+          "This is not a signed token with permissions. The admin token has full access and never expires.",
         );
       await printOutput(permissions, permissionsText);
     },
@@ -139,11 +149,13 @@ async function keyFrom(secretStdin: true | undefined): Promise<Uint8Array> {
   const secret = await secretFrom(process.env.TIMBERLINE_JWT_SECRET, secretStdin);
   if (secret === undefined)
     throw new CliError(
-      "The secret is missing: set TIMBERLINE_JWT_SECRET to the same value as in the deployment, or use --secret-stdin.",
+      "The secret is missing: set TIMBERLINE_JWT_SECRET to the same value as in the deployment, " +
+        "or use --secret-stdin.",
     );
   if (Buffer.byteLength(secret) < SECRET_BYTES_MIN)
     throw new CliError(
-      `The secret can be guessed: it has less than ${SECRET_BYTES_MIN} characters. \`openssl rand -hex 32\` makes a good one.`,
+      `The secret can be guessed: it has fewer than ${SECRET_BYTES_MIN} characters. ` +
+        "`openssl rand -hex 32` generates a good one.",
     );
   return new TextEncoder().encode(secret);
 }

@@ -1,3 +1,8 @@
+/**
+ * Sends the input of `timberline append` as the numbered batches of one producer, one at a time. The same
+ * input always produces the same batches, so when a run is repeated, the log recognizes those that it already
+ * has.
+ */
 import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client/appending.ts";
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
@@ -20,7 +25,7 @@ export interface AppendTarget extends AppendTerms {
   readonly id: string;
   /** Called when the log did not exist, and was created. */
   readonly onCreated?: () => void;
-  /** Later batches may have other forms of records than the first, so a new log gets no media type. */
+  /** Whether record formats may differ between batches. If so, a new log gets no media type. */
   readonly isMixed?: boolean;
 }
 
@@ -29,9 +34,11 @@ export interface Total {
   readonly records: number;
   /** Records that an earlier run had appended. */
   readonly duplicates: number;
-  /** The position of the first record; null: there is none yet, or it is no longer known. */
+  /**
+   * The position of the first record. Null if nothing was appended yet, or the position is no longer known.
+   */
   readonly start: number | null;
-  /** One past the last record; null: there is none yet, or it is no longer known. */
+  /** The position after the last record. Null in the same cases as `start`. */
   readonly end: number | null;
   /** Whether the log is known to be closed now. */
   readonly closed: boolean;
@@ -46,8 +53,8 @@ interface Batch {
 }
 
 /**
- * Appends batches one after the other, and gives the total after each. Unless the input `isLive`, each run
- * gives them the same numbers. Throws as `appendBatch` does.
+ * Appends batches in order, and yields the running total after each. Unless the input is live, every run
+ * numbers its batches the same way. Throws the errors of `appendBatch`.
  */
 export async function* appendBatches(
   batches: AsyncIterable<Batch>,
@@ -63,7 +70,9 @@ export async function* appendBatches(
     const send = () => appendOnce(records, batch, { ...target, ...terms });
     const { start, end, closed, duplicate, timestamp } = await send().catch(async (error: unknown) => {
       if (!isLive || storedAt === undefined || !isProblem(error, "producer-sequence-gap")) throw error;
-      // A log forgets a producer whose records were trimmed long ago, and then takes only a batch 0.
+      // The pipe was quiet for so long that our records were trimmed and the log forgot this producer. Start
+      // over at batch 0 in a new epoch. But a log that was deleted and recreated gives the same error, and
+      // that must not go unnoticed.
       await assertSameLog(target, storedAt);
       batch = { ...batch, epoch: batch.epoch + 1, seq: 0 };
       return send();
@@ -81,10 +90,7 @@ export async function* appendBatches(
   }
 }
 
-/**
- * Throws unless the log is still the one that stored a batch at `storedAt`, ms since the epoch on the log's
- * clock.
- */
+/** Throws if the log was recreated after `storedAt`, the timestamp that it gave our last batch. */
 async function assertSameLog({ connection, log }: AppendTarget, storedAt: number): Promise<void> {
   const { createdAt } = await connection.ask<LogDescription>("GET", logPath(log));
   if (createdAt > storedAt)
@@ -107,10 +113,12 @@ async function appendOnce(
     const position = await appendBatch(connection, log, records, batch, options);
     const { start, end, duplicate, created } = position;
     if (created) onCreated?.();
-    // A duplicate gets the positions of the first attempt, which may have had other records.
+    // The log detects duplicates by batch number alone. If the user reuses an ID with different input, the
+    // new records would be silently dropped, so compare them with what is stored.
     if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
       throw new CliError(
-        `An append with the id ${id} has stored other records before. To go on with them, give the same input. For a new input, change --id or leave it out.`,
+        `An append with the id ${id} has stored other records before. ` +
+          "To resume it, pass the same input. For a new input, change --id or leave it out.",
       );
     return position;
   } catch (error) {
@@ -123,8 +131,8 @@ async function appendOnce(
 }
 
 /**
- * Whether the log has these records from `start` on. Also true if they can't be compared: not readable, or
- * trimmed.
+ * Whether the log contains these records from `start` on. Assumes that it does if they were trimmed, or if
+ * the token may not read them.
  */
 async function wasAppended(
   records: readonly string[],
@@ -165,7 +173,8 @@ export async function* batchesOf(
       if (isFull && records.length > 0) yield take(false);
       if (record.gainsNewline)
         say(
-          `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` adds a newline to it.`,
+          `A record of ${record.bytes} bytes has no room for a header, so \`timberline read\` ` +
+            "adds a newline to it.",
         );
       records.push(record.text);
       bytes += record.bytes;

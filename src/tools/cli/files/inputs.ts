@@ -1,3 +1,4 @@
+/** Opens the inputs of `timberline append`: files, pipes and standard input. */
 import { createReadStream, type Stats } from "node:fs";
 import { stat } from "node:fs/promises";
 import { PassThrough } from "node:stream";
@@ -60,13 +61,13 @@ export async function countRecords(files: readonly Input[], format: InputFormat)
 }
 
 /**
- * The end of a pipe counts only after this time, ms. Ctrl-C also ends the program that writes into the pipe,
- * and that end can arrive before the signal. It must not look like the end of a complete input, which would
- * close the log.
+ * How long to wait before trusting the end of a pipe. In `producer | timberline append --close`, Ctrl-C stops
+ * both programs, and the end of the pipe can reach us before the signal does. Without the delay, we would
+ * take the input for complete and close the log.
  */
 const END_DELAY_MS = 100;
 
-/** The bytes of an input. What a pipe brings while a batch is in flight is gathered for the next batch. */
+/** Streams an input. Data that arrives on a pipe while a batch is in flight is buffered for the next one. */
 function chunksOf(input: Input, signal?: AbortSignal): AsyncIterable<Buffer> {
   if (input.isFile) return createReadStream(input.name);
   const gathering = new PassThrough({ highWaterMark: BATCH_BYTES_MAX });

@@ -1,3 +1,7 @@
+/**
+ * Converts between the bytes of files and the API's records, so that `read` gives back what `append` was
+ * given. JSON values are passed on as text, because parsing would round large numbers.
+ */
 import { isUtf8 } from "node:buffer";
 import { RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import {
@@ -31,7 +35,7 @@ export interface Outgoing {
   readonly text: string;
   /** Its size as the limits count it, with its headers. */
   readonly bytes: number;
-  /** Its input had no newline, but it has no room for the header that says so. */
+  /** Set if the input had no final newline, but the record is too large for the header that would say so. */
   readonly gainsNewline?: boolean;
 }
 
@@ -54,10 +58,7 @@ const newline = Buffer.from("\n");
 
 const AS_LINES = " With --format lines each line is stored as it is.";
 
-/**
- * The longest line that `read --json` writes, bytes. JSON may escape one byte as six, and the line has
- * headers too.
- */
+/** The longest line that `read --json` can write. JSON may escape one byte as six, and headers add more. */
 export const WRITTEN_BYTES_MAX = 8 * RECORD_BYTES_MAX;
 
 /** The records of an input, chunk by chunk. Throws `CliError` for input that can't be a record. */
@@ -105,10 +106,11 @@ function sameRecord(line: Line): Outgoing {
   const json = memberText(line, "json");
   if (Number(json !== null) + Number(data !== undefined) + Number(base64 !== undefined) !== 1)
     throw new CliError(
-      `Line ${line.number} is not a record: it needs one of json, data and base64, as \`timberline read --json\` writes them. For JSON values of your own use --format json.`,
+      `Line ${line.number} is not a record: it needs one of json, data and base64, as ` +
+        "`timberline read --json` writes them. For JSON values of your own use --format json.",
     );
   if (typeof (data ?? base64 ?? "") !== "string")
-    throw new CliError(`Line ${line.number} is not a record: data and base64 are texts.`);
+    throw new CliError(`Line ${line.number} is not a record: data and base64 must be strings.`);
   const rest = JSON.stringify({ data, base64, headers });
   const text = json === null ? rest : `{"json":${json}${rest === "{}" ? "" : ","}${rest.slice(1)}`;
   return { text, bytes: line.bytes.length };
@@ -130,8 +132,8 @@ function parsed({ bytes, number }: Line, advice: string): unknown {
 }
 
 /**
- * The JSON value of a line that is a record. Throws `CliError`, also for a repeated name, because one value
- * would be lost.
+ * Parses a line that holds a record. Throws `CliError` if it is invalid or has a duplicate key, which would
+ * silently lose one of the values.
  */
 export function parsedRecord(line: Line, advice = ""): unknown {
   const value = parsed(line, advice);
@@ -139,10 +141,7 @@ export function parsedRecord(line: Line, advice = ""): unknown {
   return value;
 }
 
-/**
- * A member of a record as it is written, because a parsed number may lose digits. Null: there is no such
- * member.
- */
+/** The source text of a JSON property, or null if it is absent. Parsing it could lose digits of a number. */
 export function memberText(line: Line, name: string): string | null {
   const value = scanned(line).member(name);
   return value && Buffer.from(value).toString();
@@ -164,8 +163,8 @@ function scanned({ bytes, number }: Line): ScannedObject {
 const byteOrderMark = Buffer.from("\ufeff");
 
 /**
- * The lines that have JSON, without byte order marks (RFC 8259 §8.1). Files that `cat` has joined have
- * several marks.
+ * Drops blank lines and byte order marks (RFC 8259 §8.1). Any line can start with a mark, because files may
+ * have been joined with `cat`.
  */
 export function jsonLines(lines: readonly Line[]): readonly Line[] {
   const { length } = byteOrderMark;
@@ -183,7 +182,8 @@ async function wholeOf(chunks: AsyncIterable<Buffer>): Promise<Buffer> {
     length += chunk.length;
     if (length > RECORD_BYTES_MAX)
       throw new CliError(
-        `It has more than ${RECORD_BYTES_MAX} bytes, too many for one record. With --format lines each line is a record.`,
+        `It has more than ${RECORD_BYTES_MAX} bytes, too many for one record. ` +
+          "With --format lines each line is a record.",
       );
     parts.push(chunk);
   }

@@ -1,3 +1,4 @@
+/** Formats records, and writes them to a file or to standard output. */
 import { once } from "node:events";
 import { createWriteStream } from "node:fs";
 import { realpath, rename, rm, stat } from "node:fs/promises";
@@ -19,19 +20,19 @@ export async function writeOut(
 ): Promise<void> {
   if (path !== undefined) await assertDirectoryOf(path);
   const source = Readable.from(chunks, { objectMode: true });
-  // If nothing can be read, nothing is written.
+  // Wait for the first chunk, so that a read that fails right away leaves the destination untouched.
   await once(source, "readable");
   if (path === undefined) return pipeline(source, process.stdout, { end: false });
   const found = await stat(path).catch(() => null);
-  // No new file may replace a pipe, a device or the like.
+  // Write directly to a pipe or a device. Renaming a file onto /dev/null, say, would replace the device.
   if (found?.isFile() === false) return pipeline(source, createWriteStream(path));
   await replace(await realpath(path).catch(() => path), source, found?.mode);
 }
 
 async function replace(path: string, source: Readable, mode: number | undefined): Promise<void> {
   const partial = `${path}.partial`;
-  // A private file stays private. `mode` applies only to a new file, so the partial file of an interrupted
-  // run is removed first.
+  // The new file inherits the old one's mode, so that a private file stays private. `mode` only applies on
+  // creation, so first remove any partial file left by an interrupted run.
   await rm(partial, { force: true });
   try {
     await pipeline(source, createWriteStream(partial, { flush: true, mode }));
@@ -68,7 +69,7 @@ function withPosition(line: string, isOnTerminal: boolean): readonly Buffer[] {
   return [Buffer.from(`${position}  `), bytes, Buffer.from(end)];
 }
 
-/** Throws `CliError` if a new file can't be at `path`, because its directory is missing. */
+/** Throws `CliError` if the directory that would contain `path` does not exist. */
 export async function assertDirectoryOf(path: string): Promise<void> {
   const directory = dirname(path);
   const found = await stat(directory).catch(() => null);

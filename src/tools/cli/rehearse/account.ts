@@ -10,8 +10,8 @@ const REQUEST_TIMEOUT_MS = 30_000;
 const NAMESPACES_OF_PAGE = 1_000;
 
 /**
- * How long the analytics must stay the same to count as complete, ms. They come late, and nothing says when
- * they are complete.
+ * Analytics arrive late, and nothing marks them as final. They count as complete once they have not changed
+ * for this long.
  */
 const STABLE_MS = 75_000;
 const ANALYTICS_TIMEOUT_MS = 450_000;
@@ -35,8 +35,8 @@ interface Analytics {
 }
 
 /**
- * Calls Cloudflare's API where wrangler has no command. It only reads. docs/guides/rehearsal.md has the
- * sources.
+ * A read-only client for the parts of Cloudflare's API that Wrangler has no command for. See
+ * docs/guides/rehearsal.md for the sources.
  */
 export class CloudflareApi {
   readonly #id: string;
@@ -91,7 +91,9 @@ export class CloudflareApi {
   async #counted(worker: string, namespace: string): Promise<Work> {
     const since = `datetime_geq: "${new Date(Date.now() - 86_400_000).toISOString()}"`;
     const query = `{ viewer { accounts(filter: { accountTag: "${this.#id}" }) {
-      invocations: durableObjectsInvocationsAdaptiveGroups(limit: 1000, filter: { scriptName: "${worker}", ${since} }) {
+      invocations: durableObjectsInvocationsAdaptiveGroups(
+        limit: 1000, filter: { scriptName: "${worker}", ${since} }
+      ) {
         sum { requests }
       }
       periodic: durableObjectsPeriodicGroups(limit: 1000, filter: { namespaceId: "${namespace}", ${since} }) {

@@ -2,9 +2,9 @@ import { pause } from "../../../client/pause.ts";
 import { span } from "../../../client/wording/text.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
-/** A little more than the two seconds that a cached read may be old, ms. */
+/** Slightly more than the two seconds by which a cached read may be stale. */
 const STALE_MS = 2_500;
-/** A slow append outlasts the cached page, so one miss proves nothing. */
+/** The cached page can expire during a slow append, so a single miss proves nothing. */
 const ATTEMPTS_MAX = 5;
 
 /**

@@ -1,3 +1,7 @@
+/**
+ * Deploys and removes the trial Worker with Wrangler. This runs in the user's real account, so it must never
+ * touch another Worker, and must remove its own even after a failure.
+ */
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { randomId } from "../../../client/appending.ts";
@@ -23,7 +27,7 @@ interface Login {
   readonly email?: string;
 }
 
-/** The trial Worker in an account, under a name that no other Worker has. The user can't choose that name. */
+/** The trial Worker in a Cloudflare account. Its name is random, so that it can't overwrite a real Worker. */
 export class CloudflareDeployment implements Deployment {
   readonly title = "At Cloudflare";
   readonly name = `timberline-rehearsal-${randomId()}`;
@@ -78,7 +82,7 @@ export class CloudflareDeployment implements Deployment {
     await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
     const lines = (await readFile(this.#outputFile, "utf8")).trim().split("\n");
     const url = lines.map((line) => JSON.parse(line)).find(({ type }) => type === "deploy")?.targets?.[0];
-    if (typeof url !== "string") throw new Error("Wrangler named no address of the Worker.");
+    if (typeof url !== "string") throw new Error("Wrangler did not report the Worker's address.");
     return url;
   }
 
@@ -116,8 +120,9 @@ export class CloudflareDeployment implements Deployment {
   }
 
   /**
-   * Runs wrangler away from the user's project, whose configuration names the user's Worker. Ctrl-C does not
-   * end wrangler: an upload that is cut off could arrive after the removal.
+   * Runs Wrangler in a temporary directory, where it can't pick up the configuration of the user's own
+   * Worker. It is detached so that Ctrl-C doesn't reach it: an interrupted upload could complete after the
+   * removal, and leave the Worker behind.
    */
   async #wrangler(...args: readonly string[]): Promise<string> {
     const tool = findTool("wrangler");
@@ -125,7 +130,7 @@ export class CloudflareDeployment implements Deployment {
     const env = {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !renaming.test(name))),
       WRANGLER_OUTPUT_FILE_PATH: this.#outputFile,
-      // Wrangler's log has all that it prints, also the account's token.
+      // Wrangler logs everything it prints, including the account's token, so the log must be temporary.
       WRANGLER_LOG_PATH: join(this.#directory, "wrangler.log"),
       WRANGLER_LOG: "log",
     };

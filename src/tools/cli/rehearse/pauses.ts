@@ -1,3 +1,4 @@
+/** Rehearsal steps that measure how long requests stall during a node's outage and during a split. */
 import { pause } from "../../../client/pause.ts";
 import { rounded } from "../../../client/wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
@@ -5,12 +6,12 @@ import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts
 import { type Finding, measured, notRun, type Trial } from "./trial.ts";
 
 /**
- * How long a node hangs or fails, ms. It remembers that only in memory, which it leaves after 10 s without
- * events.
+ * How long a simulated outage lasts. The node only keeps it in memory, so it has to end before the object is
+ * evicted, which happens after 10 idle seconds.
  */
 const OUTAGE_MS = 5_000;
 
-/** Each with the longest pause that it should cause. */
+/** The outages to simulate. `goalMs` is the longest pause that each should cause. */
 const outages = [
   { what: "calls to the leader fail", hitsLeader: true, fault: "fail", isAwake: true, goalMs: 1_000 },
   { what: "the leader hangs", hitsLeader: true, fault: "hang", isAwake: true, goalMs: 2_000 },
@@ -19,7 +20,7 @@ const outages = [
   { what: "a follower hangs", hitsLeader: false, fault: "hang", isAwake: true, goalMs: 1_000 },
 ] as const;
 
-/** Lets one node after the other play an outage, while the probe in its region makes requests. */
+/** Simulates each outage in turn, while a probe in the affected region sends requests. */
 export async function pauses(trial: Trial): Promise<readonly Finding[]> {
   const forMs = Math.min(OUTAGE_MS, trial.time);
   const findings: Finding[] = [];
@@ -38,7 +39,8 @@ export async function pauses(trial: Trial): Promise<readonly Finding[]> {
     ...findings,
     notRun(
       "pause: a whole region",
-      "no account can cause that. Nor are these measured: open sockets and long polls, plain appends, consumers, backups, sixteen shards, a new isolate",
+      "no account can cause that. Nor are these measured: " +
+        "open sockets and long polls, plain appends, consumers, backups, sixteen shards, a new isolate",
     ),
   ];
 }
@@ -63,6 +65,8 @@ export async function splitPause(trial: Trial): Promise<readonly Finding[]> {
     }
   };
   const [moved, kept] = await Promise.all([longest("moved"), longest("kept"), split()]);
-  const result = `a log that moves ${moved} (the goal is 1,500 ms), another ${kept}; before it ${rounded(usualMs)} ms`;
+  const result =
+    `a log that moves ${moved} (the goal is 1,500 ms), another ${kept}; before it ` +
+    `${rounded(usualMs)} ms`;
   return [measured("pause: a split", result)];
 }

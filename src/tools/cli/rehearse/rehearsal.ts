@@ -1,3 +1,7 @@
+/**
+ * Runs the steps of a rehearsal. A failed step does not stop the later ones, and removal of the trial cluster
+ * is always attempted.
+ */
 import { randomBytes } from "node:crypto";
 import { pause } from "../../../client/pause.ts";
 import { Timberline } from "../../../client/timberline.ts";
@@ -22,10 +26,10 @@ import {
   type Trial,
 } from "./trial.ts";
 
-/** How long a new address at workers.dev may take to reach its Worker, ms. */
+/** How long a new address at workers.dev may take to reach its Worker. */
 const READY_TIMEOUT_MS = 180_000;
 const READY_POLL_MS = 1_000;
-/** A step counts as stuck if it takes this much longer than the steady load, ms. */
+/** A step counts as stuck if it takes this much longer than the steady load. */
 const STEP_TIMEOUT_MS = 1_200_000;
 
 interface Context {
@@ -39,8 +43,7 @@ interface Context {
 type Step = (trial: Trial) => Promise<readonly Finding[]>;
 
 /**
- * Starts the trial cluster, runs all steps, and removes the cluster. Each failure becomes a finding. No
- * finding has a secret.
+ * Starts the trial cluster, runs all steps and removes it. Failures become findings, with secrets redacted.
  */
 export async function runTrial(plan: RehearsalPlan, context: Context): Promise<readonly Finding[]> {
   const { deployment, secrets, signal } = context;
@@ -68,8 +71,8 @@ export async function runTrial(plan: RehearsalPlan, context: Context): Promise<r
 }
 
 /**
- * The steps in their order. The steady load is first, so that the bill has almost nothing else. The heaviest
- * step is last, because it may use up a free plan.
+ * The steps in order. The steady load comes first, so that the bill contains little else. The heaviest step
+ * comes last, because it may exhaust a free plan's daily quota.
  */
 function stepsOf({ deployment, directory }: Context): Readonly<Record<string, Step>> {
   return {
@@ -107,11 +110,11 @@ async function start(plan: RehearsalPlan, { deployment, secrets, signal }: Conte
   }
 }
 
-/** Runs one step. Everything that the step has begun ends with it. */
+/** Runs one step, and then aborts anything that it left running. */
 async function runStep(what: string, step: Step, trial: Trial): Promise<readonly Finding[]> {
   const over = new AbortController();
   const limitMs = trial.time + STEP_TIMEOUT_MS;
-  const timer = setTimeout(() => over.abort(new Error(`No end after ${span(limitMs)}.`)), limitMs);
+  const timer = setTimeout(() => over.abort(new Error(`Timed out after ${span(limitMs)}.`)), limitMs);
   const signal = AbortSignal.any([trial.signal, over.signal]);
   try {
     signal.throwIfAborted();

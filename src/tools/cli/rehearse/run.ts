@@ -1,3 +1,4 @@
+/** `timberline rehearse` as the user sees it: the cost estimate, the prompt, the report and the exit code. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,12 +31,11 @@ interface RehearseOptions extends RehearsalPlan {
   readonly output?: string;
 }
 
-/** A rehearsal as the user sees it: the question, the table, the file and the exit code. */
 export async function runRehearsal(options: RehearseOptions): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "timberline-rehearsal-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
-  // Once there is something to remove, an interruption only aborts this. So does a second one: `npx` passes
-  // Ctrl-C on again.
+  // Once a Worker may exist, a signal only aborts the trial, so that the cleanup still runs. A second signal
+  // must not force an exit either: under `npx`, a single Ctrl-C arrives twice.
   let stop: AbortController | null = null;
   for (const name of ["SIGINT", "SIGTERM", "SIGHUP"])
     process.on(name, () => {
@@ -51,7 +51,7 @@ export async function runRehearsal(options: RehearseOptions): Promise<void> {
     ? new LocalDeployment(directory)
     : await agreed(new CloudflareDeployment(directory, secrets), options);
   const { output = `rehearsal-${new Date().toISOString().slice(0, 19).replaceAll(":", "-")}.md` } = options;
-  // A file that can't be written must be noticed before anything is paid for.
+  // Create the report now, so that a bad path fails before any money is spent.
   writeFileSync(output, "", { flag: "wx" });
   stop = new AbortController();
   const { signal } = stop;
@@ -70,7 +70,7 @@ async function agreed(deployment: CloudflareDeployment, options: RehearseOptions
   const account = await deployment.logIn();
   say(`This deploys the Worker ${deployment.name} to the account "${account}", and removes it at the end.`);
   say(estimateText(options));
-  await askToConfirm("The account pays for it.", options.yes);
+  await askToConfirm("The account will be billed for it.", options.yes);
   return deployment;
 }
 
@@ -122,7 +122,7 @@ export class LocalDeployment implements Deployment {
 /** The work of one node for the whole public suite and the short steps: an estimate from a local run. */
 const restOfNode = { requests: 7_000, rows: 11_000 };
 
-/** The time of all steps except the steady load, ms. */
+/** The time of all steps except the steady load. */
 const REST_MS = 900_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
@@ -137,16 +137,19 @@ function estimatedWork(plan: RehearsalPlan): Work {
   };
 }
 
-/** What a rehearsal will cost, for the person who must agree. */
+/** The cost estimate that is shown before the confirmation prompt. */
 export function estimateText(plan: RehearsalPlan): string {
   const work = estimatedWork(plan);
   const price = fullPriceOf(work) + work.requests * prices.workerRequests.each;
   const share = Math.ceil(100 * Math.max(work.requests / freeDay.requests, work.rows / freeDay.rowsWritten));
   const about = (amount: number): string => rounded(Math.ceil(amount / 1_000) * 1_000);
   return [
-    `It takes about ${span(plan.time + REST_MS)}, ${about(work.requests)} requests and ${about(work.rows)} rows written.`,
-    `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if your month still includes it.`,
-    `On the free plan it is ${share} % of a day. Beyond 100 %, ALL Durable Objects of the account fail until 00:00 UTC.`,
-    "A lower --writers or --time needs less.",
+    `It takes about ${span(plan.time + REST_MS)}, ${about(work.requests)} requests and ` +
+      `${about(work.rows)} rows written.`,
+    `On the paid plan that costs about $${(Math.ceil(price * 100) / 100).toFixed(2)}, or nothing if it ` +
+      "fits into your monthly allowance.",
+    `On the free plan it is ${share} % of the daily quota. ` +
+      "Beyond 100 %, ALL Durable Objects of the account fail until 00:00 UTC.",
+    "Lower --writers or --time to use less.",
   ].join("\n");
 }

@@ -4,7 +4,7 @@ import { slowHandler } from "../../rehearsal/protocol.ts";
 import { leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
-/** How long the calls may take to begin, and to end once they are released, ms. */
+/** How long to wait for the handler calls to start, and to finish once they are released. */
 const PATIENCE_MS = 30_000;
 
 /**

@@ -1,3 +1,6 @@
+/**
+ * The rehearsal's steady load, which checks that no record is lost or duplicated, and tests the cost model.
+ */
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
 import { count, rounded, span } from "../../../client/wording/text.ts";
@@ -12,7 +15,7 @@ const APPENDS_PER_S = 4;
 /** The connections of the two live readers. Node 20 has no WebSocket. */
 const transports = ["WebSocket" in globalThis ? "websocket" : "events", "events"] as const;
 
-/** How long the live readers may take to end once the log is closed, ms. */
+/** How long the live readers may take to end once the log is closed. */
 const READERS_TIMEOUT_MS = 60_000;
 
 export type WrittenRecord = Pick<LogRecord, "seq" | "data">;
@@ -49,12 +52,12 @@ export async function steadyLoad({ client, time, signal }: Trial): Promise<reado
     const fault = differenceOf(acknowledged, seen);
     if (fault !== null) faults.push(`By ${via}: ${fault}`);
   }
-  const told = `${rounded(acknowledged.length)} of ${count(sent, "record")} acknowledged in ${span(time)}`;
+  const summary = `${rounded(acknowledged.length)} of ${count(sent, "record")} acknowledged in ${span(time)}`;
   const rest =
     faults.length === 0
       ? `a read and ${readers.length} live readers have each once, in order`
       : `${count(faults.length, "fault")}: ${[...new Set(faults)].slice(0, 5).join(" ")}`;
-  return [checked("writers and live readers", faults.length === 0, `${told}; ${rest}`)];
+  return [checked("writers and live readers", faults.length === 0, `${summary}; ${rest}`)];
 }
 
 export async function collect(
@@ -98,7 +101,8 @@ export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number
 export function billFindings(billed: Work, model: Work): readonly Finding[] {
   const both = (part: keyof Work): string =>
     `${rounded(billed[part])}; the model says ${rounded(model[part])}`;
-  const [price, expected] = [fullPriceOf(billed), fullPriceOf(model)];
+  const price = fullPriceOf(billed);
+  const expected = fullPriceOf(model);
   const off = ((expected / price - 1) * 100).toFixed(0);
   return [
     measured("billed: requests", both("requests")),

@@ -1,4 +1,4 @@
-/** How long the suite waits for a long poll, ms: longer than the server does. */
+/** How long the suite waits for a long poll. It must be longer than the server's own timeout. */
 const LONG_POLL_TIMEOUT_MS = 25_000;
 
 /**

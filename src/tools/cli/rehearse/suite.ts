@@ -58,12 +58,13 @@ async function testFile(tool: string): Promise<string> {
     runConformanceTests(prepareSuite());`;
 }
 
-/** A run in which no test ran has not passed. */
+/** Summarizes the suite's results. A run without any passing test counts as a failure. */
 export function suiteFinding({ testResults }: Results, isOk: boolean): Finding {
   const tests = testResults.flatMap(({ assertionResults }) => assertionResults);
   const failed = tests.filter(({ status }) => status === "failed").map(({ fullName }) => fullName);
   const passed = tests.filter(({ status }) => status === "passed").length;
-  const counts = `${passed} passed, ${failed.length} failed, ${tests.length - passed - failed.length} left out`;
+  const counts =
+    `${passed} passed, ${failed.length} failed, ` + `${tests.length - passed - failed.length} left out`;
   const reasons = [...testResults.map(({ message }) => message), ...failed].filter(Boolean).slice(0, 10);
   return checked(WHAT, isOk && passed > 0, [counts, ...reasons].join("; "));
 }

@@ -1,3 +1,7 @@
+/**
+ * Rehearsal steps that measure latency, wake-up, failover and throughput. A probe is a Durable Object that
+ * acts as a client in a region, so that timings don't include the trip from this machine.
+ */
 import type { ClusterMember } from "../../../client/cluster-status.ts";
 import { pause } from "../../../client/pause.ts";
 import { count, rounded, span } from "../../../client/wording/text.ts";
@@ -18,12 +22,9 @@ import { checked, type Finding, measured, type RehearsalPlan, type Trial } from 
 /** Each latency is the median of this many requests. */
 const SAMPLES = 9;
 export const POLL_MS = 250;
-/** An object leaves memory about 10 s after its last event. This is twice that, ms. */
+/** An object is evicted about 10 seconds after its last event. Wait twice as long to be safe. */
 const HIBERNATED_MS = 20_000;
-/**
- * How long a cluster without requests may take to fall asleep, ms. A cluster that stays awake is billed all
- * the time.
- */
+/** How long an idle cluster may take to fall asleep. One that stays awake is billed continuously. */
 const SLEEP_TIMEOUT_MS = 60_000;
 const RESETS_MAX = 5;
 /**
@@ -31,7 +32,7 @@ const RESETS_MAX = 5;
  * known in advance.
  */
 const APPENDS_OF_WRITER = 10;
-/** The leader counts as full if doubling the writers raises the rate by less than this factor. */
+/** The leader counts as saturated if doubling the writers raises the rate by less than this factor. */
 const GROWTH_MIN = 1.2;
 
 const operationNames: Readonly<Record<TimedOperation, string>> = {
@@ -80,8 +81,8 @@ export async function latencies(trial: Trial): Promise<readonly Finding[]> {
 }
 
 /**
- * To the leader, to its nearest majority, and back. Of three nodes, the leader and the follower in `region`
- * are a majority.
+ * The lower bound for an append from `region`: a round trip to the leader, plus the leader's round trip to
+ * its nearest majority. With three nodes, the leader and the local follower already form a majority.
  */
 async function shortestPathMs(trial: Trial, region: string, leader: ClusterMember): Promise<number> {
   const tripMs = (from: string) => medianMs(() => probe(trial, { region: from, op: leader.id }));
@@ -91,7 +92,7 @@ async function shortestPathMs(trial: Trial, region: string, leader: ClusterMembe
   return leaderMs + (answersMs[Math.floor(answersMs.length / 2)] ?? 0);
 }
 
-/** Waits until the cluster is asleep. False: that takes too long. */
+/** Waits until the cluster is asleep. Returns false on a timeout. */
 export async function fallsAsleep(trial: Trial): Promise<boolean> {
   const deadline = performance.now() + SLEEP_TIMEOUT_MS;
   while (!(await trialStatus(trial)).asleep) {
@@ -126,8 +127,8 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const data = String(acknowledged.length);
     acknowledged.push({ seq: (await log.append({ data }, { signal })).start, data });
   };
-  // A leader that is reset in its sleep keeps its term. Appends keep it awake, unless the connection is very
-  // slow.
+  // A leader that is reset while asleep keeps its term, so there is no election to measure. The appends
+  // should keep it awake, but on a very slow connection it may take several tries.
   for (let resets = 0; resets < RESETS_MAX; resets += 1) {
     const old = await leaderOf(trial);
     await append();
@@ -139,8 +140,10 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     const next = await leaderOf(trial);
     if (next.term === old.term) continue;
     const fault = differenceOf(acknowledged, await collect(log.read({ signal })));
-    const told = `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ${old.region} to ${next.region}`;
-    return [checked(what, fault === null, `${told}; ${fault ?? "no record lost or doubled"}`)];
+    const summary =
+      `${rounded(tookMs)} ms until the next append (the goal is 700 ms), ` +
+      `${old.region} to ${next.region}`;
+    return [checked(what, fault === null, `${summary}; ${fault ?? "no record lost or doubled"}`)];
   }
   return [checked(what, false, `no election after ${count(RESETS_MAX, "reset")}`)];
 }
@@ -159,8 +162,8 @@ export async function throughput({ client, writers: most, signal }: Trial): Prom
   const levels: Level[] = [];
   for (const writers of levelsUpTo(most)) {
     let left = writers * APPENDS_OF_WRITER;
-    const goesOn = (): boolean => left-- > 0;
-    const result = await measure(writers, goesOn, () => perform(client, log.name, "append", signal));
+    const shouldContinue = (): boolean => left-- > 0;
+    const result = await measure(writers, shouldContinue, () => perform(client, log.name, "append", signal));
     levels.push({ ...result, writers });
   }
   return [measured("appends a second", throughputText(levels))];
@@ -174,7 +177,7 @@ interface Level extends Pick<Measured, "perSecond" | "medianMs"> {
 export function throughputText(levels: readonly Level[]): string {
   const best = levels.reduce((a, b) => (b.perSecond > a.perSecond ? b : a));
   const isFull = levels.slice(0, -1).some(({ perSecond }) => perSecond * GROWTH_MIN > best.perSecond);
-  const end = isFull ? "the leader or this machine is full" : "not full yet: raise --writers";
+  const end = isFull ? "the leader or this machine is saturated" : "not saturated yet: raise --writers";
   return `${rounded(best.perSecond)} by ${best.writers} writers, ${rounded(best.medianMs)} ms each; ${end}`;
 }
 
@@ -192,7 +195,7 @@ export async function leaderOf(trial: Trial): Promise<ClusterMember> {
 export const probe = async (trial: Trial, what: ProbeRequest): Promise<number> =>
   Number(await post(trial, trialPaths.probe, what));
 
-/** Asks the trial Worker, once: a repeated reset would hit the node's next instance. */
+/** Posts to the trial Worker without retrying, because a repeated reset would hit the restarted node too. */
 function post({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
   return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }

@@ -1,3 +1,4 @@
+/** What the steps of a rehearsal share: the plan, the running trial, findings and external tools. */
 import { type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -13,9 +14,9 @@ import type { Work } from "../cost.ts";
 /** What a rehearsal will do. */
 export interface RehearsalPlan {
   readonly regions: readonly Region[];
-  /** How long writers and live readers run, ms. */
+  /** How long writers and live readers run, in milliseconds. */
   readonly time: number;
-  /** The most appends at the same time. */
+  /** The maximum number of concurrent appends. */
   readonly writers: number;
   /** A pattern for the names of the public suite's tests. */
   readonly suite?: string;
@@ -40,11 +41,11 @@ export interface Deployment {
    * `requests`.
    */
   billed(requests: number, signal: AbortSignal): Promise<Work>;
-  /** Removes all that `open` made, even if `open` failed. Throws if something may be left. */
+  /** Removes everything that `open` created, even if `open` failed. Throws if something may be left. */
   close(): Promise<void>;
 }
 
-/** A trial cluster that serves. */
+/** A running trial cluster. */
 export interface Trial extends RehearsalPlan {
   readonly url: string;
   readonly token: string;
@@ -70,7 +71,7 @@ export const checked = (what: string, holds: boolean, result: string): Finding =
 
 export const notRun = (what: string, result: string): Finding => ({ what, verdict: "not run", result });
 
-/** Texts that must not get into a report. The errors of other programs may quote them. */
+/** Strings to redact from the report, where the error messages of other programs might quote them. */
 export class Secrets {
   readonly #texts = new Set<string>();
 
@@ -100,15 +101,15 @@ export function reportText(title: string, findings: readonly Finding[]): string 
 }
 
 /**
- * The `package.json` of a tool in the project, or beside this package. Timberline does not depend on tools,
- * which are large.
+ * Finds a tool's `package.json` in the project or next to this package. Tools such as Wrangler are too large
+ * to be dependencies of Timberline.
  */
 export function findTool(name: string): string | null {
   const file = `${name}/package.json`;
   return resolveFrom(join(process.cwd(), "package.json"), file) ?? resolveFrom(import.meta.url, file);
 }
 
-/** Runs the program of a tool to its end. Without a shell, so that it works in the same way on Windows. */
+/** Runs a tool's executable to completion. It avoids the shell, so that it works the same on Windows. */
 export async function runExecutable(tool: string, args: readonly string[], options: SpawnOptions) {
   const { name, bin } = JSON.parse(readFileSync(tool, "utf8"));
   const child = spawn(process.execPath, [join(dirname(tool), bin[name]), ...args], {

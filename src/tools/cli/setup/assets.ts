@@ -4,11 +4,12 @@ import { matches } from "./patterns.ts";
 import { servesOnlyApi } from "./routes.ts";
 
 /**
- * With a fallback page, a browser that opens the dashboard gets that page, unless `run_worker_first` has the
- * API's path. But once that list exists, no other path reaches the Worker, not even by `fetch`. So a new list
- * must have all of the application's routes too.
+ * Checks that static assets don't shadow the API. In a single-page application, a browser that opens the
+ * dashboard gets the fallback page, unless `run_worker_first` lists the API's path. But once that list
+ * exists, no other path reaches the Worker. So `init` only creates it if it can tell that the list covers all
+ * of the application's own routes.
  */
-export function* assetFaults(
+export function* assetIssues(
   environment: Environment,
   draft: Draft,
   basePath: string,

@@ -1,10 +1,10 @@
 import type { Environment } from "./config.ts";
 import { lacking, type SetupIssue } from "./draft.ts";
 
-/** The oldest compatibility date with which Timberline was tried. */
+/** The oldest compatibility date that Timberline has been tested with. */
 const OLDEST_DATE = "2025-04-01";
 
-/** The flags that Timberline needs (decision 37). An application may insist on the opposite, at a risk. */
+/** The flags that Timberline needs (decision 37). If an application sets the opposite, it gets a warning. */
 const flags = [
   {
     flag: "enable_request_signal",
@@ -18,7 +18,7 @@ const flags = [
   },
 ];
 
-export function* compatibilityFaults({ file, path, own, settings }: Environment): Generator<SetupIssue> {
+export function* compatibilityIssues({ file, path, own, settings }: Environment): Generator<SetupIssue> {
   const { compatibility_date: date = "", compatibility_flags: present = [] } = settings;
   // A new date can change how the application behaves, so that is left to its author.
   if (date < OLDEST_DATE) yield { file, text: `Set compatibility_date to "${OLDEST_DATE}" or later.` };

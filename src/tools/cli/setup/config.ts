@@ -1,3 +1,4 @@
+/** Reads the parts of a Wrangler configuration that matter to Timberline, for each of its environments. */
 import * as z from "zod";
 import { parseDocument } from "./documents.ts";
 import type { Draft } from "./draft.ts";
@@ -24,7 +25,7 @@ const assets = z.object({
   run_worker_first: names.or(z.boolean()),
 });
 
-/** The settings that an environment takes from the top level, unless it has its own. */
+/** The settings that an environment inherits from the top level, unless it has its own. */
 const inherited = z.object({
   main: z.string(),
   compatibility_date: z.string(),
@@ -54,11 +55,11 @@ export interface Environment {
   readonly file: string;
   /** Null for the top level. */
   readonly name: string | null;
-  /** Where its section is in the file. */
+  /** The keys that lead to this environment's section in the file. */
   readonly path: readonly string[];
-  /** What its section says. */
+  /** The settings written in that section. */
   readonly own: WranglerSettings;
-  /** What applies to it, with the inherited settings. */
+  /** The effective settings, including inherited ones. */
   readonly settings: WranglerSettings;
 }
 

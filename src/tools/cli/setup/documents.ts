@@ -1,3 +1,7 @@
+/**
+ * Adds values to a user's JSON or TOML file while preserving its comments and layout. Every edit is parsed
+ * again, and is only accepted if the result is exactly the old document plus the new value.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { patch } from "@decimalturn/toml-patch";
 import * as jsonc from "jsonc-parser";
@@ -15,7 +19,7 @@ type Table = Record<string, unknown>;
 
 const lineEndOf = (text: string): string => (text.includes("\r\n") ? "\r\n" : "\n");
 
-/** A text with more lines at its end. */
+/** Appends lines to a text, using its line endings. */
 export function withLines(text: string, lines: string): string {
   const start = text === "" || text.endsWith("\n") ? "" : "\n";
   return text + `${start}${lines}\n`.replaceAll("\n", lineEndOf(text));
@@ -34,7 +38,10 @@ export function parseDocument(file: string, text: string): Table {
   throw new Error(`${jsonc.printParseErrorCode(first.error)} in line ${line}`);
 }
 
-/** How to make an addition by hand. It names the parents, since a pasted copy could repeat their keys. */
+/**
+ * Instructions for making an addition by hand. They name the parent keys instead of including them in the
+ * snippet, because pasting those could create duplicate keys.
+ */
 export function adviceOn(file: string, addition: Addition): string {
   const { path, value, isItem } = addition;
   const snippet = snippetOf(file, addition);
@@ -50,7 +57,7 @@ function snippetOf(file: string, addition: Addition): string {
   return file.endsWith(".toml") ? toml.stringify(document).trim() : JSON.stringify(document).slice(1, -1);
 }
 
-/** A document's text with an addition. Null if no edit parses to exactly the old values and the new one. */
+/** Returns the text with the addition, or null if no safe edit was found. */
 export function withAddition(file: string, text: string, addition: Addition): string | null {
   const wanted = added(parseDocument(file, text), addition);
   const snippet = snippetOf(file, addition);
@@ -87,7 +94,9 @@ function added(table: Table, { path: [key = "", ...path], ...addition }: Additio
   return { ...table, [key]: addition.isItem ? [old ?? [], addition.value].flat() : addition.value };
 }
 
-/** By itself, `modify` would reformat the line before the new value, and take that line's comment away. */
+/**
+ * Inserts a value. `jsonc.modify` alone would reformat the previous line and separate it from its comment.
+ */
 function editJson(text: string, { path, value, isItem }: Addition): string {
   const eol = lineEndOf(text);
   const [, unit = "  "] = /^([ \t]+)"/m.exec(text) ?? [];
@@ -97,7 +106,8 @@ function editJson(text: string, { path, value, isItem }: Addition): string {
   if (!edit?.content.startsWith(","))
     return jsonc.applyEdits(text, jsonc.modify(text, target, value, { formattingOptions }));
 
-  const [before, after] = [text.slice(0, edit.offset), text.slice(edit.offset)];
+  const before = text.slice(0, edit.offset);
+  const after = text.slice(edit.offset);
   const member = edit.content.slice(1);
   const lineEnd = /^(,?)([ \t]*(?:\/\/.*|\/\*.*\*\/)?)(?=\r?\n)/.exec(after);
   if (lineEnd === null) return `${before}, ${member}${after}`;

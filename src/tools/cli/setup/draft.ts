@@ -1,3 +1,7 @@
+/**
+ * An in-memory overlay on a project's files. `init` and `doctor` apply the same fixes to it, and only `init`
+ * saves the result.
+ */
 import { isUtf8 } from "node:buffer";
 import { spawnSync } from "node:child_process";
 import {
@@ -19,13 +23,13 @@ export interface SetupIssue {
   readonly file: string;
   /** What is wrong, and how to fix it by hand. */
   readonly text: string;
-  /** Set if the Worker runs in spite of the fault. */
+  /** Set if the Worker runs despite the issue. */
   readonly isWarning?: true;
   /** Returns the fixed text of the file, or null if it can't be edited. */
   readonly fix?: (text: string) => string | null;
 }
 
-/** The fault of a JSON or TOML file that lacks a value. */
+/** The issue for a JSON or TOML file that is missing a value. */
 export function lacking(file: string, what: string, addition: Addition): SetupIssue {
   const advice = adviceOn(file, addition);
   return { file, text: `${what} ${advice}`, fix: (text) => withAddition(file, text, addition) };

@@ -1,10 +1,11 @@
+/** Checks that the Worker's entry point exports Timberline's Durable Object classes. */
 import { dirname, join, normalize } from "node:path";
 import type { Environment } from "./config.ts";
 import { withLines } from "./documents.ts";
 import type { Draft, SetupIssue } from "./draft.ts";
 import { classNames } from "./objects.ts";
 
-/** A module without the comments that begin a line. Later in a line, `/*` is often part of a route. */
+/** A module's source without comments that start a line. A `/*` later in a line is often part of a route. */
 export const codeOf = (draft: Draft, file: string): string =>
   draft.read(file).replaceAll(/^\s*(\/\/.*|\/\*[\s\S]*?\*\/)/gm, "");
 
@@ -16,7 +17,7 @@ export function resolveImport(draft: Draft, importer: string, specifier: string)
   return endings.map((ending) => base + ending).find((file) => draft.has(file));
 }
 
-/** The values that a module exports. Patterns find them, because the module may be TypeScript with JSX. */
+/** The names that a module exports. Regular expressions spare us a parser for TypeScript and JSX. */
 function exportsOf(draft: Draft, file: string, seen = new Set<string>()): readonly string[] {
   if (seen.has(file)) return [];
   seen.add(file);
@@ -42,7 +43,7 @@ function isGenerated(draft: Draft, file: string): boolean {
 }
 
 /** The Worker's entry must export both classes. */
-export function* entryFaults(
+export function* entryIssues(
   { file, name, own: { main } }: Environment,
   draft: Draft,
 ): Generator<SetupIssue> {
@@ -51,7 +52,7 @@ export function* entryFaults(
     return;
   }
   const entry = normalize(main);
-  yield* sourceFaults(draft, entry);
+  yield* sourceIssues(draft, entry);
   const exported = exportsOf(draft, entry);
   const missing = classNames.filter((one) => !exported.includes(one));
   if (missing.length === 0) return;
@@ -69,13 +70,13 @@ export function* entryFaults(
 }
 
 /** The classes must come from a module that exists. Only a warning, because a bundler may have an alias. */
-function* sourceFaults(draft: Draft, file: string): Generator<SetupIssue> {
+function* sourceIssues(draft: Draft, file: string): Generator<SetupIssue> {
   const statements = /\{[^{}]*\bTimberline(?:Node|Runner)\b[^{}]*\}\s*from\s*["'](.+?)["']/g;
   for (const [, specifier = ""] of codeOf(draft, file).matchAll(statements)) {
     const isPackage = specifier === "timberline" || draft.read("package.json").includes(`"${specifier}":`);
     const isAlias = /^(@\/|[~#$])/.test(specifier);
     if (isPackage || isAlias || resolveImport(draft, file, specifier) !== undefined) continue;
-    const text = `It takes Timberline's classes from "${specifier}". Did you mean "timberline"?`;
+    const text = `It imports Timberline's classes from "${specifier}". Did you mean "timberline"?`;
     yield { file, isWarning: true, text };
   }
 }

@@ -1,41 +1,42 @@
+/** Runs every setup rule over every environment of a project, for both `init` and `doctor`. */
 import { dirname, resolve, sep } from "node:path";
 import { describeError } from "../failure.ts";
 import { ownDependency } from "../project.ts";
-import { assetFaults } from "./assets.ts";
-import { compatibilityFaults } from "./compatibility.ts";
+import { assetIssues } from "./assets.ts";
+import { compatibilityIssues } from "./compatibility.ts";
 import { configFileOf, type Environment, environmentsOf } from "./config.ts";
 import { parseDocument } from "./documents.ts";
 import { Draft, lacking, type SetupIssue } from "./draft.ts";
-import { codeOf, entryFaults } from "./entry.ts";
-import { bindingFaults, classFaults } from "./objects.ts";
-import { secretFaults } from "./secret.ts";
-import { regionIssues, variableFaults } from "./variables.ts";
+import { codeOf, entryIssues } from "./entry.ts";
+import { bindingIssues, classIssues } from "./objects.ts";
+import { secretIssues } from "./secret.ts";
+import { regionIssues, variableIssues } from "./variables.ts";
 
 type Rule = (environment: Environment, draft: Draft, basePath: string) => Iterable<SetupIssue>;
 
 const rules: readonly Rule[] = [
-  compatibilityFaults,
-  bindingFaults,
-  classFaults,
-  variableFaults,
-  assetFaults,
-  entryFaults,
-  secretFaults,
+  compatibilityIssues,
+  bindingIssues,
+  classIssues,
+  variableIssues,
+  assetIssues,
+  entryIssues,
+  secretIssues,
 ];
 
-/** A fault, and what was done about it. */
+/** An issue, and what was done about it. */
 export interface SetupFinding {
   readonly file: string;
   readonly lines: readonly string[];
   readonly isWarning: boolean;
-  /** Whether the draft has the fix. Otherwise only the user can fix the fault. */
+  /** Whether the draft has the fix. Otherwise only the user can fix the issue. */
   readonly isFixed: boolean;
 }
 
 export interface Inspection {
   /** The name of Wrangler's configuration. */
   readonly file: string;
-  /** Whether the configuration named one of Timberline's objects already. */
+  /** Whether the configuration already mentioned one of Timberline's objects before any fix. */
   readonly hasTimberline: boolean;
   readonly findings: readonly SetupFinding[];
   /** The project with the fixes. */
@@ -43,9 +44,9 @@ export interface Inspection {
 }
 
 /**
- * Finds the faults of a project, and fixes them in a draft. Each rule sees the earlier fixes, so an
- * environment does not repeat what it inherits. Null: the directory has no configuration of Wrangler.
- * `regions` is the value that `TIMBERLINE_REGIONS` must have, if the user has chosen one.
+ * Finds a project's issues and fixes them in a draft. Returns null if the directory has no Wrangler
+ * configuration. Each rule sees the earlier fixes, so a setting that was added at the top level is not added
+ * again to the environments that inherit it. `regions` is the value of `--regions`, if any.
  */
 export function inspectProject(directory: string, basePath: string, regions?: string): Inspection | null {
   const draft = new Draft(directory);
@@ -55,26 +56,26 @@ export function inspectProject(directory: string, basePath: string, regions?: st
   const findings: SetupFinding[] = [];
   const refused = new Set<string>();
   const chosen: Rule = (one) => (regions === undefined ? [] : regionIssues(one, regions, hasTimberline));
-  for (let fault of faultsOf([chosen, ...rules], draft, file, basePath)) {
-    if (refused.has(fault.file)) continue;
-    if ((fault.fix || !fault.isWarning) && !draft.isUtf8(fault.file)) {
-      refused.add(fault.file);
-      fault = { file: fault.file, text: "It is not encoded in UTF-8. Save it as UTF-8." };
+  for (let issue of issuesOf([chosen, ...rules], draft, file, basePath)) {
+    if (refused.has(issue.file)) continue;
+    if ((issue.fix || !issue.isWarning) && !draft.isUtf8(issue.file)) {
+      refused.add(issue.file);
+      issue = { file: issue.file, text: "It is not encoded in UTF-8. Save it as UTF-8." };
     }
-    const before = draft.read(fault.file);
-    const after = fault.fix?.(before) ?? null;
-    if (after !== null) draft.write(fault.file, after);
+    const before = draft.read(issue.file);
+    const after = issue.fix?.(before) ?? null;
+    if (after !== null) draft.write(issue.file, after);
     findings.push({
-      file: fault.file,
-      lines: fault.text.split("\n"),
-      isWarning: fault.isWarning ?? false,
+      file: issue.file,
+      lines: issue.text.split("\n"),
+      isWarning: issue.isWarning ?? false,
       isFixed: after !== null,
     });
   }
   return { file, hasTimberline, findings, draft };
 }
 
-/** The folder of the application whose Worker's entry is inside `directory`, if there is one further up. */
+/** Searches the parent folders for an application whose entry point is inside `directory`. */
 export function applicationAround(directory: string): string | undefined {
   const inner = resolve(directory);
   for (let folder = dirname(inner); folder !== dirname(folder); folder = dirname(folder)) {
@@ -91,14 +92,14 @@ export function applicationAround(directory: string): string | undefined {
   return undefined;
 }
 
-/** What the advice on mounting the API depends on. */
+/** The facts about the entry point that `init` needs to explain how to mount the API. */
 export function describeEntry({ draft, file }: Inspection) {
   const entry = environmentsOf(draft, file)[0]?.settings.main ?? "";
   const code = codeOf(draft, entry);
   return { entry, usesHono: /\bnew \w*Hono\b/.test(code), isMounted: /\btimberline[(<]/.test(code) };
 }
 
-function* faultsOf(
+function* issuesOf(
   all: readonly Rule[],
   draft: Draft,
   file: string,
@@ -122,13 +123,13 @@ https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate
     for (const [at, original] of environments.entries()) {
       const environment = environmentsOf(draft, file)[at] ?? original;
       const where = environment.name === null ? "" : `Environment ${environment.name}: `;
-      for (const fault of rule(environment, draft, basePath)) yield { ...fault, text: where + fault.text };
+      for (const issue of rule(environment, draft, basePath)) yield { ...issue, text: where + issue.text };
     }
   }
-  yield* dependencyFaults(draft);
+  yield* dependencyIssues(draft);
 }
 
-function* dependencyFaults(draft: Draft): Generator<SetupIssue> {
+function* dependencyIssues(draft: Draft): Generator<SetupIssue> {
   const file = "package.json";
   // In a workspace, a folder further up may have the dependencies.
   if (!draft.has(file)) return;

@@ -1,3 +1,4 @@
+/** Checks the bindings and class declarations of Timberline's two Durable Objects. */
 import { classOf } from "../../../protocol/transport/classes.ts";
 import { type Environment, environmentsOf, type WranglerSettings } from "./config.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
@@ -5,14 +6,14 @@ import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 export const classNames: readonly string[] = Object.values(classOf);
 
 /** Previews inherit no bindings, so they need their own. */
-export function* bindingFaults({ file, path, own }: Environment): Generator<SetupIssue> {
-  yield* bindingFaultsIn(file, path, own);
+export function* bindingIssues({ file, path, own }: Environment): Generator<SetupIssue> {
+  yield* bindingIssuesIn(file, path, own);
   if (own.previews === undefined) return;
-  for (const fault of bindingFaultsIn(file, [...path, "previews"], own.previews))
-    yield { ...fault, text: `Previews: ${fault.text}` };
+  for (const issue of bindingIssuesIn(file, [...path, "previews"], own.previews))
+    yield { ...issue, text: `Previews: ${issue.text}` };
 }
 
-function* bindingFaultsIn(
+function* bindingIssuesIn(
   file: string,
   path: readonly string[],
   settings: WranglerSettings,
@@ -34,7 +35,7 @@ function* bindingFaultsIn(
 }
 
 /** Both classes must be declared with SQLite storage, in `migrations` or in `exports`. */
-export function* classFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* classIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { file, path, settings } = environment;
   if (usesExports(settings) && usesMigrations(settings)) {
     yield { file, text: "Durable Objects are declared in both `exports` and `migrations`. Use only one." };
@@ -50,7 +51,7 @@ export function* classFaults(environment: Environment, draft: Draft): Generator<
   }
   if (missing.length === 0) return;
 
-  // Every version of Wrangler knows migrations, so they are the default.
+  // Every version of Wrangler supports migrations, so they are the default.
   const hasExports = environmentsOf(draft, file).some(({ own }) => usesExports(own));
   if (hasExports && !usesMigrations(settings)) {
     const value = { type: "durable-object", storage: "sqlite" };
@@ -84,7 +85,7 @@ function storageOf({
     }
     for (const name of migration.new_classes ?? []) storage.set(name, "legacy-kv");
     for (const name of migration.new_sqlite_classes ?? []) storage.set(name, "sqlite");
-    // Only the other Worker's configuration tells the storage of a transferred class.
+    // A transferred class's storage is declared in the other Worker's configuration, so assume SQLite.
     for (const { to } of migration.transferred_classes ?? []) storage.set(to, "sqlite");
   }
   return storage;

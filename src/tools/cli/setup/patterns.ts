@@ -4,7 +4,9 @@ export function matches(pattern: string, text: string): boolean {
   return new RegExp(`^${source}$`).test(text);
 }
 
-/** Whether the text of a .gitignore or an .assetsignore surely excludes a file. The last match decides. */
+/**
+ * Whether the text of a .gitignore or an .assetsignore definitely excludes a file. The last match decides.
+ */
 export function excludes(rules: string, file: string): boolean {
   const last = rules.split(/\r?\n/).findLast((rule) => {
     const pattern = rule.trimEnd().replace(/^!?(\/|\*\*\/)?/, "");

@@ -1,3 +1,7 @@
+/**
+ * Works out from its source whether a Worker only serves paths under /api/. A wrong yes would make `init` cut
+ * off the application's other routes (see assets.ts), so anything unfamiliar counts as a no.
+ */
 import type { Draft } from "./draft.ts";
 import { codeOf, resolveImport } from "./entry.ts";
 
@@ -25,14 +29,14 @@ const allowed = [
   /\bfetch: app\.fetch\b/g,
 ];
 
-/** Whatever else reads the request, passes it on, or may add a route. */
+/** Any remaining code that reads the request, passes it on, or might add a route. */
 const mayRoute = [
   /\b(request|req|url|pathname|fetch|arguments|getPath)\b/,
   /\.(get|post|put|patch|delete|options|all|on|use|route|mount|basePath|notFound)\b/,
   /\]\(|["'`\\]\//,
 ];
 
-/** Whether the Worker plainly answers only below /api/, as Cloudflare's templates do. False in doubt. */
+/** Whether the Worker clearly serves only paths under /api/, as Cloudflare's templates do. */
 export function servesOnlyApi(draft: Draft, main: string): boolean {
   const files = new Set([main]);
   let hasRoute = false;

@@ -1,3 +1,6 @@
+/**
+ * Checks that local development has an admin token, and that neither git nor the static assets publish it.
+ */
 import { randomBytes } from "node:crypto";
 import { join, relative, resolve } from "node:path";
 import { parseEnv } from "node:util";
@@ -9,7 +12,7 @@ import { excludes } from "./patterns.ts";
 
 const SECRET_NAME = "TIMBERLINE_ADMIN_TOKEN";
 
-/** The files from which Wrangler takes local secrets: one `.dev.vars` file, or else all `.env` files. */
+/** The files that Wrangler loads local secrets from: one `.dev.vars` file, or else all `.env` files. */
 export function secretFilesOf({ name }: Environment, draft: Draft): readonly string[] {
   const suffixes = name === null ? [""] : ["", `.${name}`];
   const devVars = suffixes.map((suffix) => `.dev.vars${suffix}`).findLast((file) => draft.has(file));
@@ -25,12 +28,11 @@ function fileForSecret(environment: Environment, draft: Draft): string {
   return inUse.some((file) => file.startsWith(".env")) ? ".env.local" : ".dev.vars";
 }
 
-/** On the developer's machine, the Worker needs a secret that git does not see. */
-export function* secretFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* secretIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { path, settings } = environment;
   const texts = secretFilesOf(environment, draft).map((file) => draft.read(file));
   const vars = Object.assign({}, settings.vars, ...texts.map((text) => parseEnv(text)));
-  // A local cluster needs no token, and would begin to ask for one.
+  // A cluster in local mode needs no token, and adding one would turn authorization on.
   if (vars.TIMBERLINE_LOCAL === "on" || draft.read("package.json").includes("TIMBERLINE_LOCAL:on")) return;
   if (!asksForToken(vars)) yield missingSecret(fileForSecret(environment, draft), draft);
 
@@ -89,5 +91,7 @@ function missingSecret(file: string, draft: Draft): SetupIssue {
 const trackedSecrets = (file: string): SetupIssue => ({
   file,
   isWarning: true,
-  text: `Git tracks it, so it is no place for ${SECRET_NAME}. Run \`git rm --cached ${file}\`, then \`init\`.`,
+  text:
+    `Git tracks it, so it must not contain ${SECRET_NAME}. ` +
+    `Run \`git rm --cached ${file}\`, then \`init\`.`,
 });

@@ -1,3 +1,4 @@
+/** Checks a project's `TIMBERLINE_*` variables with the same functions that the Worker uses to read them. */
 import { parseEnv } from "node:util";
 import { clusterNameFrom } from "../../../protocol/http/cluster-name.ts";
 import { originsOf } from "../../../protocol/http/origins.ts";
@@ -11,7 +12,7 @@ import { type Draft, lacking, type SetupIssue } from "./draft.ts";
 import { secretFilesOf } from "./secret.ts";
 
 /** The variables must be known, and have values that the Worker accepts. */
-export function* variableFaults(environment: Environment, draft: Draft): Generator<SetupIssue> {
+export function* variableIssues(environment: Environment, draft: Draft): Generator<SetupIssue> {
   const { file, settings } = environment;
   const vars: Record<string, string> = {};
   for (const [name, value] of Object.entries(settings.vars ?? {})) {
@@ -31,12 +32,15 @@ export function* variableFaults(environment: Environment, draft: Draft): Generat
   const wrong = [...refusals(vars, checks)];
   for (const text of wrong) yield { file, text };
   if (wrong.length > 0) return;
-  // These values may be right after all: code can set the regions, and the audience can be a secret.
+  // These are only warnings, because the regions can also be set in code, and the audience in a secret.
   for (const text of refusals(vars, [regionsOf, keysUrlOf])) yield { file, text, isWarning: true };
-  yield* localFaults(secretFilesOf(environment, draft), draft, vars);
+  yield* localIssues(secretFilesOf(environment, draft), draft, vars);
 }
 
-/** Sets the regions, unless the project `hasTimberline`: its cluster may exist, and would not move. */
+/**
+ * Sets the regions, unless the project already uses Timberline. Its cluster may exist by now, and changing
+ * the variable would not move any node.
+ */
 export function* regionIssues(
   { file, path, settings }: Environment,
   regions: string,
@@ -64,7 +68,7 @@ const unknownVariable = (file: string, name: string): SetupIssue => ({
 const localOnly = ["TIMBERLINE_LOCAL", "TIMBERLINE_URL", "TIMBERLINE_TOKEN"];
 
 /** Checks `.dev.vars` or the `.env` files. Each overrides the configuration and the files before it. */
-function* localFaults(files: readonly string[], draft: Draft, configured: Vars): Generator<SetupIssue> {
+function* localIssues(files: readonly string[], draft: Draft, configured: Vars): Generator<SetupIssue> {
   const vars = { ...configured };
   const origins = new Map<string, string>();
   for (const file of files) {

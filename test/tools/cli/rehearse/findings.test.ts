@@ -35,9 +35,9 @@ test("the suite fails if a test failed, or if none ran", () => {
 });
 
 test.each([
-  [[100, 200, 390], /^390 by 32 writers.*not full yet/],
-  [[100, 200, 210], /^210 by 32 writers.*is full/],
-  [[100, 200, 90], /^200 by 16 writers.*is full/],
+  [[100, 200, 390], /^390 by 32 writers.*not saturated yet/],
+  [[100, 200, 210], /^210 by 32 writers.*is saturated/],
+  [[100, 200, 90], /^200 by 16 writers.*is saturated/],
 ])("appends a second, after the rates %j", (rates, text) => {
   expect(
     throughputText(rates.map((perSecond, at) => ({ perSecond, writers: 8 << at, medianMs: 1 }))),
@@ -47,7 +47,7 @@ test.each([
 test("as the guide says, the free plan is enough for 128 writers, but not for 512", () => {
   const shareOf = (writers: number) =>
     Number(
-      /(\d+) % of a day/.exec(
+      /(\d+) % of the daily quota/.exec(
         estimateText({ regions: ["wnam", "enam", "weur"], time: 600_000, writers }),
       )?.[1],
     );

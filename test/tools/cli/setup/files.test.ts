@@ -186,7 +186,7 @@ describe("the commands", () => {
     const before = project.files();
     expect(run(project, "doctor", "--files")).toMatchObject({
       status: 1,
-      stdout: expect.stringMatching(/wrong +files +wrangler.jsonc: The binding TIMBERLINE_RUNNERS/),
+      stdout: expect.stringMatching(/error +files +wrangler.jsonc: The binding TIMBERLINE_RUNNERS/),
     });
     expect(run(project, "init", "--dry-run").stdout).toContain(`index.ts\n+ ${line}`);
     expect(project.files()).toEqual(before);
@@ -223,7 +223,7 @@ describe("the commands", () => {
   test("init makes no project in an application's source folder", () => {
     const project = new Project(configWith({ main: "src/index.ts" }));
     expect(run(project, "init", "src", "--dry-run").stderr).toContain("part of an application");
-    expect(run(project, "init", "other", "--dry-run").stdout).toContain("Would make a project");
+    expect(run(project, "init", "other", "--dry-run").stdout).toContain("Would create a project");
   });
 
   test("the path may be the root, but can't leave it", () => {

@@ -29,7 +29,7 @@ test("the command line names the shard with trouble", async () => {
   const { stdout } = await program.run("status");
   expect(stdout).toMatch(/^main {2}4 shards {2}Shard 8: Only 1 of 3 nodes answers/);
   expect(stdout).toMatch(/^8 +none +1 +can't append +1 \(wnam\), 3 \(weur\)/m);
-  expect((await program.run("doctor")).stdout).toMatch(/wrong +health +Shard 8: Only 1 of 3/);
+  expect((await program.run("doctor")).stdout).toMatch(/error +health +Shard 8: Only 1 of 3/);
   const shards = (await program.run("shards", "--json")).stdout.trimEnd().split("\n");
   expect(shards.map((line) => JSON.parse(line))).toMatchObject([1, 1, null, 1].map((leader) => ({ leader })));
 });
@@ -82,7 +82,7 @@ test("`shards cancel` cancels a split only while it copies", async () => {
     );
   expect(await program.run("shards", "cancel")).toMatchObject({
     code: 1,
-    stderr: expect.stringContaining("a split only goes forward"),
+    stderr: expect.stringContaining("a split has to finish"),
   });
   expect(ask).not.toHaveBeenCalled();
   report(api, "main~8", { split: { ...split, step: "copying" } });
