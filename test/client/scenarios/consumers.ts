@@ -50,7 +50,8 @@ export async function workersTakeTurns(setting: Setting): Promise<void> {
   await log.append(numbers(30).map((json) => ({ json })));
   const done: unknown[] = [];
   const work = async (): Promise<void> => {
-    const records = log.consume("turns", { lease: "2s", commit: "manual" });
+    // If the machine stalls for longer than the lease, another worker does the same records again.
+    const records = log.consume("turns", { lease: "20s", commit: "manual" });
     let count = 0;
     for await (const { json } of records) {
       done.push(json);
