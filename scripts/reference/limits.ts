@@ -51,12 +51,12 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   Records: [
     ["a record: its data, and the names and values of its headers", mebibytes(RECORD_BYTES_MAX), "too-large"],
     ["headers of a record", count(HEADERS_MAX), "invalid-body"],
-    ["the records of a batch together", mebibytes(BATCH_BYTES_MAX), "too-large"],
+    ["total size of a batch", mebibytes(BATCH_BYTES_MAX), "too-large"],
     ["records in a batch", count(BATCH_RECORDS_MAX), "too-large"],
     ["messages in a JSON body of Durable Streams", count(MESSAGES_MAX), "too-large"],
     ["the body of an append in JSON or NDJSON", mebibytes(JSON_BODY_BYTES_MAX), "too-large"],
     ["the value of [a snapshot](snapshots.md)", mebibytes(APP_SNAPSHOT_BYTES_MAX), "too-large"],
-    ["levels of a JSON value", count(JSON_DEPTH_MAX), "invalid-body"],
+    ["nesting depth of a JSON value", count(JSON_DEPTH_MAX), "invalid-body"],
   ],
   "Names and settings": [
     ["a log's name", characters(LOG_NAME_LENGTH_MAX), "invalid-request"],
@@ -65,11 +65,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["a fencing token", characters(TOKEN_LENGTH_MAX), "invalid-request"],
     ["the holder of a lease", characters(TOKEN_LENGTH_MAX), "invalid-body"],
     [
-      "the time of a consumer's lease, until it is prolonged",
+      "duration of a consumer's lease, between renewals",
       `${LEASE_MS_MAX / 3_600_000} hours`,
       "invalid-body",
     ],
-    ["other logs that have records of a fork", count(FORK_DEPTH_MAX), "fork-too-deep"],
+    ["logs that a fork inherits records from", count(FORK_DEPTH_MAX), "fork-too-deep"],
   ],
   Reads: [
     [
@@ -78,16 +78,16 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       ["the answer is a [long read](reading.md#long-reads)"],
     ],
     ["bytes in a page (`max_bytes`)", mebibytes(ofRead("max_bytes")), "invalid-request"],
-    ["the time of a long poll (`wait`)", `${ofRead("wait") / 1_000} s`, "invalid-request"],
+    ["duration of a long poll (`wait`)", `${ofRead("wait") / 1_000} s`, "invalid-request"],
     [
-      "the time of a request (`timeout_ms`), without that of the long poll",
+      "duration of a request (`timeout_ms`), excluding `wait`",
       `${ofRead("timeout_ms") / 1_000} s`,
       "invalid-request",
     ],
   ],
   "A handler": [
     ["records that one call emits", count(BATCH_RECORDS_MAX), emitThrows],
-    ["those records together", mebibytes(BATCH_BYTES_MAX), emitThrows],
+    ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
     ["logs that one call emits to", count(EMIT_LOGS_MAX), emitThrows],
     [
       "open [dead letters](handlers.md#dead-letters) in a shard",
@@ -101,7 +101,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ],
   ],
   "A cluster": [
-    ["nodes; an odd number when the cluster is made", count(NODES_MAX), "cluster-size"],
+    ["nodes; an odd number when the cluster is created", count(NODES_MAX), "cluster-size"],
     [
       'storage of a shard with `TIMBERLINE_PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
       `${storageBytesMax / 1e9} GB`,
@@ -112,7 +112,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       `${optionsFrom({ TIMBERLINE_PLAN: "free" }).storageBytesMax / 1e9} GB`,
       "storage-full",
     ],
-    ["appends that wait for their majority", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],
+    ["appends waiting to be committed", mebibytes(uncommittedBytesMax / 2), "too-many-requests"],
   ],
   "An instance of the Worker": [
     [
@@ -124,36 +124,36 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
   "A node": [
     ["requests in flight", count(requestsMax), "too-many-requests"],
     [
-      "reads among them, with long polls of busy logs (the others take a socket)",
+      "reads in flight, including long polls of busy logs (other long polls use a socket)",
       count(readersMax),
       "too-many-requests",
     ],
     ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-requests"],
     ["live readers of all sessions", count(LIVE_READERS_MAX), "too-many-requests"],
     [
-      "bytes that wait in sockets for clients with a prefix to read them",
+      "unread bytes in a tenant's sockets, if its tokens have a prefix",
       mebibytes(unreadBytesMax.records),
       ["[live readers wait](sessions.md#unread-messages)"],
     ],
-    ["the same, with the answers that follow", mebibytes(unreadBytesMax.all), disconnected],
+    ["the same, including later responses", mebibytes(unreadBytesMax.all), disconnected],
   ],
   "A session": [
     ["requests in flight", count(sessionLimits.requests), disconnected],
-    ["their messages together", characters(sessionLimits.characters), disconnected],
+    ["total size of those requests", characters(sessionLimits.characters), disconnected],
     ["one append", characters(sessionLimits.messageCharacters), disconnected],
     [
-      "any other message, and all of a client that may not append",
+      "any other message, and any message from a client that may not append",
       characters(sessionLimits.shortCharacters),
       disconnected,
     ],
     ["live readers", count(sessionLimits.readers), "follow-refused"],
-    ["credit of all live readers together", mebibytes(sessionLimits.credit), disconnected],
+    ["total credit of all live readers", mebibytes(sessionLimits.credit), disconnected],
   ],
 };
 
 export function limits(): string {
   return Object.entries(chapters)
-    .map(([title, rows]) => `## ${title}\n\n${table(["what", "at most", "beyond it"], rows.map(cells))}`)
+    .map(([title, rows]) => `## ${title}\n\n${table(["what", "limit", "if exceeded"], rows.map(cells))}`)
     .join("\n\n");
 }
 

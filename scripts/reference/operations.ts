@@ -93,7 +93,7 @@ function answerHeaders({ responses }: Operation): readonly string[] {
     status < "4" ? Object.entries(headers) : [],
   );
   const rows = [...new Map(all)].map(([name, { description = "" }]) => [`\`${name}\``, linked(description)]);
-  return rows.length === 0 ? [] : [table(["header of the answer", ""], rows)];
+  return rows.length === 0 ? [] : [table(["response header", ""], rows)];
 }
 
 /** A request that works, and its answer. Nobody types a body that is not JSON. */

@@ -3,10 +3,10 @@ import { table } from "./table.ts";
 
 const ofClient: Readonly<Record<OwnProblemName, string>> = {
   unreachable:
-    "No answer came, and nothing happened. A write that may have happened throws an `OutcomeUnknownError` instead.",
-  "unexpected-answer": "The answer is not of this API, for example that of a proxy. Look at the address.",
+    "No response arrived, and nothing happened. A write that may have happened throws an `OutcomeUnknownError` instead.",
+  "unexpected-answer": "The response came from something else, such as a proxy. Check the URL.",
   "invalid-value":
-    "A value does not fit the schema of the log; `issues` says why. `seq` is the record that was read. If it is null, the value was to be appended, and nothing was.",
+    "A value doesn't match the log's schema, and `issues` explains why. For a read, `seq` identifies the record. For an append, `seq` is null and nothing was stored.",
 };
 
 /** Problems that the client finds itself. */

@@ -17,12 +17,12 @@ export function problems(): string {
   const names = Object.keys(problemTable).filter(isProblemName);
   return [
     chapter(
-      "Of any request",
+      "General errors",
       names.filter((name) => !(name in chapters)),
     ),
-    chapter("Of logs, consumers and handlers", Object.keys(logProblems)),
-    chapter("Of the cluster", Object.keys(clusterProblems)),
-    chapter("Of WebSockets", Object.keys(sessionProblems)),
+    chapter("Log, consumer and handler errors", Object.keys(logProblems)),
+    chapter("Cluster errors", Object.keys(clusterProblems)),
+    chapter("WebSocket errors", Object.keys(sessionProblems)),
   ].join("\n\n");
 }
 
