@@ -64,11 +64,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["a producer's id", characters(PRODUCER_ID_LENGTH_MAX), "invalid-request"],
     ["a fencing token", characters(TOKEN_LENGTH_MAX), "invalid-request"],
     ["the holder of a lease", characters(TOKEN_LENGTH_MAX), "invalid-body"],
-    [
-      "duration of a consumer's lease, between renewals",
-      `${LEASE_MS_MAX / 3_600_000} hours`,
-      "invalid-body",
-    ],
+    ["duration of a consumer's lease, between renewals", `${LEASE_MS_MAX / 3_600_000} hours`, "invalid-body"],
     ["logs that a fork inherits records from", count(FORK_DEPTH_MAX), "fork-too-deep"],
   ],
   Reads: [
