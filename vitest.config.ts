@@ -17,7 +17,10 @@ const patience = { testTimeout: hangsMs, hookTimeout: hangsMs, expect: { poll: {
 /** More than a small machine has processors: most of the long tests wait for a cluster. */
 const maxWorkers = 4;
 
-/** The tests without a cluster. To load and to warm up the code takes longer than most of them, so they share processes. */
+/**
+ * The tests without a cluster. To load and to warm up the code takes longer than most of them, so they share
+ * processes.
+ */
 const core = [
   "test/{core,protocol,routing,node,runner,worker,dashboard}/**/*.test.ts",
   "test/{client/wording,explore,site}/*.test.ts",
@@ -38,7 +41,10 @@ const loners = [
   "test/worker/api/costs.test.ts",
 ];
 
-/** The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long as to start a cluster. */
+/**
+ * The shorter tests with a local cluster. They share processes too, because to load Miniflare takes as long
+ * as to start a cluster.
+ */
 const cluster = [
   "test/{cluster,apis,library,monitoring,tools/strict}/*.test.ts",
   "test/client/{log,logs-and-cluster,*-cluster}.test.ts",
@@ -58,8 +64,9 @@ const filesIn = (mode: string, patterns: readonly string[], exclude: readonly st
   );
 
 /**
- * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd` inside the Workers runtime, against real
- * Durable Objects; `conformance` is the public suite of the Durable Streams protocol, against a local cluster.
+ * `core`, `cluster` and `alone` run in Node, `package` uses the package as others install it, `workerd`
+ * inside the Workers runtime, against real Durable Objects; `conformance` is the public suite of the Durable
+ * Streams protocol, against a local cluster.
  */
 export default defineConfig(({ mode }) => ({
   test: {
@@ -148,7 +155,8 @@ export default defineConfig(({ mode }) => ({
             miniflare: {
               bindings: {
                 TIMBERLINE_ELECTION_TIMEOUT_MS: "1500",
-                // A leader's timer lingers for 100 ms after each heartbeat. Tests can evict it only in the pause that follows.
+                // A leader's timer lingers for 100 ms after each heartbeat. Tests can evict it only in the
+                // pause that follows.
                 TIMBERLINE_HEARTBEAT_MS: "300",
                 TIMBERLINE_SLEEP_AFTER_MS: "0",
                 TIMBERLINE_LOCAL: "on",

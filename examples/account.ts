@@ -1,6 +1,6 @@
 /**
- * An account that is never overdrawn, however many processes change it at the same time. The log has each payment; the
- * balance is their sum.
+ * An account that is never overdrawn, however many processes change it at the same time. The log has each
+ * payment; the balance is their sum.
  *
  *     node examples/account.ts anna 100 -30
  */

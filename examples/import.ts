@@ -1,6 +1,6 @@
 /**
- * Imports a file into a log of its own, a record for each line. However it is interrupted, start it again: it goes on after the
- * last line that is stored, and no line is there twice.
+ * Imports a file into a log of its own, a record for each line. However it is interrupted, start it again: it
+ * goes on after the last line that is stored, and no line is there twice.
  *
  *     node examples/import.ts README.md
  */

@@ -11,8 +11,9 @@ import { Victim } from "./monitoring/victim.ts";
 
 /**
  * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster:
- * `npx node scripts/check-alerts.ts`. Each panel must show something under load, and each alert must fire when its fault
- * is made. Takes some minutes, and needs `prometheus`, from the package of the same name of Debian.
+ * `npx node scripts/check-alerts.ts`. Each panel must show something under load, and each alert must fire
+ * when its fault is made. Takes some minutes, and needs `prometheus`, from the package of the same name of
+ * Debian.
  */
 
 /** How long anything may take, ms. */

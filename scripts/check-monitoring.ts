@@ -8,8 +8,8 @@ import { Victim } from "./monitoring/victim.ts";
 
 /**
  * Checks the metrics of a real cluster, the alert rules with their tests, and the queries of the Grafana
- * dashboard with Prometheus' own tool: `npx node scripts/check-monitoring.ts`. Needs `promtool`, from the package
- * `prometheus` of Debian.
+ * dashboard with Prometheus' own tool: `npx node scripts/check-monitoring.ts`. Needs `promtool`, from the
+ * package `prometheus` of Debian.
  */
 
 const promtool = (args: readonly string[], input = ""): void => {

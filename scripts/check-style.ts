@@ -15,7 +15,8 @@ const isComment = (line: string): boolean => /^\s*(\/\/|\/?\*)/.test(line);
 
 const rules: readonly Rule[] = [
   {
-    // The formatter wraps neither comments nor strings. A test's title stays whole, so that a search finds it.
+    // The formatter wraps neither comments nor strings. A test's title stays whole, so that a search finds
+    // it.
     advice: `Wrap this line at ${lineWidth} columns.`,
     isBroken: (line, file) => line.length > lineWidth && (isSource(file) || isComment(line)),
   },

@@ -11,7 +11,9 @@ buildDashboard();
 
 const waiting = [...globSync("tsconfig.*.json"), "test/workerd", "examples/projects"].values();
 
-/** Each check gets one thread. Several threads repeat each other's work, and take twice the processor time. */
+/**
+ * Each check gets one thread. Several threads repeat each other's work, and take twice the processor time.
+ */
 async function checkUntilDone(): Promise<void> {
   for (const project of waiting) {
     const [status] = await once(

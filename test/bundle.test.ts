@@ -7,7 +7,10 @@ async function runAtStart(entryPoint: string): Promise<ReadonlySet<string>> {
   const { metafile } = await build({
     entryPoints: [entryPoint],
     external: ["cloudflare:*"],
-    ...{ bundle: true, write: false, format: "esm", metafile: true },
+    bundle: true,
+    write: false,
+    format: "esm",
+    metafile: true,
   });
   const modules = new Set([entryPoint]);
   // A set may grow while it is visited.
@@ -37,7 +40,9 @@ test.each(["zod", "zod/v4"])("a Worker starts if another library makes a schema 
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: "." },
     external: ["cloudflare:*"],
-    ...{ bundle: true, write: false, format: "cjs" },
+    bundle: true,
+    write: false,
+    format: "cjs",
   });
   const module = { exports: {} };
   const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object };

@@ -1,4 +1,7 @@
-/** What each route makes a real cluster of three nodes do and keep. The strict runtime counts as Cloudflare bills. */
+/**
+ * What each route makes a real cluster of three nodes do and keep. The strict runtime counts as Cloudflare
+ * bills.
+ */
 import { once } from "node:events";
 import { get } from "node:http";
 import { beforeAll, expect, test } from "vitest";
@@ -24,7 +27,10 @@ const cluster = useCluster({
 });
 const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
 
-/** The most that one request may be billed, with room for background tasks. docs/guides/browsers.md states the figures of an anonymous one. */
+/**
+ * The most that one request may be billed, with room for background tasks. docs/guides/browsers.md states the
+ * figures of an anonymous one.
+ */
 const bounds = {
   anonymous: { workerRequests: 9, requests: 60, rowsWritten: 40, rowsRead: 1_000 },
   tenant: { workerRequests: 31, requests: 80, rowsWritten: 80, rowsRead: 2_000 },
@@ -60,7 +66,8 @@ test.each(operations)("$operationId is billed within the bounds", async (operati
       for (const item of Object.keys(most) as (keyof typeof most)[])
         expect.soft(usage[item], `${item} of ${titleOf(probe)}`).toBeLessThanOrEqual(most[item]);
     }
-  // An invalid request would prove nothing. A new route may need an example in the document, or a body in `walk.ts`.
+  // An invalid request would prove nothing. A new route may need an example in the document, or a body in
+  // `walk.ts`.
   const isReached = statuses.some((status) => status < 300 || status === 401 || status === 403);
   expect(isReached, `answered with ${statuses}`).toBe(!(operationId in unserved));
 });

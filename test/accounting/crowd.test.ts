@@ -1,6 +1,7 @@
 /**
- * Measures a real isolate of the Worker through workerd's inspector. The nodes and the cache have another isolate, as on Cloudflare.
- * The readers are a third Worker: over TCP, the kernel would take the pages that they leave unread.
+ * Measures a real isolate of the Worker through workerd's inspector. The nodes and the cache have another
+ * isolate, as on Cloudflare. The readers are a third Worker: over TCP, the kernel would take the pages that
+ * they leave unread.
  */
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
@@ -18,7 +19,10 @@ export default { fetch(request, env, ctx) {
   return worker.fetch(request, env, { exports, waitUntil: (work) => ctx.waitUntil(work) });
 } };`;
 
-/** `/crowd` sends all its requests at once and tells their statuses. It reads the answers only after `/read`, and tells their lengths. */
+/**
+ * `/crowd` sends all its requests at once and tells their statuses. It reads the answers only after `/read`,
+ * and tells their lengths.
+ */
 const readers = `let mayRead;
 async function* crowd(requests, env) {
   mayRead = false;
@@ -62,8 +66,13 @@ beforeAll(async () => {
   const CACHE = { type: "worker", worker: "nodes", exportName: "TimberlineCache" } as const;
   vi.stubEnv("MINIFLARE_WORKERD_V8_FLAGS", "--expose-gc --no-concurrent-array-buffer-sweeping");
   miniflare = new Miniflare({
-    ...{ host: "127.0.0.1", port: 0, inspectorHost: "127.0.0.1", inspectorPort: 0 },
-    ...{ cf: false, enableDevRegistry: false, telemetry: { enabled: false } },
+    host: "127.0.0.1",
+    port: 0,
+    inspectorHost: "127.0.0.1",
+    inspectorPort: 0,
+    cf: false,
+    enableDevRegistry: false,
+    telemetry: { enabled: false },
     workers: [
       {
         config: {

@@ -1,4 +1,7 @@
-/** Makes requests for all operations of the OpenAPI document, so that a new route or parameter is covered by itself. */
+/**
+ * Makes requests for all operations of the OpenAPI document, so that a new route or parameter is covered by
+ * itself.
+ */
 import { SignJWT } from "jose";
 import { script } from "../../dist/dashboard/files.js";
 import { pack } from "../../src/core/log/packed.ts";
@@ -64,7 +67,8 @@ export async function tenant(prefix: string, limits = {}): Promise<Texts> {
 export const anonymous: Texts = { "CF-Connecting-IP": "192.0.2.1" };
 
 const json = "application/json";
-// The path is computed, because the types of the Worker and those of a local cluster don't fit into one program.
+// The path is computed, because the types of the Worker and those of a local cluster don't fit into one
+// program.
 const { Harness } = await import(`${import.meta.dirname}/../worker/api/harness.ts`);
 const document = (await new Harness().send("GET", "/openapi.json")).json;
 
@@ -116,7 +120,10 @@ interface Subject {
   readonly position?: number;
 }
 
-/** The requests for an operation: each type of body and of answer, and each choice and each maximum of a query parameter. */
+/**
+ * The requests for an operation: each type of body and of answer, and each choice and each maximum of a query
+ * parameter.
+ */
 export function probesOf(
   operation: Operation,
   { log, caller, text, position = 1 }: Subject,
@@ -150,7 +157,8 @@ export function probesOf(
     headers: { Accept },
   }));
   const forms: readonly Pick<Probe, "headers" | "body">[] = bodies.length > 0 ? bodies : accepts;
-  // The first and the last type differ most: JSON, and events or any bytes. All types with each change would take too long.
+  // The first and the last type differ most: JSON, and events or any bytes. All types with each change would
+  // take too long.
   const ends = forms.filter((_, at) => at === 0 || at === forms.length - 1);
   return [{}, ...changes].flatMap((change, at) =>
     (at === 0 ? forms : ends).map((form) => ({
@@ -184,7 +192,10 @@ export async function arrange(
   if (!answer.ok) throw new Error(`${method} ${path}: ${text}`);
 }
 
-/** Makes a public log with a batch for each text, and a consumer. Its time to live makes each read wait for a second call. */
+/**
+ * Makes a public log with a batch for each text, and a consumer. Its time to live makes each read wait for a
+ * second call.
+ */
 export async function makeLog(send: Send, log: string, texts: readonly string[]): Promise<void> {
   await arrange(send, "PUT", `logs/${log}`, { public: true, ttl_s: 31_536_000, content_type: "text/plain" });
   for (const text of texts) await arrange(send, "POST", `logs/${log}/records`, text);

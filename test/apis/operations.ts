@@ -57,7 +57,9 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("append"), name, closes: rarely },
+      kind: fc.constant("append"),
+      name,
+      closes: rarely,
       texts: fc.array(text, { minLength: 1, maxLength: 3 }),
       expectedSeq: fc.constantFrom("any", "right", "wrong"),
     }),
@@ -65,15 +67,23 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 6,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("append to stream"), name, type, text, closes: rarely },
+      kind: fc.constant("append to stream"),
+      name,
+      type,
+      text,
+      closes: rarely,
       writerSeq: fc.option(fc.constantFrom("1", "10", "2", "3"), { freq: 2 }),
     }),
   },
   {
     weight: 4,
     arbitrary: fc.record({
-      ...{ kind: fc.constant("produce"), api, name, text },
-      ...{ id: fc.constantFrom("p", "q"), seq: fc.nat(2) },
+      kind: fc.constant("produce"),
+      api,
+      name,
+      text,
+      id: fc.constantFrom("p", "q"),
+      seq: fc.nat(2),
     }),
   },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("trim"), name, before: fc.nat(12) }) },

@@ -20,7 +20,9 @@ export const offsetOf = (seq: number): string => `${String(seq).padStart(16, "0"
 const bodyOf = (type: string, texts: readonly string[]): string =>
   type === "application/json" ? JSON.stringify(texts) : texts.join("");
 
-/** Sends an operation. `tail` is the log's tail, if the operation needs it; `anchor` is where a fork begins. */
+/**
+ * Sends an operation. `tail` is the log's tail, if the operation needs it; `anchor` is where a fork begins.
+ */
 export function send(target: Target, operation: Operation, tail: number, anchor: number): Promise<Response> {
   const { name } = operation;
   switch (operation.kind) {
@@ -100,7 +102,9 @@ interface NativePage {
   readonly tail: number;
 }
 
-/** What an API returns for a log from its earliest record on; if it returns no log, the status as a number. */
+/**
+ * What an API returns for a log from its earliest record on; if it returns no log, the status as a number.
+ */
 export async function show(target: Target, api: Api, name: string): Promise<unknown> {
   const url = api === "native" ? toNative(target, name, "/records") : toStream(target, name, "?offset=-1");
   const response = await fetch(url);

@@ -40,7 +40,9 @@ export class Chromium {
         `There is no ${EXECUTABLE}: apt-get update && apt-get install -y chromium-headless-shell`,
       );
     const options = {
-      ...{ executablePath: EXECUTABLE, args: FLAGS, headless: true },
+      executablePath: EXECUTABLE,
+      args: FLAGS,
+      headless: true,
       // As people have them: what can be scrolled shows it.
       ignoreDefaultArgs: ["--hide-scrollbars"],
       ...(this.#httpCredentials && { httpCredentials: this.#httpCredentials }),

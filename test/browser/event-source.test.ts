@@ -40,7 +40,8 @@ test("an event stream continues by itself when the leader crashes: every record 
   );
   const texts: string[] = [];
   await appendNext(page, texts);
-  // The test does not know which node serves the stream. So each node leads and crashes, until it was that one.
+  // The test does not know which node serves the stream. So each node leads and crashes, until it was that
+  // one.
   for (const node of [1, 2, 3]) {
     await scene.admin.crashAsLeader(node);
     await appendNext(page, texts);

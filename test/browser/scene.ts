@@ -31,7 +31,10 @@ export async function useScene(log: string): Promise<Scene> {
   const admin = new Admin(() => cluster.url);
   beforeAll(() => admin.createLog(log));
   return {
-    ...{ admin, browser, allowed, foreign },
+    admin,
+    browser,
+    allowed,
+    foreign,
     records: (name) => `${cluster.url}/v1/logs/${name}/records`,
     sessions: () => `${cluster.url}/v1/sessions`,
     token: (prefix) => {

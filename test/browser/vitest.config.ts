@@ -5,7 +5,10 @@ import { LongFirst } from "../suite/order.ts";
 // The Worker imports it.
 buildDashboard();
 
-/** These tests need a real Chromium, which not every machine has. So they are not among the projects of `/vitest.config.ts`. */
+/**
+ * These tests need a real Chromium, which not every machine has. So they are not among the projects of
+ * `/vitest.config.ts`.
+ */
 export default defineConfig({
   test: {
     name: "browser",

@@ -5,7 +5,10 @@ import { runSeeds } from "./run-seeds.ts";
 /** Only seeds that hang take this long, even on a busy machine, ms. */
 const timeoutMs = 600_000;
 
-/** Most kinds of faults and of clients. In the first a node loses its storage, and in the second rows are damaged. */
+/**
+ * Most kinds of faults and of clients. In the first a node loses its storage, and in the second rows are
+ * damaged.
+ */
 const seeds = [5, 408];
 
 test(

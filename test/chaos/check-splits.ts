@@ -36,7 +36,10 @@ const steps: readonly (readonly [SplitPlan["by"], FaultKind | null])[] = [
   ["hand", null],
 ];
 
-/** The times of a deployed cluster, because the heartbeats of seven shards would keep one thread busy. Only splits come sooner. */
+/**
+ * The times of a deployed cluster, because the heartbeats of seven shards would keep one thread busy. Only
+ * splits come sooner.
+ */
 const ownVars = {
   TIMBERLINE_ELECTION_TIMEOUT_MS: "2000",
   TIMBERLINE_HEARTBEAT_MS: "500",
@@ -51,7 +54,10 @@ const watchedCount = 12;
 /** Of the 20 writers, this many write to the watched logs. */
 const watchedWriters = 5;
 const writerForms: readonly WriterForm[] = ["session", "http", "stream", "session", "http"];
-/** The longest pause of a client, ms. Together the clients stay below the load threshold, until `underLoad` adds to them. */
+/**
+ * The longest pause of a client, ms. Together the clients stay below the load threshold, until `underLoad`
+ * adds to them.
+ */
 const thinkMsMax = 4_000;
 /** A split counts from at least this long before the status shows it, until this long after that, ms. */
 const aroundMs = 1_000;
@@ -178,7 +184,10 @@ async function wander(scene: Scene, at: number, isOver: () => boolean): Promise<
     for (const log of own) if (!isOver()) await write(scene, { ...plan, name: `writer${at}-${round}`, log });
 }
 
-/** Splits a shard under more load. That load also meets the moment in which the moved logs are away. Throws if no split happens. */
+/**
+ * Splits a shard under more load. That load also meets the moment in which the moved logs are away. Throws if
+ * no split happens.
+ */
 async function splitWidest(scene: Scene, by: SplitPlan["by"]): Promise<Split> {
   const shard = widestOf(await shardsNow(scene.cluster.url));
   return underLoad(scene, shard, async () => {
@@ -197,7 +206,10 @@ async function splitWidest(scene: Scene, by: SplitPlan["by"]): Promise<Split> {
   });
 }
 
-/** The lines about the times of acknowledged appends, with all their attempts. A log is away while an append to it waits. */
+/**
+ * The lines about the times of acknowledged appends, with all their attempts. A log is away while an append
+ * to it waits.
+ */
 function timesOf(appends: readonly Append[], splits: readonly Split[]): readonly string[] {
   const timed = appends.flatMap(({ log, sentMs, acknowledgedMs }) =>
     sentMs === null || acknowledgedMs === null ? [] : [{ log, sentMs, ms: acknowledgedMs - sentMs }],

@@ -62,13 +62,17 @@ async function heal(scene: Scene): Promise<void> {
   await expectReplaced(scene, await loseStorage(scene, "0", 1), "storage-lost", 1);
   await moreBatches(scene);
   const leader = await damageRow(scene, "0", 0, log.name);
-  // Half of the live readers join now. They read the log from its beginning, past the damaged row, in all regions.
+  // Half of the live readers join now. They read the log from its beginning, past the damaged row, in all
+  // regions.
   scene.settled = 1;
   await expectReplaced(scene, leader, "damaged", 2);
   await moreBatches(scene);
 }
 
-/** `count`: the replacements so far, with this one. The checks are soft, because a thrown one would be a finding without details. */
+/**
+ * `count`: the replacements so far, with this one. The checks are soft, because a thrown one would be a
+ * finding without details.
+ */
 async function expectReplaced(scene: Scene, node: number, fault: string, count: number): Promise<void> {
   expect.soft(await flawsLeft(scene, "0", healingMs)).toEqual([]);
   const { voters, last_replacement } = (await statusOf(cluster.url)).configuration;

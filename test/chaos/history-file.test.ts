@@ -11,13 +11,20 @@ const lost: History = {
   closed: ["log"],
   appends: [
     {
-      ...{ writer: "w", log: "log", records: ["a"], isNumbered: false, isDoomed: false },
-      ...{ attempts: [{ kind: "acknowledged", start: 0 }], sentMs: 1, acknowledgedMs: 2 },
+      writer: "w",
+      log: "log",
+      records: ["a"],
+      isNumbered: false,
+      isDoomed: false,
+      attempts: [{ kind: "acknowledged", start: 0 }],
+      sentMs: 1,
+      acknowledgedMs: 2,
     },
   ],
   follows: [{ reader: "f", log: "log", from: 0, seen: [], isEnded: false, faults: [] }],
   reads: [{ reader: "r", log: "log", tail: 0, beganMs: 3, endedMs: 4 }],
-  ...{ moves: [], faults: ["an impossible answer"] },
+  moves: [],
+  faults: ["an impossible answer"],
 };
 
 test("a history that was kept in a file is judged as it was before", () => {

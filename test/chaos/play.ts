@@ -13,8 +13,8 @@ import { LIVE_READER_PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/s
 import { until } from "./world/until.ts";
 
 /**
- * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end. Returns
- * the final logs. `work` runs the writers and the faults.
+ * Lets the clients of a scene work through its faults, ends the faults, and waits until all come to the end.
+ * Returns the final logs. `work` runs the writers and the faults.
  */
 export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> {
   const { plan } = scene;

@@ -103,7 +103,10 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
   return { history, findings };
 }
 
-/** Judges each shard at rest. A split that was still in progress adds a shard before its old shard falls asleep. */
+/**
+ * Judges each shard at rest. A split that was still in progress adds a shard before its old shard falls
+ * asleep.
+ */
 async function findingsInShards(scene: Scene): Promise<readonly string[]> {
   const findings = new Map<string, readonly string[]>();
   for (;;) {
@@ -120,7 +123,10 @@ async function findingsInShards(scene: Scene): Promise<readonly string[]> {
   return [...findings.values()].flat();
 }
 
-/** In the end, each node of a new shard is initialized or is abandoned. Any other would keep its alarm, and be billed, for ever. */
+/**
+ * In the end, each node of a new shard is initialized or is abandoned. Any other would keep its alarm, and be
+ * billed, for ever.
+ */
 async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string[]> {
   await until(() => readPullers(directory).length === 0, PATIENCE_MS, 500);
   return readPullers(directory).map((node) => `the node ${node} still pulls`);

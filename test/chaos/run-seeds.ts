@@ -3,7 +3,10 @@ import { ChaosCluster } from "./world/chaos-cluster.ts";
 
 type Options = NonNullable<ConstructorParameters<typeof ChaosCluster>[0]>;
 
-/** Runs seeds one after the other on one cluster. With splits each seed gets a new cluster, because shards never join again. */
+/**
+ * Runs seeds one after the other on one cluster. With splits each seed gets a new cluster, because shards
+ * never join again.
+ */
 export async function* runSeeds(
   seeds: Iterable<number>,
   batches: number,

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 /**
- * Passes connections on to a server, and cuts each one when it has brought a number of bytes. By default that is another
- * number each time, so the cuts are anywhere in a message.
+ * Passes connections on to a server, and cuts each one when it has brought a number of bytes. By default that
+ * is another number each time, so the cuts are anywhere in a message.
  */
 export class CuttingProxy {
   readonly #server = createServer((client) => this.#pass(client));

@@ -27,7 +27,10 @@ async function sessionWithReader(): Promise<Socket> {
   throw new Error(JSON.stringify(session.said));
 }
 
-/** Splits the shard of the log `moves`. Returns a session of that shard, once it has said that the log has moved. */
+/**
+ * Splits the shard of the log `moves`. Returns a session of that shard, once it has said that the log has
+ * moved.
+ */
 async function split(shard: string): Promise<Socket> {
   const session = await vi.waitFor(sessionWithReader, 60_000);
   const path = `/v1/cluster/shards/${shard}/splits`;

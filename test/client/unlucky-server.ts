@@ -5,9 +5,10 @@ import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Append, FakeLog } from "./fake-log.ts";
 
 /**
- * What becomes of an append. `fine`: it is carried out and answered. A problem: it is refused. Otherwise its connection is lost,
- * with everything that comes after it: `unanswered`, it was carried out before; `lost`, it was not; `late`, it is later, as if
- * the network had held it back; `silent`, it was not, and the client does not learn that the connection is lost.
+ * What becomes of an append. `fine`: it is carried out and answered. A problem: it is refused. Otherwise its
+ * connection is lost, with everything that comes after it: `unanswered`, it was carried out before; `lost`,
+ * it was not; `late`, it is later, as if the network had held it back; `silent`, it was not, and the client
+ * does not learn that the connection is lost.
  */
 export type Luck = "fine" | ProblemName | "unanswered" | "lost" | "late" | "silent";
 
@@ -16,7 +17,9 @@ const delay = 4;
 
 const welcome = {
   kind: "welcome",
-  ...{ requests_max: 8, characters_max: 1_000_000, message_characters_max: 100_000 },
+  requests_max: 8,
+  characters_max: 1_000_000,
+  message_characters_max: 100_000,
 };
 
 /** A server with one log, over HTTP and over sessions. */

@@ -48,7 +48,9 @@ test("a full cluster refuses records and logs, serves all else, and takes record
   expect(await send(url, "PUT", "/v1/logs/first/consumers/d", json({ position: 1 }))).toMatchObject(full);
   expect((await fetch(new URL("/v1/stream/third", url), { method: "PUT" })).status).toBe(507);
   const refused = await fetch(new URL("/v1/stream/second", url), {
-    ...{ method: "POST", headers: { "Content-Type": "text/plain" }, body },
+    method: "POST",
+    headers: { "Content-Type": "text/plain" },
+    body,
   });
   expect([refused.status, refused.headers.get("Retry-After")]).toEqual([507, null]);
   const attempts: number[] = [];

@@ -18,7 +18,10 @@ const us = { TIMBERLINE_JURISDICTION: "us", TIMBERLINE_REGIONS: "wnam,enam,enam"
 /** Every name and record of these tests has this text. */
 const secret = "patient";
 
-/** The status of an answer, and its `detail`. The Worker has these variables for this request, and with `isNew` no memory. */
+/**
+ * The status of an answer, and its `detail`. The Worker has these variables for this request, and with
+ * `isNew` no memory.
+ */
 async function send({ url }: LocalCluster, vars: object, route: string, json?: object): Promise<string> {
   const [method = "", path = ""] = route.split(" ");
   const headers = { "Test-Variables": JSON.stringify(vars), "Content-Type": "application/json" };

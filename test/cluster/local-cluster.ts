@@ -48,7 +48,9 @@ export class LocalCluster {
     const port = this.#url === null ? 0 : Number(new URL(this.#url).port);
     this.#runtime = await startCluster({
       ...this.#options,
-      ...{ data: join(this.directory, "data"), nodes: this.#options.nodes ?? 3, port },
+      data: join(this.directory, "data"),
+      nodes: this.#options.nodes ?? 3,
+      port,
     });
     this.#url = this.#runtime.url;
   }

@@ -25,7 +25,10 @@ const logs = [0, 1, 2, 3].map((shard) => nameIn(shard, "log"));
 const forks = [0, 1, 2, 3].map((shard) => nameIn((shard + 1) % 4, "fork"));
 const batches = 12;
 
-/** Sends the batch with this number, as a producer does. Returns where it is, and whether the log had it before. */
+/**
+ * Sends the batch with this number, as a producer does. Returns where it is, and whether the log had it
+ * before.
+ */
 async function produce(url: string, log: string, seq: number): Promise<unknown> {
   const headers = {
     "Producer-Id": "p",

@@ -15,8 +15,8 @@ let cluster: Runtime | null = null;
 const options = prepareSuite();
 
 /**
- * The suite's tests of expiry sleep in real time, and fail if the machine stalls for half a second. So only these get two more
- * tries. Our own tests of expiry control the clock.
+ * The suite's tests of expiry sleep in real time, and fail if the machine stalls for half a second. So only
+ * these get two more tries. Our own tests of expiry control the clock.
  */
 function retryExpiry(task: RunnerTask): void {
   if (task.type === "suite") task.tasks.forEach(retryExpiry);

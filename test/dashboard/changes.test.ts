@@ -3,13 +3,25 @@ import type { ClusterMember, ClusterStatus } from "../../src/client/cluster-stat
 import { changesBetween, withElections } from "../../src/dashboard/cluster/changes.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
-  ...{ id, region: "weur", suffrage: "voter", state: "started", role: "follower" },
+  id,
+  region: "weur",
+  suffrage: "voter",
+  state: "started",
+  role: "follower",
   ...member,
 });
 
 const status = (members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus => ({
-  ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
-  ...{ lastTransfer: null, storageFull: false, configuration: null, members },
+  name: "main",
+  leader: 1,
+  term: 1,
+  commitIndex: 9,
+  asleep: false,
+  followsWriters: false,
+  lastTransfer: null,
+  storageFull: false,
+  configuration: null,
+  members,
   ...status,
 });
 

@@ -22,7 +22,10 @@ const modelAt = (url: string) => `
     for (let event = await ask(); event !== null; event = event.type === "call" ? null : await ask()) yield event;
   }`;
 
-/** The guide's Worker under the strict runtime, as in `npm start`. More routes crash an agent, and run it a second time. */
+/**
+ * The guide's Worker under the strict runtime, as in `npm start`. More routes crash an agent, and run it a
+ * second time.
+ */
 const entry = `
   import { getAgentByName } from "agents";
   import { client } from "timberline";
@@ -68,18 +71,24 @@ beforeAll(async () => {
     .set("entry.js", entry);
   for (const [name, text] of files) writeFileSync(join(directory, name), text);
   const { outputFiles } = await build({
-    ...{ entryPoints: [join(directory, "entry.js")], bundle: true, write: false, format: "esm" },
-    ...{ target: "es2024", conditions: ["workerd"], external: ["cloudflare:*", "node:*", "path", "os"] },
-    ...{
-      nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
-      alias: {
-        "timberline/client": join(root, "src/client/index.ts"),
-        timberline: join(root, "src/index.ts"),
-      },
+    entryPoints: [join(directory, "entry.js")],
+    bundle: true,
+    write: false,
+    format: "esm",
+    target: "es2024",
+    conditions: ["workerd"],
+    external: ["cloudflare:*", "node:*", "path", "os"],
+    nodePaths: [join(root, "node_modules"), join(root, "test/node_modules")],
+    alias: {
+      "timberline/client": join(root, "src/client/index.ts"),
+      timberline: join(root, "src/index.ts"),
     },
   });
   runtime = await startRuntime({
-    ...{ name: "agents", script: outputFiles[0]?.text ?? "", data: directory, port: 0 },
+    name: "agents",
+    script: outputFiles[0]?.text ?? "",
+    data: directory,
+    port: 0,
     objects: {
       ASSISTANTS: "Assistant",
       TIMBERLINE_NODES: "TimberlineNode",

@@ -15,7 +15,9 @@ const pages = globSync(["README.md", "examples/README.md", "docs/**/*.md"], { cw
   .map((name) => ({ name, blocks: blocksOf(readFileSync(join(root, name), "utf8")) }))
   .filter(({ blocks }) => blocks.length > 0);
 
-/** Each page has one port for all clusters that it starts. The system gives none of these to other programs. */
+/**
+ * Each page has one port for all clusters that it starts. The system gives none of these to other programs.
+ */
 const firstPort = 20_000 + (process.pid % 100) * 100;
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-docs-"));

@@ -59,7 +59,11 @@ test("the examples in the client's docstrings have sound types", async () => {
   const pages = files.map(({ name, text }) => ({
     name,
     blocks: Array.from(text.matchAll(/@example(.*?)\*\//gs), ({ 1: code = "", index }) => ({
-      ...{ language: "ts", file: null, isEndless: false, isEventual: false, section: 0 },
+      language: "ts",
+      file: null,
+      isEndless: false,
+      isEventual: false,
+      section: 0,
       line: text.slice(0, index).split("\n").length,
       text: `${given}{${code.replaceAll(/^ *\*/gm, "")}}`,
     })),

@@ -6,7 +6,10 @@ const root = join(import.meta.dirname, "../..");
 /** What the commands of the pages run instead of programs that would reach the network. */
 export const standIns = join(import.meta.dirname, "stand-ins");
 
-/** Makes `node_modules` with the package `timberline`, as it was built last, and all that this repository has installed. */
+/**
+ * Makes `node_modules` with the package `timberline`, as it was built last, and all that this repository has
+ * installed.
+ */
 export function linkPackages(directory: string): void {
   const modules = join(directory, "node_modules");
   const binaries = join(modules, ".bin");

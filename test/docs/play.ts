@@ -18,7 +18,10 @@ const parsers: Readonly<Record<string, (text: string) => unknown>> = {
   text: String,
 };
 
-/** Does with a block what the page asks its reader to do. Throws if that fails, or prints other than the page shows. */
+/**
+ * Does with a block what the page asks its reader to do. Throws if that fails, or prints other than the page
+ * shows.
+ */
 export async function play(session: Session, block: Block, next: Block | undefined): Promise<void> {
   if (block.file !== null) return session.save(block.file, block.text);
   const script = scriptOf(session, block);

@@ -11,8 +11,14 @@ interface Page {
 const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true };
 const compilerOptions = {
   ...strict,
-  ...{ target: "es2024", module: "esnext", moduleResolution: "bundler", moduleDetection: "force" },
-  ...{ noEmit: true, allowImportingTsExtensions: true, skipLibCheck: true, jsx: "react-jsx" },
+  target: "es2024",
+  module: "esnext",
+  moduleResolution: "bundler",
+  moduleDetection: "force",
+  noEmit: true,
+  allowImportingTsExtensions: true,
+  skipLibCheck: true,
+  jsx: "react-jsx",
 };
 
 /** The runtimes that a block can be for. It is for Workers if it imports what only these have. */

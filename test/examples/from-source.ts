@@ -1,4 +1,6 @@
-/** With `node --import`: a program has the client as it is here, although it imports that from the package. */
+/**
+ * With `node --import`: a program has the client as it is here, although it imports that from the package.
+ */
 import { registerHooks } from "node:module";
 
 registerHooks({

@@ -37,7 +37,8 @@ test("a model of the API of OpenAI is asked, and its answer comes in pieces", as
     headers: { authorization: "Bearer key" },
   });
   expect(JSON.parse(asked[0]?.body ?? "")).toEqual({
-    ...{ model: "small", stream: true },
+    model: "small",
+    stream: true,
     messages: [{ role: "user", content: "How are you?" }],
   });
 });

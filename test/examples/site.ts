@@ -49,7 +49,10 @@ export class Site {
     rmSync(this.#directory, { recursive: true });
   }
 
-  /** The project's Worker within another one: at `/v1/` there is the API without any login, by which a test crashes nodes. */
+  /**
+   * The project's Worker within another one: at `/v1/` there is the API without any login, by which a test
+   * crashes nodes.
+   */
   #withOpenApi(): string {
     const path = join(this.#directory, "worker.js");
     const text = `

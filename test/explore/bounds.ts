@@ -12,7 +12,10 @@ export interface Bounds {
   readonly crashes: number;
   /** Messages delivered once more than they were sent. */
   readonly duplicates: number;
-  /** Times that a leader has been idle for long: it gives up on the peers that are silent, or else begins to fall asleep. */
+  /**
+   * Times that a leader has been idle for long: it gives up on the peers that are silent, or else begins to
+   * fall asleep.
+   */
   readonly rests: number;
   /** Times that a leader lets its followers count its copy. */
   readonly delegations: number;

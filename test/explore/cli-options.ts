@@ -44,8 +44,17 @@ export function parseCommand(): Command {
   const { values } = parseCommandLine({
     options: {
       start: text,
-      ...{ nodes: text, terms: text, timeouts: text, heartbeats: text, proposals: text, reads: text },
-      ...{ crashes: text, duplicates: text, rests: text, delegations: text, writingReads: text },
+      nodes: text,
+      terms: text,
+      timeouts: text,
+      heartbeats: text,
+      proposals: text,
+      reads: text,
+      crashes: text,
+      duplicates: text,
+      rests: text,
+      delegations: text,
+      writingReads: text,
       depth: { ...text, default: "1000" },
       states: text,
       mutants: { type: "boolean", default: false },
@@ -65,7 +74,8 @@ export function parseCommand(): Command {
 }
 
 const least: Bounds = {
-  ...{ terms: 2, timeouts: 2 },
+  terms: 2,
+  timeouts: 2,
   ...none,
 };
 

@@ -17,9 +17,9 @@ export function isMoot(outcomes: Outcomes, nodes: readonly number[], message: nu
 }
 
 /**
- * An older term is ignored for ever: no crash takes a node back below what is on its disk. So is the answer to a
- * question that no node asks any more: a node is a candidate once a term. (To be refused by a pre-vote is no such
- * answer: the same question may be asked again.)
+ * An older term is ignored for ever: no crash takes a node back below what is on its disk. So is the answer
+ * to a question that no node asks any more: a node is a candidate once a term. (To be refused by a pre-vote
+ * is no such answer: the same question may be asked again.)
  */
 function isTooLate(message: Message, { core, durable }: NodeState): boolean {
   const { currentTerm } = durable.hardState;

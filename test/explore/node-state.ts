@@ -12,7 +12,10 @@ export interface NodeState {
   readonly core: Core;
   readonly written: Image;
   readonly durable: Image;
-  /** Outputs that wait until `written` is durable. Empty if no write is unfinished. For a leader's messages see `mayTrail`. */
+  /**
+   * Outputs that wait until `written` is durable. Empty if no write is unfinished. For a leader's messages
+   * see `mayTrail`.
+   */
   readonly held: Outputs;
   readonly isWriting: boolean;
 }

@@ -22,7 +22,11 @@ async function start(): Promise<Miniflare> {
   const timberline = await worker("timberline", "../../src/worker.ts");
   const exports = { TimberlineNode: sqlite, TimberlineRunner: sqlite };
   return new Miniflare({
-    ...{ host: "127.0.0.1", port: 0, cf: false, enableDevRegistry: false, telemetry: { enabled: false } },
+    host: "127.0.0.1",
+    port: 0,
+    cf: false,
+    enableDevRegistry: false,
+    telemetry: { enabled: false },
     workers: [
       { config: { ...caller, env: { LOG: service } } },
       { config: { ...timberline, env: { TIMBERLINE_NODES: nodes, TIMBERLINE_RUNNERS: runners }, exports } },

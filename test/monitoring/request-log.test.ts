@@ -21,8 +21,14 @@ test("one trace shows what the Worker did, and each node on the way", async () =
   await vi.waitFor(() => expect(traced().some(({ kind }) => kind === "request")).toBe(true), 30_000);
   const ids = { trace_id: traceId, request_id: expect.stringMatching(/^[0-9a-f]{16}$/) };
   expect(traced()).toContainEqual({
-    ...{ kind: "served", ...ids, node: expect.stringMatching(/^main\/[123]$/) },
-    ...{ request: "append", log: "a", outcome: "appended", seq: 0, duration_ms: expect.any(Number) },
+    kind: "served",
+    ...ids,
+    node: expect.stringMatching(/^main\/[123]$/),
+    request: "append",
+    log: "a",
+    outcome: "appended",
+    seq: 0,
+    duration_ms: expect.any(Number),
   });
   expect(traced()).toContainEqual(
     expect.objectContaining({ kind: "request", ...ids, status: 200, outcome: "ok" }),

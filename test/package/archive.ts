@@ -16,7 +16,9 @@ const directory = mkdtempSync(join(tmpdir(), "timberline-package-"));
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Whether nothing that the build reads has changed since the last build. A folder changes if it loses a file. */
+/**
+ * Whether nothing that the build reads has changed since the last build. A folder changes if it loses a file.
+ */
 function isBuilt(): boolean {
   const changedAt = (path: string) => statSync(join(cwd, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
   const sources = globSync(["*.json", "src/**", "scripts/build*.ts", "docs/guides/incidents.md"], { cwd });

@@ -30,7 +30,9 @@ describe("the types of the package fit a strict project", () => {
   ] as const;
   const cases = Object.entries(files).flatMap(([file, options]) =>
     resolutions.map(([moduleResolution, module, compiler]) => ({
-      ...{ file, moduleResolution, compiler },
+      file,
+      moduleResolution,
+      compiler,
       options: { ...options, module, moduleResolution },
     })),
   );
@@ -51,7 +53,12 @@ describe("the client", () => {
   const bundled = () =>
     build({
       entryPoints: [project.installed("dist/client/index.js")],
-      ...{ bundle: true, minify: true, format: "esm", platform: "browser", write: false, metafile: true },
+      bundle: true,
+      minify: true,
+      format: "esm",
+      platform: "browser",
+      write: false,
+      metafile: true,
     });
 
   test("has no code of the server, and nothing of Node", async () => {
@@ -72,7 +79,12 @@ describe("the client", () => {
 test("a page that imports the transport of timberline/ai gets neither the client nor a library", async () => {
   const { outputFiles, metafile } = await build({
     stdin: { contents: 'export { resumableTransport } from "timberline/ai";', resolveDir: project.directory },
-    ...{ bundle: true, minify: true, format: "esm", platform: "browser", write: false, metafile: true },
+    bundle: true,
+    minify: true,
+    format: "esm",
+    platform: "browser",
+    write: false,
+    metafile: true,
   });
   const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
   expect(files.filter((path) => !path.includes("timberline/dist/"))).toEqual([]);

@@ -39,12 +39,10 @@ test.each([
   const response = problemResponse(refusalProblem({ reason, ...fields } as Refusal, "logs/a"));
   expect(response.status).toBe(status);
   expect(await response.json()).toEqual({
-    ...{
-      type: `/problems/${reason === "batch-too-large" ? "too-large" : reason}`,
-      status,
-      title: expect.any(String),
-      detail: expect.stringMatching(/\.$/),
-    },
+    type: `/problems/${reason === "batch-too-large" ? "too-large" : reason}`,
+    status,
+    title: expect.any(String),
+    detail: expect.stringMatching(/\.$/),
     ...members,
   });
 });

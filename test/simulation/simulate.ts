@@ -67,7 +67,8 @@ function play(world: World, events: number): void {
   const { regions } = world.plan;
   for (const at of regions.keys()) hire(bootstrapIdentity("simulated", at + 1, regions));
   const ground = { world, machines, network, bucket, histories: new Histories(), hire };
-  // A follower knows its leader's clock only up to the time of a call, so it tells the leader a slightly later beginning.
+  // A follower knows its leader's clock only up to the time of a call, so it tells the leader a slightly
+  // later beginning.
   network.onForward = (request) => {
     if (world.plan.clock.isExact && request.kind === "command" && typeof request.beganAt === "number")
       ground.histories.dated(request.command, request.beganAt);

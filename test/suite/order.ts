@@ -3,7 +3,10 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 /** These take minutes, and mostly wait. So they run beside the tests that only compute. */
 const longest = ["chaos/chaos", "chaos/healing", "client/runtimes/runtimes"];
 
-/** These take half a minute or more. One that started late would keep the run going while the other workers have nothing to do. */
+/**
+ * These take half a minute or more. One that started late would keep the run going while the other workers
+ * have nothing to do.
+ */
 const long = [
   "conformance/conformance",
   "cluster/archive",
@@ -28,9 +31,9 @@ const long = [
 ];
 
 /**
- * Starts the long files early, and keeps both processors busy to the end: the projects `cluster` and `workerd` wait much, so each starts
- * after a long file that only computes. The files of a project that shares processes stay together, because a process is kept only
- * for a next file of its project.
+ * Starts the long files early, and keeps both processors busy to the end: the projects `cluster` and
+ * `workerd` wait much, so each starts after a long file that only computes. The files of a project that
+ * shares processes stay together, because a process is kept only for a next file of its project.
  */
 export class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -6,8 +6,8 @@ const expected = [
 ];
 
 /**
- * Keeps these dumps out of the output of a run. All other messages of workerd are still printed. Its plugin writes each message
- * straight to the streams of this process, and has no option to choose among them.
+ * Keeps these dumps out of the output of a run. All other messages of workerd are still printed. Its plugin
+ * writes each message straight to the streams of this process, and has no option to choose among them.
  */
 export function setup(): () => void {
   const streams = [process.stdout, process.stderr].map((stream) => ({ stream, write: stream.write }));

@@ -8,8 +8,8 @@ const memory = "/dev/shm";
 const roomBytes = 8_000_000_000;
 
 /**
- * Gives a run of the tests one folder for all its temporary files, and removes it at the end. The folder is in memory if the
- * machine has room there, because a cluster syncs each write.
+ * Gives a run of the tests one folder for all its temporary files, and removes it at the end. The folder is
+ * in memory if the machine has room there, because a cluster syncs each write.
  */
 export function setup(project: TestProject): () => void {
   const directory = mkdtempSync(join(hasRoomInMemory() ? memory : tmpdir(), "timberline-"));

@@ -1,6 +1,9 @@
 import { matchesGlob } from "node:path";
 
-/** What one runs after each change: the pure core, a short simulation, the objects in workerd, and whole clusters over HTTP. */
+/**
+ * What one runs after each change: the pure core, a short simulation, the objects in workerd, and whole
+ * clusters over HTTP.
+ */
 const fast = [
   "test/{,suite/}*.test.ts",
   "test/{core,protocol,routing,node,runner,worker,dashboard}/**",
@@ -14,7 +17,10 @@ const fast = [
   "test/docs/links.test.ts",
 ];
 
-/** Those of them that take more than about four seconds of processor time, and that a change seldom breaks alone. */
+/**
+ * Those of them that take more than about four seconds of processor time, and that a change seldom breaks
+ * alone.
+ */
 const tooLong = [
   "test/worker/api/{costs,cross-origin,memory}.test.ts",
   "test/worker/api/*/{consume-model,restore-input}.test.ts",
@@ -27,8 +33,9 @@ const tooLong = [
 ];
 
 /**
- * Whether a test file runs in this mode of Vitest. The mode `fast` (`npm test`) has three minutes on two cores. The mode `slow` has
- * exactly the other files, so no file falls between the two. Any other mode has all files.
+ * Whether a test file runs in this mode of Vitest. The mode `fast` (`npm test`) has three minutes on two
+ * cores. The mode `slow` has exactly the other files, so no file falls between the two. Any other mode has
+ * all files.
  */
 export function runsIn(mode: string, file: string): boolean {
   const isAmong = (patterns: readonly string[]) => patterns.some((pattern) => matchesGlob(file, pattern));

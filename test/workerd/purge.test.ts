@@ -16,7 +16,9 @@ import { TestCluster } from "./cluster.ts";
 const send = (path: string, body: object, vars: Partial<Env> = {}) =>
   worker.fetch(
     new Request(`http://timberline.localhost/v1/cluster/${path}?timeout_ms=60000`, {
-      ...{ method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) },
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify(body),
     }),
     { ...env, ...vars },
   );

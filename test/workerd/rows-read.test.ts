@@ -17,7 +17,10 @@ import { noHandlers } from "../node/no-handlers.ts";
 import { appendTo, everything } from "../node/storage/fixture.ts";
 import { inObject } from "./bare.ts";
 
-/** A cluster of one node with an archive, on storage that counts rows as they are billed. The test moves its clock. */
+/**
+ * A cluster of one node with an archive, on storage that counts rows as they are billed. The test moves its
+ * clock.
+ */
 class Metered {
   node: Node;
   /** These two hold from the next instance of the node on. */
@@ -47,15 +50,13 @@ class Metered {
   open(): Node {
     const nothing = (): void => {};
     const host: Host = {
-      ...{
-        send: nothing,
-        forward: nothing,
-        ask: nothing,
-        updateBootstrapRecord: nothing,
-        wakeAt: nothing,
-        trace: null,
-        handlers: this.handlers,
-      },
+      send: nothing,
+      forward: nothing,
+      ask: nothing,
+      updateBootstrapRecord: nothing,
+      wakeAt: nothing,
+      trace: null,
+      handlers: this.handlers,
       storage: new SqliteStorage(this.#disk),
       ballast: new Ballast(this.#disk.sql, false),
       archive: this.hasArchive
@@ -104,8 +105,13 @@ const limited = { tenant: "acme/", limits: { ...noLimits, bytes: 1_000_000_000 }
 const append: Request = { kind: "command", command: appendTo(name), ...limited };
 
 const commit = (at: number): Command => ({
-  ...{ kind: "consumer", name, consumer: `c${at % 3}`, position: at % 2 },
-  ...{ expectedVersion: null, holder: null, leaseMs: null },
+  kind: "consumer",
+  name,
+  consumer: `c${at % 3}`,
+  position: at % 2,
+  expectedVersion: null,
+  holder: null,
+  leaseMs: null,
 });
 
 const queries: readonly Query[] = [

@@ -75,8 +75,12 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
     unreachable: () => outcomes.push("lost"),
   };
   const host = new ObjectHost({
-    ...{ nodes: { idFromName: String, get }, bucket: null, counters: new ObjectCounters(Date.now) },
-    ...{ messageTimeoutMs: 60_000, node: () => node, guard: (run: () => void) => run() },
+    nodes: { idFromName: String, get },
+    bucket: null,
+    counters: new ObjectCounters(Date.now),
+    messageTimeoutMs: 60_000,
+    node: () => node,
+    guard: (run: () => void) => run(),
   } as unknown as ObjectDeps);
   const sendTo = async (...peers: readonly number[]): Promise<void> => {
     for (const peer of peers) {

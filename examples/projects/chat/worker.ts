@@ -44,7 +44,10 @@ app.put("/messages/:id{[\\w-]{1,64}}", bodyLimit({ maxSize: 4096 }), async (c) =
 /** The number of messages at which this instance saves the next snapshot. */
 let nextSnapshot = 100;
 
-/** Saves the room, so that a page need not read all messages. They stay in the log: the agent may not have read them yet. */
+/**
+ * Saves the room, so that a page need not read all messages. They stay in the log: the agent may not have
+ * read them yet.
+ */
 async function saveRoom(end: number): Promise<void> {
   nextSnapshot = end + 100;
   let [state, before] = [emptyRoom, 0];

@@ -15,8 +15,8 @@ export interface Update {
 }
 
 /**
- * Keys and values that all instances share. Each instance has them in memory, and applies the commands of the log in their order.
- * So all have the same state.
+ * Keys and values that all instances share. Each instance has them in memory, and applies the commands of the
+ * log in their order. So all have the same state.
  */
 export class Store {
   readonly #commands: Log;
@@ -40,8 +40,8 @@ export class Store {
   }
 
   /**
-   * Sets a key, or deletes it if `value` is undefined. Returns the new revision; null: the key's revision is not `ifRevision`, so
-   * nothing has changed. 0 stands for a key that does not exist.
+   * Sets a key, or deletes it if `value` is undefined. Returns the new revision; null: the key's revision is
+   * not `ifRevision`, so nothing has changed. 0 stands for a key that does not exist.
    */
   async set(key: string, value: string | undefined, ifRevision?: number): Promise<number | null> {
     // The first use of a new store makes its log.
@@ -68,7 +68,10 @@ export class Store {
     }
   }
 
-  /** The changes after this revision. If there are none yet, it waits for some. Null: they are so old that some are forgotten. */
+  /**
+   * The changes after this revision. If there are none yet, it waits for some. Null: they are so old that
+   * some are forgotten.
+   */
   async changes(after: number, signal?: AbortSignal): Promise<Update | null> {
     const state = await this.#present(after < this.#state.revision ? { signal } : { signal, waitMs });
     const changes = state.changesAfter(after);
@@ -76,8 +79,9 @@ export class Store {
   }
 
   /**
-   * The state after all commands that the log has. A read of the log returns every append that was acknowledged before it began,
-   * so the state includes every write that was answered. With `waitMs` it waits for the next command.
+   * The state after all commands that the log has. A read of the log returns every append that was
+   * acknowledged before it began, so the state includes every write that was answered. With `waitMs` it waits
+   * for the next command.
    */
   async #present(options: Pick<PageOptions, "waitMs" | "signal"> = {}): Promise<State> {
     for (let isBehind = !this.#hasBegun; ; ) {
@@ -101,7 +105,9 @@ export class Store {
     }
   }
 
-  /** Saves a snapshot, and drops the commands before it. If that fails, the commands stay until the next one. */
+  /**
+   * Saves a snapshot, and drops the commands before it. If that fails, the commands stay until the next one.
+   */
   async #save(): Promise<void> {
     try {
       const state = await this.#present();

@@ -41,7 +41,10 @@ app.on(["PUT", "DELETE"], "/store/:key{.+}", async (c) => {
     : c.body(null, 204, { ETag: `"${revision}"` });
 });
 
-/** `If-Match: "12"` is a condition on the key's revision, and `If-None-Match: *` says that there must be no such key. */
+/**
+ * `If-Match: "12"` is a condition on the key's revision, and `If-None-Match: *` says that there must be no
+ * such key.
+ */
 function expectedRevision(headers: Headers): number | undefined {
   if (headers.get("If-None-Match") === "*") return 0;
   const match = headers.get("If-Match");

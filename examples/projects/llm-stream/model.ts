@@ -5,7 +5,10 @@ export interface ModelEnv {
   readonly MODEL_KEY?: string;
 }
 
-/** The answer of a model, in the pieces in which it comes. Throws if there is none, or if the signal is aborted. */
+/**
+ * The answer of a model, in the pieces in which it comes. Throws if there is none, or if the signal is
+ * aborted.
+ */
 export async function* answerTo(
   question: string,
   env: ModelEnv,
@@ -17,7 +20,8 @@ export async function* answerTo(
     signal,
     headers: { Authorization: `Bearer ${env.MODEL_KEY}`, "Content-Type": "application/json" },
     body: JSON.stringify({
-      ...{ model: env.MODEL, stream: true },
+      model: env.MODEL,
+      stream: true,
       messages: [{ role: "user", content: question }],
     }),
   });

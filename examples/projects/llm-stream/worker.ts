@@ -1,4 +1,6 @@
-/** Answers of a model that survive the page that shows them: their text is in a log, and not in a connection. */
+/**
+ * Answers of a model that survive the page that shows them: their text is in a log, and not in a connection.
+ */
 import { type Context, Hono } from "hono";
 import { basicAuth } from "hono/basic-auth";
 import { bodyLimit } from "hono/body-limit";

@@ -1,4 +1,7 @@
-/** Compares the memory that requests really hold with what their senders are charged, wherever a request can be kept waiting. */
+/**
+ * Compares the memory that requests really hold with what their senders are charged, wherever a request can
+ * be kept waiting.
+ */
 import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -27,7 +30,8 @@ import {
 
 setFlagsFromString("--expose-gc");
 setFlagsFromString("--no-concurrent-array-buffer-sweeping");
-// V8 drops megabytes of unused bytecode when it likes. Between two measurements, that would look like memory that a request held.
+// V8 drops megabytes of unused bytecode when it likes. Between two measurements, that would look like memory
+// that a request held.
 setFlagsFromString("--no-flush-bytecode");
 const collectGarbage: (options?: { type: "minor" }) => void = runInNewContext("gc");
 
@@ -79,7 +83,10 @@ function uncounted(): number {
 /** The memory without any request, when it was last measured. */
 let atRest = 0;
 
-/** The most bytes that copies of a request hold and nobody pays for: during each call to a node, and while their readers pause. */
+/**
+ * The most bytes that copies of a request hold and nobody pays for: during each call to a node, and while
+ * their readers pause.
+ */
 async function mostUncounted(probe: Probe, sendOne = send): Promise<number> {
   nodes.cluster.pass(3_000);
   let most = 0;

@@ -6,15 +6,22 @@ import { filesOf } from "../../docs/page.ts";
 const here = import.meta.dirname;
 const root = join(here, "../../..");
 
-/** Makes `server.mjs` and `page.js` in `directory` from the files of the guide. Only its model is replaced. */
+/**
+ * Makes `server.mjs` and `page.js` in `directory` from the files of the guide. Only its model is replaced.
+ */
 export async function buildGuides(directory: string, clusterUrl: string): Promise<void> {
   for (const [file, text] of filesOf("token-streams.md"))
     writeFileSync(join(directory, file), text.replace("http://127.0.0.1:8787", clusterUrl));
   writeFileSync(join(directory, "model.ts"), `export * from "${here}/model.ts";`);
   const bundle = (name: string, contents: string, options: BuildOptions) =>
     build({
-      ...{ stdin: { contents, resolveDir: directory }, outfile: join(directory, name) },
-      ...{ bundle: true, format: "esm", jsx: "automatic", logLevel: "error", ...options },
+      stdin: { contents, resolveDir: directory },
+      outfile: join(directory, name),
+      bundle: true,
+      format: "esm",
+      jsx: "automatic",
+      logLevel: "error",
+      ...options,
       alias: {
         "timberline/ai": `${root}/src/client/ai/index.ts`,
         "timberline/client": `${root}/src/client/index.ts`,

@@ -1,7 +1,10 @@
 import { JsonToSseTransformStream, streamText, toUIMessageStream } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 
-/** A model that passes on what the test sends at `MODEL_URL`. So the test sets the pace, and sees when a call ends. */
+/**
+ * A model that passes on what the test sends at `MODEL_URL`. So the test sets the pace, and sees when a call
+ * ends.
+ */
 export const model = new MockLanguageModelV4({
   async doStream({ abortSignal: signal = null }) {
     const { body } = await fetch(String(process.env.MODEL_URL), { signal });

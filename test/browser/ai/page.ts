@@ -33,7 +33,8 @@ function Assistant({ useRuntime }: { useRuntime: UseRuntime }) {
 function Thread({ runtime: { thread }, stop }: ReturnType<UseRuntime>) {
   const { messages, isRunning } = useSyncExternalStore(thread.subscribe, thread.getState);
   return h(View, {
-    ...{ isRunning, error: useAISDKError() },
+    isRunning,
+    error: useAISDKError(),
     messages: messages.map(({ content }) => content),
     send: (text) => thread.append(text),
     // The button `ComposerPrimitive.Cancel` calls its `onClick`, and then cancels.
@@ -50,7 +51,8 @@ function PlainChat() {
   const transport = new DefaultChatTransport({ api, prepareReconnectToStreamRequest: () => ({ api }) });
   const { messages, sendMessage, status, error } = useChat({ id, transport, resume: true });
   return h(View, {
-    ...{ isRunning: status === "submitted" || status === "streaming", error },
+    isRunning: status === "submitted" || status === "streaming",
+    error,
     messages: messages.map(({ parts }) => parts),
     send: (text) => sendMessage({ text }),
     stop: () => fetch(api, { method: "DELETE" }),

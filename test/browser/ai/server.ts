@@ -6,7 +6,10 @@ import { pipeline } from "node:stream/promises";
 
 type Route = Readonly<Record<string, (request: Request) => Promise<Response>>>;
 
-/** Serves routes as a framework would, and a page with a chat's messages at any other path. `/cut` breaks all connections. */
+/**
+ * Serves routes as a framework would, and a page with a chat's messages at any other path. `/cut` breaks all
+ * connections.
+ */
 export function serve(
   routes: Readonly<Record<string, Route>>,
   load: (chat: string) => Promise<unknown>,

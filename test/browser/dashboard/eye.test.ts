@@ -44,7 +44,10 @@ const places: readonly (readonly [address: string, shows: string, dialogs: reado
   ["incidents", ".guide h2", []],
 ];
 
-/** Opens each menu of what is shown, and each dialog once. Calls `look` while one is open. Returns the names of the dialogs. */
+/**
+ * Opens each menu of what is shown, and each dialog once. Calls `look` while one is open. Returns the names
+ * of the dialogs.
+ */
 async function openEach(page: Page, look: (what: string) => Promise<void>): Promise<readonly string[]> {
   const seen = new Set<string>();
   // The menus of a view differ: "Make leader" is disabled in the leader's menu.

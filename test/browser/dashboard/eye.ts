@@ -1,6 +1,7 @@
 /**
- * What an eye would remark on a page as it is: texts and controls that are outside of the window or of their box, covered, cut,
- * or broken within a word. A driver of tests does not see that, because it scrolls to what it presses.
+ * What an eye would remark on a page as it is: texts and controls that are outside of the window or of their
+ * box, covered, cut, or broken within a word. A driver of tests does not see that, because it scrolls to what
+ * it presses.
  *
  * It runs in the page, so it uses nothing from outside.
  */
@@ -30,7 +31,10 @@ export function remarks(): string[] {
     y: Math.max(outer.top - inner.top, inner.bottom - outer.bottom) > slack,
   });
 
-  /** Looks at all boxes around a thing. Only up and down may it be necessary to scroll, where a scroll bar shows that. */
+  /**
+   * Looks at all boxes around a thing. Only up and down may it be necessary to scroll, where a scroll bar
+   * shows that.
+   */
   function placeOf(element: Element, rect: DOMRect): string | null {
     const { clientWidth, clientHeight } = document.documentElement;
     const isFixed = open !== document.body;

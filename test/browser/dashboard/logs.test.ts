@@ -65,7 +65,9 @@ test("the dashboard opens on folders and totals, and finds logs by name, size an
   await search.fill("ORD");
   await rows(1);
   expect(await row("orders").getByRole("cell").allTextContents()).toMatchObject({
-    ...{ 0: "ordersclosedpublic", 1: "1,000 records", 2: "2" },
+    0: "ordersclosedpublic",
+    1: "1,000 records",
+    2: "2",
   });
   await expectSound(opened);
   await search.fill("many/11*");

@@ -66,7 +66,8 @@ test.for([
   const look = () =>
     opened.page.waitForResponse((response) => new URL(response.url()).pathname.endsWith(asked));
   await Promise.all([look(), opened.page.goto(`${cluster.url}/#/${view}`)]);
-  // What the dashboard asks at its beginning may wake the cluster, and an alarm that was set before still fires.
+  // What the dashboard asks at its beginning may wake the cluster, and an alarm that was set before still
+  // fires.
   const work = ({ members }: ClusterStatus) =>
     members.map(({ counters }) => [counters?.calls, counters?.rows]);
   const expectSleep = async () => {

@@ -17,7 +17,10 @@ export async function openView(browser: Chromium, cluster: string, view: string)
   return opened;
 }
 
-/** What holds of each view at any time: axe has no findings `within` it, in light and dark, and the console has no errors. */
+/**
+ * What holds of each view at any time: axe has no findings `within` it, in light and dark, and the console
+ * has no errors.
+ */
 export async function expectSound({ page, errors }: OpenPage, within = "html"): Promise<void> {
   // Not as a script of the dashboard, which its policy forbids.
   if (await page.evaluate("globalThis.axe === undefined")) await page.evaluate(axe.source);

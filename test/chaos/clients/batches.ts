@@ -9,7 +9,10 @@ const fillings = ["x", "é", "🌲", '"\\', "a b ", "\u2028", "\t"];
 /** One of this many records is large. Its size, characters. */
 const large = { chance: 0.01, characters: 40_000 };
 
-/** The batches of a writer, in the order in which it sends them. Each is noted in the history when it is drawn. */
+/**
+ * The batches of a writer, in the order in which it sends them. Each is noted in the history when it is
+ * drawn.
+ */
 export function* drawBatches(scene: Scene, plan: WriterPlan, random: Random): Generator<Append> {
   // A body of a stream of text, or of bytes, is one record.
   const recordsMax = plan.form === "stream" && plan.log.kind !== "json" ? 1 : plan.recordsMax;

@@ -10,8 +10,8 @@ import { attemptOf } from "./refusals.ts";
 const retryMs = 50;
 
 /**
- * Appends batch after batch over HTTP, by the native API or that of Durable Streams. A producer repeats a request until
- * it has an answer.
+ * Appends batch after batch over HTTP, by the native API or that of Durable Streams. A producer repeats a
+ * request until it has an answer.
  */
 export class HttpWriter {
   readonly #scene: Scene;
@@ -26,7 +26,10 @@ export class HttpWriter {
     this.#api = plan.form === "stream" ? streamsApi : nativeApi;
   }
 
-  /** With `isDone`, it only makes load until that is true: it waits for no fault, and its batches bring no fault nearer. */
+  /**
+   * With `isDone`, it only makes load until that is true: it waits for no fault, and its batches bring no
+   * fault nearer.
+   */
   async run(isDone?: () => boolean): Promise<void> {
     const line = await this.#scene.lineOf(this.#plan.name);
     let seq = 0;

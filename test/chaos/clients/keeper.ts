@@ -8,8 +8,8 @@ const json = { "Content-Type": "application/json", Accept: "application/json" };
 const pauseMsMax = 30;
 
 /**
- * Uses a log alone, one request after the other, so that it knows what the log must show: it appends, trims, forks,
- * deletes and creates again, and reads. It repeats each request until it has an answer.
+ * Uses a log alone, one request after the other, so that it knows what the log must show: it appends, trims,
+ * forks, deletes and creates again, and reads. It repeats each request until it has an answer.
  */
 export class Keeper {
   readonly #scene: Scene;

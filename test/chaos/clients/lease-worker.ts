@@ -14,8 +14,8 @@ interface Consumer {
 }
 
 /**
- * One of several workers that share a consumer: it takes the lease, processes records, and moves the position under the
- * lease. Some take longer than their lease, and some forget to come back.
+ * One of several workers that share a consumer: it takes the lease, processes records, and moves the position
+ * under the lease. Some take longer than their lease, and some forget to come back.
  */
 export class LeaseWorker {
   readonly #scene: Scene;
@@ -59,7 +59,9 @@ export class LeaseWorker {
     this.#scene.moves[at] = { ...move, version: moved.version, isOpen: false };
   }
 
-  /** One attempt. Null: it was refused, or there was no answer; `onFailure` says whether it may have happened. */
+  /**
+   * One attempt. Null: it was refused, or there was no answer; `onFailure` says whether it may have happened.
+   */
   async #put(change: object, onFailure?: (isOpen: boolean) => void): Promise<Consumer | null> {
     const signal = this.#scene.patience();
     const init = { method: "PUT", headers, signal, body: JSON.stringify(change) };

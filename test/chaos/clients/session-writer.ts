@@ -10,7 +10,10 @@ import { attemptOf } from "./refusals.ts";
 import { sessionPath, Wire } from "./wire.ts";
 
 const retryMs = 20;
-/** The longest pause before a batch is sent again, ms. A slow writer's pause would count as time that the cluster took. */
+/**
+ * The longest pause before a batch is sent again, ms. A slow writer's pause would count as time that the
+ * cluster took.
+ */
 const againMsMax = 50;
 
 /** A batch with its number. */
@@ -22,8 +25,8 @@ interface Numbered {
 
 /**
  * Appends over sessions, many batches at a time. A producer sends batches without an answer again on the next
- * connection. Now and then it begins a new epoch instead, like a process that lost its memory. Other writers never send
- * anything twice.
+ * connection. Now and then it begins a new epoch instead, like a process that lost its memory. Other writers
+ * never send anything twice.
  */
 export class SessionWriter {
   readonly #scene: Scene;
@@ -104,7 +107,10 @@ export class SessionWriter {
     return { kind: "append", id: seq ?? 0, log: log.name, records, ...producer, ...condition };
   }
 
-  /** Answers come in the order of requests. False: a producer must start again with the first open batch, or the log has moved. */
+  /**
+   * Answers come in the order of requests. False: a producer must start again with the first open batch, or
+   * the log has moved.
+   */
   #answered(said: Said, inFlight: Numbered[]): boolean {
     const sent = inFlight.shift();
     if (sent === undefined) throw new Error("an answer to nothing");
@@ -121,7 +127,10 @@ export class SessionWriter {
     return !isRepeated && !hasMoved;
   }
 
-  /** Abandons batches that must not be sent twice: all without a number, and in a new epoch those of the last one. */
+  /**
+   * Abandons batches that must not be sent twice: all without a number, and in a new epoch those of the last
+   * one.
+   */
   #keep(open: readonly Numbered[]): void {
     const isNew = this.#random.chance(this.#plan.newEpoch);
     const isKept = ({ append, seq }: Numbered) => seq !== null && !(isNew && append.attempts.length > 0);

@@ -25,6 +25,9 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
   return null;
 }
 
-/** If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is written then. */
+/**
+ * If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is
+ * written then.
+ */
 const isMisdated = ({ coverage }: Scene, { status, text }: Answer): boolean =>
   status === 409 && text.includes("/problems/overtaken") && coverage.counts.has("shift the clock");

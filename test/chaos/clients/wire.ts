@@ -13,7 +13,10 @@ export class Wire extends Socket {
     return this;
   }
 
-  /** Does not wait for the node to answer the close, because a node that was cut off or replaced may never do that. */
+  /**
+   * Does not wait for the node to answer the close, because a node that was cut off or replaced may never do
+   * that.
+   */
   override close(): void {
     super.close();
     this.#hasLeft = true;

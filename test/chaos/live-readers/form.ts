@@ -12,7 +12,7 @@ export interface Observer {
 }
 
 /**
- * Follows over one connection until that ends, or the signal aborts. The next call continues from there. Throws if the
- * connection breaks.
+ * Follows over one connection until that ends, or the signal aborts. The next call continues from there.
+ * Throws if the connection breaks.
  */
 export type Connect = (url: string, signal: AbortSignal) => Promise<void>;

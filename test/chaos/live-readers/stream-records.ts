@@ -2,7 +2,8 @@ import type { LogKind } from "../world/plan.ts";
 import type { Observer } from "./form.ts";
 
 /**
- * The records in answers of Durable Streams: JSON arrays, or continuous texts and bytes in which each record is a line.
+ * The records in answers of Durable Streams: JSON arrays, or continuous texts and bytes in which each record
+ * is a line.
  */
 export class StreamRecords {
   readonly #kind: LogKind;

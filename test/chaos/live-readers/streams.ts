@@ -25,7 +25,8 @@ function streamUrl(plan: LiveReaderPlan, url: string, live: string, { offset, cu
 }
 
 /**
- * Follows a stream by server-sent events (Durable Streams §5.8). Data without a following control event does not count.
+ * Follows a stream by server-sent events (Durable Streams §5.8). Data without a following control event does
+ * not count.
  */
 export function followStreamEvents(plan: LiveReaderPlan, observer: Observer): Connect {
   const at: Position = { offset: "-1", cursor: null };

@@ -10,11 +10,18 @@ const gap: Attempt = { kind: "refused", why: "producer-sequence-gap" };
 
 /** A batch, as `a b` or `a`, and its outcome. */
 const batch = (records: string, ...attempts: Attempt[]): Append => ({
-  ...{ writer: "w", log: "log", records: records.split(" "), isNumbered: false, isDoomed: false, attempts },
-  ...{ sentMs: null, acknowledgedMs: null },
+  writer: "w",
+  log: "log",
+  records: records.split(" "),
+  isNumbered: false,
+  isDoomed: false,
+  attempts,
+  sentMs: null,
+  acknowledgedMs: null,
 });
 const numbered = (records: string, ...attempts: Attempt[]): Append => ({
-  ...{ ...batch(records, ...attempts), isNumbered: true },
+  ...batch(records, ...attempts),
+  isNumbered: true,
 });
 const judge = (appends: readonly Append[], ...texts: string[]) =>
   judgeAppends(appends, new Map([["log", texts]]));

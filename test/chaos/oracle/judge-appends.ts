@@ -5,9 +5,10 @@ import { brief } from "./brief.ts";
 type Positions = ReadonlyMap<string, readonly number[]>;
 
 /**
- * Judges the logs by what their writers know. A batch is there in one piece or not at all. An acknowledged batch is
- * where its answer says. A batch that was refused, or had to be, is nowhere. An unknown one is there at most once. No
- * other records are there. Acknowledged batches, and those of a producer, are in the order in which they were sent.
+ * Judges the logs by what their writers know. A batch is there in one piece or not at all. An acknowledged
+ * batch is where its answer says. A batch that was refused, or had to be, is nowhere. An unknown one is there
+ * at most once. No other records are there. Acknowledged batches, and those of a producer, are in the order
+ * in which they were sent.
  */
 export function judgeAppends(appends: readonly Append[], logs: FinalLogs): readonly string[] {
   const positions = new Map([...logs].map(([log, texts]) => [log, positionsOf(texts)]));
@@ -85,8 +86,9 @@ function phantoms(appends: readonly Append[], logs: FinalLogs): readonly string[
 }
 
 /**
- * A writer sends the next batch on the same connection, or after the last one was answered. A producer's batches are
- * dense within an epoch, and an epoch ends earlier ones. So even a batch without an answer is in its place, or nowhere.
+ * A writer sends the next batch on the same connection, or after the last one was answered. A producer's
+ * batches are dense within an epoch, and an epoch ends earlier ones. So even a batch without an answer is in
+ * its place, or nowhere.
  */
 function disorder(appends: readonly Append[], positions: ReadonlyMap<string, Positions>): readonly string[] {
   const last = new Map<string, number>();

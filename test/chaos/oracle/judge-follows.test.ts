@@ -4,9 +4,15 @@ import { judgeFollows } from "./judge-follows.ts";
 
 const texts = ["a", "b", "c", "d"];
 
-/** A live reader that got these records from a position on. Each is a text with its position, or a text alone. */
+/**
+ * A live reader that got these records from a position on. Each is a text with its position, or a text alone.
+ */
 const follow = (from: number | null, ...seen: readonly [string, number | null][]): Follow => ({
-  ...{ reader: "f", log: "log", from, isEnded: false, faults: [] },
+  reader: "f",
+  log: "log",
+  from,
+  isEnded: false,
+  faults: [],
   seen: seen.map(([text, seq]) => ({ text, seq })),
 });
 const all = texts.map((text, seq): [string, number] => [text, seq]);

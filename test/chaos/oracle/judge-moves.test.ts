@@ -3,7 +3,11 @@ import type { Move } from "../history.ts";
 import { judgeMoves } from "./judge-moves.ts";
 
 const accepted = (from: number, to: number, version: number): Move => ({
-  ...{ consumer: "c", from, to, version, isOpen: false },
+  consumer: "c",
+  from,
+  to,
+  version,
+  isOpen: false,
 });
 const open = (from: number, to: number): Move => ({ consumer: "c", from, to, version: null, isOpen: true });
 const refused = (from: number, to: number): Move => ({ ...open(from, to), isOpen: false });

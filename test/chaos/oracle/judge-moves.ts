@@ -1,8 +1,9 @@
 import type { Move } from "../history.ts";
 
 /**
- * Judges the moves of consumers under leases: each accepted one begins where the one before it ended, so no record is
- * skipped, and no worker moves under the lease of another. Moves without an answer may have happened in between.
+ * Judges the moves of consumers under leases: each accepted one begins where the one before it ended, so no
+ * record is skipped, and no worker moves under the lease of another. Moves without an answer may have
+ * happened in between.
  */
 export function judgeMoves(moves: readonly Move[]): readonly string[] {
   const consumers = new Set(moves.map(({ consumer }) => consumer));

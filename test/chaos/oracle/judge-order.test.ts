@@ -12,7 +12,11 @@ const append = (text: string, sentMs: number, acknowledgedMs: number | null = nu
   return { ...batch, attempts: [attempt], sentMs, acknowledgedMs };
 };
 const read = (beganMs: number, endedMs: number, tail: number): Read => ({
-  ...{ reader: "r", log: "log", tail, beganMs, endedMs },
+  reader: "r",
+  log: "log",
+  tail,
+  beganMs,
+  endedMs,
 });
 const appends = [append("a", 0, 10, 0), append("b", 20, 30, 1), append("c", 40)];
 

@@ -6,8 +6,8 @@ import {
 import type { Append, FinalLogs, Read } from "../history.ts";
 
 /**
- * Judges whether each log is linearizable: all its appends and reads of its end took effect one after the other, in the order of
- * the log, each between its request and its answer.
+ * Judges whether each log is linearizable: all its appends and reads of its end took effect one after the
+ * other, in the order of the log, each between its request and its answer.
  */
 export function judgeOrder(
   appends: readonly Append[],

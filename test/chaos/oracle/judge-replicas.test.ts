@@ -2,7 +2,14 @@ import { expect, test } from "vitest";
 import { judgeReplicas, type Row } from "./judge-replicas.ts";
 
 const row = (idx: number, data = "00"): Row => ({
-  ...{ idx, term: 1, kind: "append", log: 1, start: idx, count: 1, checksum: 0, data },
+  idx,
+  term: 1,
+  kind: "append",
+  log: 1,
+  start: idx,
+  count: 1,
+  checksum: 0,
+  data,
 });
 const replica = (node: number, judged: number, ...rows: readonly Row[]) => ({ node, judged, rows });
 

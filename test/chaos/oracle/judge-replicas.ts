@@ -19,7 +19,10 @@ export interface Replica {
   readonly rows: readonly Row[];
 }
 
-/** Judges the databases of a cluster that came to rest: beyond what a node has tidied up, all have the same rows. */
+/**
+ * Judges the databases of a cluster that came to rest: beyond what a node has tidied up, all have the same
+ * rows.
+ */
 export function judgeReplicas(replicas: readonly Replica[]): readonly string[] {
   const tidied = Math.max(...replicas.map(({ judged }) => judged));
   const [first, ...others] = replicas.map(({ node, rows }) => ({

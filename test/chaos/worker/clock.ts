@@ -1,4 +1,5 @@
-// The Worker and all objects of a local process share this module, and its clock. `new Date()` is not shifted: nothing of ours uses it.
+// The Worker and all objects of a local process share this module, and its clock. `new Date()` is not
+// shifted: nothing of ours uses it.
 const machineNow = Date.now;
 let aheadMs = 0;
 Date.now = () => machineNow() + aheadMs;
@@ -10,7 +11,10 @@ export function setClock(ms: number): void {
 
 let isFiringByThisClock = false;
 
-/** The runtime fires alarms by the clock of the machine. After this, all storages of the process take and give times of this clock. */
+/**
+ * The runtime fires alarms by the clock of the machine. After this, all storages of the process take and give
+ * times of this clock.
+ */
 export function fireByThisClock(storage: DurableObjectStorage): void {
   if (isFiringByThisClock) return;
   isFiringByThisClock = true;

@@ -21,10 +21,15 @@ type Row = Record<string, SqlStorageValue>;
 /** Where the object remembers its wrong value. The node never reads this key. */
 const KEY = "chaos-damage";
 
-/** The columns that no index has. An `UPDATE` of another one would change the index too, as no flipped bit does. */
+/**
+ * The columns that no index has. An `UPDATE` of another one would change the index too, as no flipped bit
+ * does.
+ */
 const unindexed = ["data", "term", "count", "bytes", "timestamp", "checksum", "header_checksum", "state"];
 
-/** Flips one bit in one row: most often in its data or its term, else in another column. Returns what it did. */
+/**
+ * Flips one bit in one row: most often in its data or its term, else in another column. Returns what it did.
+ */
 export function damageRow({ sql, kv }: DurableObjectStorage, { seed, log }: Damage): string {
   const random = new Random(seed);
   const isOfLog = "kind = 'append' AND log IN (SELECT idx FROM entries WHERE name = ?1)";
@@ -43,7 +48,9 @@ export function damageRow({ sql, kv }: DurableObjectStorage, { seed, log }: Dama
   return `the column ${column} of row ${idx} (${row.kind})`;
 }
 
-/** Whether the wrong value is still there. The node may have removed the row as obsolete without reading it. */
+/**
+ * Whether the wrong value is still there. The node may have removed the row as obsolete without reading it.
+ */
 export function hasDamagedRow({ sql, kv }: DurableObjectStorage): boolean {
   const wrong = kv.get<Wrong>(KEY);
   if (wrong === undefined) return false;

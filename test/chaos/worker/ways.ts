@@ -74,7 +74,8 @@ export function reachedFromObject(
   state: DurableObjectState,
   nodes: DurableObjectNamespace,
 ): DurableObjectNamespace {
-  // An object whose database was deleted has no identity. It calls nobody, so the name is read only at the first call.
+  // An object whose database was deleted has no identity. It calls nobody, so the name is read only at the
+  // first call.
   let here: End | undefined;
   const get: DurableObjectNamespace["get"] = (id, options) => {
     here ??= nodeNamed(nameOf(state));
@@ -95,7 +96,9 @@ function placeOf({ place, shard }: End): number {
   return isOutside ? OTHER_SHARDS : place;
 }
 
-/** Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice. */
+/**
+ * Lets a call or an answer pass, perhaps late. Throws if it is lost, but only once its sender would notice.
+ */
 async function pass(from: End, to: End, signal: AbortSignal | null | undefined): Promise<void> {
   const isCut = network.cuts.some((cut) => cut.from === placeOf(from) && cut.to === placeOf(to));
   if (isCut || strikes("lost", 0.1)) {

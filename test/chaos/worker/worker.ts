@@ -15,7 +15,10 @@ declareHandlers();
 
 const damagePath = "/chaos/damage";
 
-/** A production node, whose calls to its peers go through the network of the test, and whose rows can be damaged. */
+/**
+ * A production node, whose calls to its peers go through the network of the test, and whose rows can be
+ * damaged.
+ */
 export class TimberlineNode extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv) {
     fireByThisClock(ctx.storage);
@@ -56,7 +59,10 @@ function objectAt(query: URLSearchParams, { TIMBERLINE_NODES, TIMBERLINE_RUNNERS
     : TIMBERLINE_NODES.getByName(node);
 }
 
-/** Between distant regions, each request enters near a random member. So a retry may take another way than its first attempt. */
+/**
+ * Between distant regions, each request enters near a random member. So a retry may take another way than its
+ * first attempt.
+ */
 function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: string }): Request {
   if (env.TIMBERLINE_DISTANT !== "on") return request;
   const regions = ownRegions(env);
@@ -66,8 +72,9 @@ function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: str
 }
 
 /**
- * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The other routes take
- * `place=N` for node N, and `shard`. They also reach a node that is not initialized yet, or is cut off.
+ * The production Worker, with faults by request. `PUT /chaos/network` sets the network and the clock. The
+ * other routes take `place=N` for node N, and `shard`. They also reach a node that is not initialized yet, or
+ * is cut off.
  *
  * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database.
  *   With `runner=HANDLER`, it crashes that runner of the node instead.

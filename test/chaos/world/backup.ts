@@ -12,8 +12,8 @@ const attemptsMax = 3;
 const tokenS = 600;
 
 /**
- * Backs up the cluster with the command line, and restores the file into a new cluster. Each log there must be the beginning of its
- * original, with all records that were acknowledged before the backup began.
+ * Backs up the cluster with the command line, and restores the file into a new cluster. Each log there must
+ * be the beginning of its original, with all records that were acknowledged before the backup began.
  */
 export async function backUp(scene: Scene): Promise<void> {
   const { archives, isClosed, shards } = scene.cluster;

@@ -5,8 +5,8 @@ import { SECRET, useTokens } from "./tokens.ts";
 const chaosWorker = fileURLToPath(new URL("../worker/worker.ts", import.meta.url));
 
 /**
- * Short times, so that a seed sees elections, moves of leadership to the writers, and sleep. A storage that one seed does not
- * fill, unless it wants to.
+ * Short times, so that a seed sees elections, moves of leadership to the writers, and sleep. A storage that
+ * one seed does not fill, unless it wants to.
  */
 const vars = {
   TIMBERLINE_ELECTION_TIMEOUT_MS: "500",
@@ -40,7 +40,10 @@ export class ChaosCluster extends LocalCluster {
   readonly #vars: Record<string, string>;
   #onLog: (message: string) => void = () => undefined;
 
-  /** `entryPoint`: another Worker than the production one, with the same interface. `ownVars` win over all others. */
+  /**
+   * `entryPoint`: another Worker than the production one, with the same interface. `ownVars` win over all
+   * others.
+   */
   constructor({
     entryPoint = chaosWorker,
     archives = false,

@@ -73,7 +73,10 @@ export function drawPlan(seed: number, batches: number): Plan {
   };
 }
 
-/** The plan for a cluster with an archive, which fails at least once. Nothing fills such a cluster, so the archive fails instead. */
+/**
+ * The plan for a cluster with an archive, which fails at least once. Nothing fills such a cluster, so the
+ * archive fails instead.
+ */
 export function withArchive(plan: Plan, batches: number): Plan {
   const others = plan.faults.map(
     (fault): FaultPlan =>
@@ -93,7 +96,10 @@ export function withHangs(plan: Plan, batches: number): Plan {
   return { ...plan, faults: inOrder([...plan.faults, ...added]) };
 }
 
-/** The plan for a cluster with several shards. Each fault strikes one of them, most often a shard with a log of the writers. */
+/**
+ * The plan for a cluster with several shards. Each fault strikes one of them, most often a shard with a log
+ * of the writers.
+ */
 export function withShards(plan: Plan, count: number): Plan {
   const random = new Random(plan.seed + count);
   const busy = plan.logs.map(({ name }) => shardOfLog(name, count));

@@ -40,7 +40,10 @@ const splitMs = 400;
 const startMs = 1_000;
 /** The longest pause of a writer, ms. It is long, so that their batches last through a split. */
 const thinkMsMax = 100;
-/** The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load would come. */
+/**
+ * The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load
+ * would come.
+ */
 const keeperThinkMsMax = 300;
 
 /**

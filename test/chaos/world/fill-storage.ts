@@ -7,8 +7,8 @@ import { splitByHand, untilSplit } from "./splits.ts";
 const record = "x".repeat(1_000_000);
 
 /**
- * Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that. If shards split, the
- * full one does before the deletion.
+ * Fills a log until the cluster refuses records, and deletes it. All others must be able to go on after that.
+ * If shards split, the full one does before the deletion.
  */
 export async function fillStorage(scene: Scene): Promise<void> {
   const name = `filler${scene.plan.seed}`;

@@ -17,7 +17,10 @@ export async function loseStorage(scene: Scene, shard: string, place: number): P
   return node;
 }
 
-/** Flips a bit in a row of a member, which keeps running. With `log`, in a batch of that log. Returns the member. */
+/**
+ * Flips a bit in a row of a member, which keeps running. With `log`, in a batch of that log. Returns the
+ * member.
+ */
 export async function damageRow(scene: Scene, shard: string, place: number, log?: string): Promise<number> {
   const node = await victimIn(scene, shard, place);
   const seed = scene.randomOf(`damage ${scene.settled}`).below(2 ** 31);
@@ -26,7 +29,10 @@ export async function damageRow(scene: Scene, shard: string, place: number, log?
   return node;
 }
 
-/** The member at a place; place 0 is the leader. Waits until the shard has healed, so that only a minority is ever bad. */
+/**
+ * The member at a place; place 0 is the leader. Waits until the shard has healed, so that only a minority is
+ * ever bad.
+ */
 async function victimIn(scene: Scene, shard: string, place: number): Promise<number> {
   const [flaw] = await flawsLeft(scene, shard);
   if (flaw !== undefined) throw new Error(`shard ${shard}: ${flaw}`);
@@ -37,8 +43,9 @@ async function victimIn(scene: Scene, shard: string, place: number): Promise<num
 }
 
 /**
- * Waits until a shard has a sound voter in each of its regions, and no other member. Returns what is still wrong after
- * `patienceMs`. It sends no command. It only reads, because nodes check their rows and their peers only while they are awake.
+ * Waits until a shard has a sound voter in each of its regions, and no other member. Returns what is still
+ * wrong after `patienceMs`. It sends no command. It only reads, because nodes check their rows and their
+ * peers only while they are awake.
  */
 export async function flawsLeft(
   scene: Scene,

@@ -11,14 +11,17 @@ interface Passage {
 
 const unharmed: Passage = { bytes: Number.POSITIVE_INFINITY, pieceMs: 0 };
 
-/** A connection is cut after some hundred bytes up to some hundred thousand, each order of magnitude as likely. */
+/**
+ * A connection is cut after some hundred bytes up to some hundred thousand, each order of magnitude as
+ * likely.
+ */
 const cutAfter = { from: 2.3, to: 5.3 };
 const chances = { cutDown: 0.5, cutUp: 0.2, slow: 0.2 };
 const pauses = [1, 10, 50];
 
 /**
- * The network between one client and the cluster: a port of its own, whose connections are slow, or break after a
- * random number of bytes, in the middle of anything.
+ * The network between one client and the cluster: a port of its own, whose connections are slow, or break
+ * after a random number of bytes, in the middle of anything.
  */
 export class Line {
   readonly #random: Random;

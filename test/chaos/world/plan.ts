@@ -23,7 +23,10 @@ export interface WriterPlan {
   readonly window: number;
   /** Whether it has a producer: it sends batches without an answer again, and they are stored once. */
   readonly isProducer: boolean;
-  /** Probability that a producer begins a new epoch on a new connection, and abandons batches without an answer. */
+  /**
+   * Probability that a producer begins a new epoch on a new connection, and abandons batches without an
+   * answer.
+   */
   readonly newEpoch: number;
   /** The most answers after which a session is left, with batches in flight; null: never. */
   readonly leavesAfterMax: number | null;

@@ -20,7 +20,10 @@ import { until } from "./until.ts";
 /** How long writers may take, and the handlers once the faults are over, ms. */
 export const PATIENCE_MS = 90_000;
 
-/** How long all writers and faults together may take, ms. On a busy machine, to start the process again takes half a minute. */
+/**
+ * How long all writers and faults together may take, ms. On a busy machine, to start the process again takes
+ * half a minute.
+ */
 export const WORK_PATIENCE_MS = 240_000;
 
 /** How long live readers may take to come to the end, once the faults are over, ms. */
@@ -46,7 +49,10 @@ export class Scene {
   isLull = false;
   /** Writers pause at this number of batches, so that they have some left for the next split. */
   heldAt = Number.POSITIVE_INFINITY;
-  /** Whether a row was damaged. Only then are nodes asked for such rows: the production Worker has no route for it. */
+  /**
+   * Whether a row was damaged. Only then are nodes asked for such rows: the production Worker has no route
+   * for it.
+   */
   hasDamage = false;
   /** Whether the faults are over. */
   isHealed = false;
@@ -158,7 +164,10 @@ export class Scene {
     this.#clients.push(running);
   }
 
-  /** Ends all clients, and then their lines. Their connections are cut first, so that no client waits for the cluster. */
+  /**
+   * Ends all clients, and then their lines. Their connections are cut first, so that no client waits for the
+   * cluster.
+   */
   async end(): Promise<void> {
     this.#over.abort();
     this.cutLines();

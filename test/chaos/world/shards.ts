@@ -29,7 +29,9 @@ export const shardWith = async (url: string, slot: number): Promise<Shard> =>
 export const widestOf = (shards: readonly Shard[]): Shard =>
   shards.reduce((widest, shard) => (shard.until - shard.from > widest.until - widest.from ? shard : widest));
 
-/** A name for a log whose slot is just after `slot`. If a shard begins there, no split takes the log from it. */
+/**
+ * A name for a log whose slot is just after `slot`. If a shard begins there, no split takes the log from it.
+ */
 export function nameAfter(slot: number, prefix: string): string {
   const slots = { from: slot, until: slot + SLOTS / SHARDS_MAX / 2 };
   for (let at = 0; ; at += 1) if (hasSlot(slots, slotOf(`${prefix}-${at}`))) return `${prefix}-${at}`;

@@ -14,7 +14,9 @@ const refusedMs = 3_000;
 const splitMs = 30_000;
 /** The status asks every node of every shard, so it is not asked often. */
 const pollMs = 400;
-/** The load on one log. Its writers are many and slow, so that a busy machine does not lower their rate much. */
+/**
+ * The load on one log. Its writers are many and slow, so that a busy machine does not lower their rate much.
+ */
 const load = { writers: 12, thinkMsMax: 1_500 };
 
 /** A producer that appends small records, one after the other. */
@@ -30,7 +32,10 @@ export const plainWriter: Omit<WriterPlan, "name" | "log" | "thinkMsMax"> = {
   doomed: 0,
 };
 
-/** Splits a shard while a fault strikes. `release` lets the writers go on, just before the first of the two begins. */
+/**
+ * Splits a shard while a fault strikes. `release` lets the writers go on, just before the first of the two
+ * begins.
+ */
 export async function besideSplit(
   scene: Scene,
   shard: Shard,
@@ -71,7 +76,10 @@ export async function splitByHand(scene: Scene, { id }: Shard): Promise<string |
 export const untilSplit = (scene: Scene, shard: Shard): Promise<boolean> =>
   until(async () => (await shardWith(scene.cluster.url, shard.from)).until < shard.until, splitMs, pollMs);
 
-/** Appends to a shard's logs with the lowest and the highest slot, some 15 times a second each, while `work` lasts. */
+/**
+ * Appends to a shard's logs with the lowest and the highest slot, some 15 times a second each, while `work`
+ * lasts.
+ */
 export async function underLoad<T>(scene: Scene, shard: Shard, work: () => Promise<T>): Promise<T> {
   const logs = scene.plan.logs
     .filter(({ name }) => hasSlot(shard, slotOf(name)))

@@ -92,7 +92,10 @@ function partsOf({ kind, texts, large }: Item, id: string): object[] {
   return [{ type: "tool-input-start", id, toolName: kind }, ...deltas, call];
 }
 
-/** The real `streamText` with a model that plays `steps`. Two of them give the same chunks for the same prompts. */
+/**
+ * The real `streamText` with a model that plays `steps`. Two of them give the same chunks for the same
+ * prompts.
+ */
 export class ScriptedModel {
   steps: (readonly Item[])[] = [];
   #ids = 0;
@@ -108,7 +111,10 @@ export class ScriptedModel {
 
   answer(messages: ModelMessage[]) {
     const { stream } = streamText({
-      ...{ model: this.mock, messages, tools, onError() {} },
+      model: this.mock,
+      messages,
+      tools,
+      onError() {},
       stopWhen: () => this.steps.length === 0,
       _internal: { generateId: this.#id },
     });

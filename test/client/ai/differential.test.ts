@@ -18,8 +18,9 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 import { conversations, type Exchange, type Item, ScriptedModel } from "./conversations.ts";
 import { loadTab, type Tab } from "./tab.ts";
 
-// Each conversation runs twice with the SDK's `Chat`: with a route that stores nothing, and with `chatRoute`. There, pages are
-// loaded at every piece. After each answer all pages must have the same messages, and both models must have got the same prompts.
+// Each conversation runs twice with the SDK's `Chat`: with a route that stores nothing, and with `chatRoute`.
+// There, pages are loaded at every piece. After each answer all pages must have the same messages, and both
+// models must have got the same prompts.
 
 const cluster = useCluster({ nodes: 1 });
 type Page = Chat<UIMessage>;
@@ -64,7 +65,9 @@ class PlainRun extends Run {
 class ReloadedRun extends Run {
   readonly #id = crypto.randomUUID();
   readonly #route: ChatRoute<UIMessage> = chatRoute<UIMessage>(new Timberline({ url: cluster.url }), {
-    ...{ readUIMessageStream, linger: 0, owner: () => "ann" },
+    readUIMessageStream,
+    linger: 0,
+    owner: () => "ann",
     answer: ({ messages }) => this.#answer(messages),
     waitUntil: (work) => this.#works.push(work),
   });
@@ -145,7 +148,10 @@ async function answerTools(page: Page): Promise<void> {
   await page.sendMessage();
 }
 
-/** Without the ids, which are random. A step that has only begun is not visible, and the SDK shows it with the next chunk. */
+/**
+ * Without the ids, which are random. A step that has only begun is not visible, and the SDK shows it with the
+ * next chunk.
+ */
 const contentOf = (page: Page) =>
   page.messages.map(({ id: _, parts, ...rest }) => ({
     ...rest,

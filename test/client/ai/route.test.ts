@@ -12,7 +12,8 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 import { FakeModel } from "./fakes.ts";
 import { loadTab, type Tab } from "./tab.ts";
 
-// `differential.test.ts` has what one honest user does. These are the other tabs, the other users and the failures.
+// `differential.test.ts` has what one honest user does. These are the other tabs, the other users and the
+// failures.
 
 const cluster = useCluster({ nodes: 1, vars: { TIMBERLINE_SHARDS: "2" } });
 
@@ -39,7 +40,10 @@ function serve(
   const prompts: UIMessage[][] = [];
   const works: Promise<void>[] = [];
   const route = chatRoute<UIMessage>(client, {
-    ...{ readUIMessageStream, prefix, linger: 0, ...options },
+    readUIMessageStream,
+    prefix,
+    linger: 0,
+    ...options,
     owner: (request) => request.headers.get("User"),
     waitUntil: (work) => works.push(work),
     answer({ messages, abortSignal }) {
@@ -62,7 +66,14 @@ function serve(
     );
   }
   return {
-    ...{ route, prefix, model, prompts, works, say, answer, send },
+    route,
+    prefix,
+    model,
+    prompts,
+    works,
+    say,
+    answer,
+    send,
     open: () => loadTab(route, "1"),
     ask: (tab: Tab, text: string) => answer(tab.sendMessage({ text }), ...words(text.toUpperCase())),
     saved: async () => textsOf(await route.messages("ann", "1")),

@@ -4,7 +4,10 @@ import { type ChatRoute, resumableTransport } from "../../../src/client/ai/index
 
 export type Tab = Awaited<ReturnType<typeof loadTab>>;
 
-/** A page of the user `ann` that has loaded its messages, and has not resumed yet. It has the SDK's real `Chat`. */
+/**
+ * A page of the user `ann` that has loaded its messages, and has not resumed yet. It has the SDK's real
+ * `Chat`.
+ */
 export async function loadTab(
   route: ChatRoute<UIMessage>,
   id: string,

@@ -19,8 +19,8 @@ const PATH = (process.env.PATH ?? "")
 type RunScenario = (name: string, timeoutMs: number) => Promise<void>;
 
 /**
- * Runs scenarios in a runtime that has a command line, with a cluster of their own for the tests of this block. One fails if
- * it throws, if a rejection is not handled, or if its process does not end by itself.
+ * Runs scenarios in a runtime that has a command line, with a cluster of their own for the tests of this
+ * block. One fails if it throws, if a rejection is not handled, or if its process does not end by itself.
  */
 export function useRuntime(...command: readonly string[]): RunScenario {
   const cluster = useCluster();

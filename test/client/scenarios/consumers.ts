@@ -3,7 +3,10 @@ import { clientOf, crashLeader, expectEqual, type Setting } from "./scenario.ts"
 
 const numbers = (count: number): readonly number[] => Array.from({ length: count }, (_, i) => i);
 
-/** Of two workers one dies: the server never hears of it again. The other one goes on, and each effect is there once. */
+/**
+ * Of two workers one dies: the server never hears of it again. The other one goes on, and each effect is
+ * there once.
+ */
 export async function aDeadWorkerIsReplaced(setting: Setting): Promise<void> {
   const client = clientOf(setting);
   const [orders, bills] = [client.log("scenario-orders"), client.log("scenario-bills")];

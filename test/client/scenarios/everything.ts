@@ -9,8 +9,8 @@ const writingMs = 5_000;
 const shift = 700;
 
 /**
- * One writer, three workers that share a consumer, and five live readers, while the leader crashes or moves every second. Each
- * record is processed, and each live reader has all of them once and in order.
+ * One writer, three workers that share a consumer, and five live readers, while the leader crashes or moves
+ * every second. Each record is processed, and each live reader has all of them once and in order.
  */
 export async function everythingAtOnce(setting: Setting): Promise<void> {
   await clientOf(setting).log(name).create();

@@ -3,7 +3,10 @@ import { clientOf, crashLeader, expectEqual, type Setting } from "./scenario.ts"
 
 const count = 10_000;
 
-/** The leader crashes five times while a producer has many batches in flight: each record is there once, in order. */
+/**
+ * The leader crashes five times while a producer has many batches in flight: each record is there once, in
+ * order.
+ */
 export async function producesWhileLeadersCrash(setting: Setting): Promise<void> {
   const log = clientOf(setting).log("scenario-producer");
   await log.create();
@@ -24,7 +27,10 @@ export async function producesWhileLeadersCrash(setting: Setting): Promise<void>
   expectEqual(stored, expected, "the records");
 }
 
-/** A program that starts again goes on after the last record that the one before it has stored, and ends that one. */
+/**
+ * A program that starts again goes on after the last record that the one before it has stored, and ends that
+ * one.
+ */
 export async function producerGoesOnAfterRestart(setting: Setting): Promise<void> {
   const log = clientOf(setting).log("scenario-restart");
   await log.create();

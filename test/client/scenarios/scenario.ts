@@ -8,8 +8,8 @@ export interface Setting {
 }
 
 /**
- * Something that the client does, in any runtime: so it uses nothing but the client and the web's own functions, and throws
- * if it finds a fault. Its logs have names that no other scenario uses.
+ * Something that the client does, in any runtime: so it uses nothing but the client and the web's own
+ * functions, and throws if it finds a fault. Its logs have names that no other scenario uses.
  */
 export type Scenario = (setting: Setting) => Promise<void>;
 
@@ -23,7 +23,9 @@ export function clientOf({ url, token }: Setting): Timberline {
   return new Timberline({ url, ...(token === undefined ? {} : { token }) });
 }
 
-/** Crashes the leader: it loses its memory, and its requests are cut off. Does nothing while there is none. */
+/**
+ * Crashes the leader: it loses its memory, and its requests are cut off. Does nothing while there is none.
+ */
 export async function crashLeader(setting: Setting): Promise<void> {
   const { url, token } = setting;
   const headers: Record<string, string> = token === undefined ? {} : { Authorization: `Bearer ${token}` };

@@ -4,17 +4,32 @@ import type { HandlerSummary } from "../../../src/client/handler-state.ts";
 import { healthOf, lacksMajority, toleranceText } from "../../../src/client/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({
-  ...{ id, region: `region-${id}`, suffrage: "voter", state: "started" },
+  id,
+  region: `region-${id}`,
+  suffrage: "voter",
+  state: "started",
   ...member,
 });
 
 function status(members: readonly ClusterMember[], status: Partial<ClusterStatus> = {}): ClusterStatus {
   const voters = members.filter(({ suffrage }) => suffrage === "voter").map(({ id }) => id);
   return {
-    ...{ name: "main", leader: 1, term: 1, commitIndex: 9, asleep: false, followsWriters: false },
-    ...{ lastTransfer: null, storageFull: false, members },
+    name: "main",
+    leader: 1,
+    term: 1,
+    commitIndex: 9,
+    asleep: false,
+    followsWriters: false,
+    lastTransfer: null,
+    storageFull: false,
+    members,
     configuration: {
-      ...{ index: 1, state: "stable", voters, outgoing: [], learners: [], leaving: [] },
+      index: 1,
+      state: "stable",
+      voters,
+      outgoing: [],
+      learners: [],
+      leaving: [],
       faultTolerance: Math.floor((voters.length - 1) / 2),
     },
     ...status,

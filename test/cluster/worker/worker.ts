@@ -1,4 +1,7 @@
-/** A Worker whose objects say where they start, and whose variable `TIMBERLINE_JURISDICTION` a request can replace. */
+/**
+ * A Worker whose objects say where they start, and whose variable `TIMBERLINE_JURISDICTION` a request can
+ * replace.
+ */
 
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";

@@ -145,9 +145,9 @@ describe("a fork", () => {
   it("matches if it is requested again, and does not if it is requested at another position", () => {
     const fork = { ...forkOf("a", "f", 3), existing: "match" } as const;
     expect(decideAfter([...source, fork], fork)).toMatchObject({ outcome: { fresh: false } });
-    expect(
-      decideAfter([...source, fork], { ...fork, ...{ fork: { ...fork.fork, anchor: 2 } } } as Command),
-    ).toEqual(exists);
+    expect(decideAfter([...source, fork], { ...fork, fork: { ...fork.fork, anchor: 2 } } as Command)).toEqual(
+      exists,
+    );
     expect(decideAfter([...source, fork], createCommand("f", { existing: "match" }))).toEqual(exists);
   });
 

@@ -247,8 +247,13 @@ describe("a command that began before the last change, and comes after it,", () 
   });
 
   const write = (parts: Partial<ConsumerCommand>): Command => ({
-    ...{ kind: "consumer", name: "a", consumer: "c" },
-    ...{ position: null, expectedVersion: null, holder: null, leaseMs: null },
+    kind: "consumer",
+    name: "a",
+    consumer: "c",
+    position: null,
+    expectedVersion: null,
+    holder: null,
+    leaseMs: null,
     ...parts,
   });
 
@@ -266,8 +271,11 @@ describe("a command that began before the last change, and comes after it,", () 
   });
 
   const removal = (expectedVersion: number | null): Command => ({
-    ...{ kind: "metadata", name: "a", key: consumerKey("c") },
-    ...{ value: null, expectedVersion },
+    kind: "metadata",
+    name: "a",
+    key: consumerKey("c"),
+    value: null,
+    expectedVersion,
   });
 
   it.each<[string, Command]>([

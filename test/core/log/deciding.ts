@@ -6,7 +6,10 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { begun, everything, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 
-/** The decision at `now` after `earlier`, which was done at 1,000 in term 1, about a command that began at `beganAt`. */
+/**
+ * The decision at `now` after `earlier`, which was done at 1,000 in term 1, about a command that began at
+ * `beganAt`.
+ */
 export function decideAfter(
   earlier: readonly Command[],
   command: Command,

@@ -76,7 +76,12 @@ const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolea
 
 const block = fc.record({ until: seq, timestamp: natural, length: natural, checksum: natural });
 const segment = fc.record({
-  ...{ slot: natural, term: natural, from: seq, until: seq, bytes: natural, timestamp: natural },
+  slot: natural,
+  term: natural,
+  from: seq,
+  until: seq,
+  bytes: natural,
+  timestamp: natural,
   blocks: fc.array(block),
 });
 
@@ -92,12 +97,21 @@ const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
   fc.record({ kind: fc.constant("append"), ...base, log: index, producer, ...batch }),
   fc.record({ kind: fc.constant("delete"), ...base, name: text, log: index, state }),
   fc.record({
-    ...{ kind: fc.constant("alter"), ...base, name: text, log: index, trims: fc.boolean(), state },
-    ...{ producer, batch: fc.option(fc.record(batch)) },
+    kind: fc.constant("alter"),
+    ...base,
+    name: text,
+    log: index,
+    trims: fc.boolean(),
+    state,
+    producer,
+    batch: fc.option(fc.record(batch)),
   }),
   fc.record({
-    ...{ kind: fc.constant("metadata"), ...base, log: index },
-    ...{ key: text, value: fc.option(fc.uint8Array()) },
+    kind: fc.constant("metadata"),
+    ...base,
+    log: index,
+    key: text,
+    value: fc.option(fc.uint8Array()),
   }),
   fc.record({ kind: fc.constant("archive"), ...base, name: text, log: index, state, segment }),
 );

@@ -69,8 +69,13 @@ describe("a snapshot that began before the log's snapshot was deleted", () => {
 
 describe("a consumer", () => {
   const ask = (parts: Partial<ConsumerCommand>): ConsumerCommand => ({
-    ...{ kind: "consumer", name: "a", consumer: "c" },
-    ...{ position: null, expectedVersion: null, holder: null, leaseMs: null },
+    kind: "consumer",
+    name: "a",
+    consumer: "c",
+    position: null,
+    expectedVersion: null,
+    holder: null,
+    leaseMs: null,
     ...parts,
   });
   const lease = (holder: string, leaseMs = 5_000) => ask({ holder, leaseMs });

@@ -169,13 +169,17 @@ describe("a log that is restored", () => {
     run(storage, [...begun, step({ kind: "skip", to: toSeq(10) }), step(batch(10, 25))]);
     const range = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
     expect(evaluate({ kind: "page", name: "a", ...range }, storage, everything)).toMatchObject({
-      ...{ from: 10, next: 12, earliest: 10, complete: true },
+      from: 10,
+      next: 12,
+      earliest: 10,
+      complete: true,
       batches: [{ start: 10 }],
     });
     expect(
       evaluate({ kind: "export", name: "a", from: toSeq(0), bytesMax: 999 }, storage, everything),
     ).toMatchObject({
-      ...{ from: 10, next: 12 },
+      from: 10,
+      next: 12,
       batches: [{ start: 10 }],
     });
   });

@@ -64,7 +64,10 @@ describe("the slot of a name", () => {
 });
 
 describe("the slots of shards", () => {
-  /** How many shards come of these slots, if each splits as long as it may. `late`: so many attempts were cancelled each time. */
+  /**
+   * How many shards come of these slots, if each splits as long as it may. `late`: so many attempts were
+   * cancelled each time.
+   */
   function shardsIn(slots: Slots, max: number, late: number): number {
     if (!maySplit(slots, max)) return 1;
     const at = middleOf(slots) + late;
@@ -99,7 +102,10 @@ describe("the shard of a log", () => {
   const [id, start] = [toIndex(1), toSeq(0)];
   const fork = { source: id, sourceName: "a", anchor: start, subOffset: 0, lineage: [], slot: 0x9000 };
   const incarnationOf = (name: string, state: Partial<LogState> = {}): Incarnation => ({
-    ...{ id, index: id, name, deleted: false },
+    id,
+    index: id,
+    name,
+    deleted: false,
     state: { ...plainState(start, 0), ...state },
   });
 

@@ -191,8 +191,11 @@ describe("a write", () => {
     node.step(between(2, 1).in(4).requestVote({}));
     expect(node.writes).toEqual([
       {
-        ...{ hardState: { currentTerm: 4, votedFor: 2 }, sleep: null },
-        ...{ truncateFrom: null, snapshot: null, append: [] },
+        hardState: { currentTerm: 4, votedFor: 2 },
+        sleep: null,
+        truncateFrom: null,
+        snapshot: null,
+        append: [],
       },
     ]);
     node.step(

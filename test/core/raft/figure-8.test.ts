@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { Cluster } from "./harness/cluster.ts";
 
-/** The paper's figure 8 up to (b): node 1 put an entry of term 2 on node 2, and node 5 one of term 3 on itself. */
+/**
+ * The paper's figure 8 up to (b): node 1 put an entry of term 2 on node 2, and node 5 one of term 3 on
+ * itself.
+ */
 function upToB(): Cluster {
   const cluster = new Cluster({ size: 5, logs: { 1: [1], 2: [1], 3: [1], 4: [1], 5: [1] } });
   cluster.win(1, [2, 3, 4, 5]);

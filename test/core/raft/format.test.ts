@@ -110,7 +110,9 @@ describe("a node whose cluster uses a format that it does not know", () => {
 
   test("does not start", () => {
     const image = {
-      ...{ hardState: { currentTerm: 1, votedFor: null }, sleepState: null, snapshot: noSnapshot },
+      hardState: { currentTerm: 1, votedFor: null },
+      sleepState: null,
+      snapshot: noSnapshot,
       log: [entry],
     };
     const setup = { id: 2, configuration: initialConfiguration(["weur"]), options: defaults, image };

@@ -415,15 +415,17 @@ describe("late and repeated messages", () => {
   test("a node that a late heartbeat put to sleep wakes for rows that it lacks, and not for others", () => {
     const sleep = { term: 3, leader: 3, index: toIndex(35), round: 15 };
     const chunk = (lastIndex: number): Message => ({
-      ...{
-        type: "InstallSnapshot",
-        from: 3,
-        to: 1,
-        term: 3,
-        configurationIndex: toIndex(0),
-      },
-      ...{ prevIndex: toIndex(34), lastIndex: toIndex(lastIndex), lastTerm: 3, snapshotIndex: toIndex(36) },
-      ...{ entries: [], checksum: 0 },
+      type: "InstallSnapshot",
+      from: 3,
+      to: 1,
+      term: 3,
+      configurationIndex: toIndex(0),
+      prevIndex: toIndex(34),
+      lastIndex: toIndex(lastIndex),
+      lastTerm: 3,
+      snapshotIndex: toIndex(36),
+      entries: [],
+      checksum: 0,
     });
     expect([35, 36].map((lastIndex) => disturbs(sleep, chunk(lastIndex)))).toEqual([false, true]);
   });

@@ -2,8 +2,8 @@ import { isSetup, Stage } from "./commands.ts";
 import { tellChanges, tellMessage, viewOf } from "./telling.ts";
 
 /**
- * Plays a transcript's commands. Returns the transcript with the actual outcome below each command. An invalid command throws an
- * error with its place.
+ * Plays a transcript's commands. Returns the transcript with the actual outcome below each command. An
+ * invalid command throws an error with its place.
  */
 export function play(file: string, text: string): string {
   const stage = new Stage();

@@ -32,7 +32,10 @@ class FaultyNode extends TimberlineNode {
 
 export { FaultyNode as TimberlineNode };
 
-/** The production Worker; `POST /faults/NODE/FAULT` makes a fault at a node of `main`, in the shard of `?shard=`. */
+/**
+ * The production Worker; `POST /faults/NODE/FAULT` makes a fault at a node of `main`, in the shard of
+ * `?shard=`.
+ */
 export default {
   async fetch(request: Request, env: Env): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);

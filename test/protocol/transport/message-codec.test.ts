@@ -7,8 +7,15 @@ import { decodeMessages, encodeMessages } from "../../../src/protocol/transport/
 
 const accepted: Message = {
   type: "AppendEntriesAccepted",
-  ...{ from: 2, to: 1, term: 3, round: 4, matchIndex: toIndex(5) },
-  ...{ asleep: false, hasReaders: true, storageBytes: 9_900_000_000, format: FIRST_FORMAT + 1 },
+  from: 2,
+  to: 1,
+  term: 3,
+  round: 4,
+  matchIndex: toIndex(5),
+  asleep: false,
+  hasReaders: true,
+  storageBytes: 9_900_000_000,
+  format: FIRST_FORMAT + 1,
 };
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {

@@ -37,7 +37,10 @@ export class CommitRegister {
     else same.index = Math.max(same.index, index);
   }
 
-  /** A new leader holds all that was committed in terms before its own (paper figure 3, "leader completeness"). */
+  /**
+   * A new leader holds all that was committed in terms before its own (paper figure 3, "leader
+   * completeness").
+   */
   elected(node: number, term: Term, log: ChainedLog): void {
     const index = this.#lastOf(term - 1);
     const holds = log.chains[index] === this.chains[index];
@@ -45,8 +48,9 @@ export class CommitRegister {
   }
 
   /**
-   * Whether truncating `log` from `index` in `term` removes entries that were committed in terms up to `term`.
-   * A leader of an earlier term may still remove what a later term has committed, if the node does not know of that.
+   * Whether truncating `log` from `index` in `term` removes entries that were committed in terms up to
+   * `term`. A leader of an earlier term may still remove what a later term has committed, if the node does
+   * not know of that.
    */
   isCommitted(log: ChainedLog, index: number, term: Term): boolean {
     return index <= Math.min(this.#lastOf(term), log.lastIndex) && log.chains[index] === this.chains[index];

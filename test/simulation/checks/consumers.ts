@@ -20,8 +20,8 @@ export interface ConsumerSighting {
 }
 
 /**
- * An entry of a consumer follows from the one before. While there is a lease by the clock of the leader that made it,
- * it goes to no other holder. Nothing moves a position back, because no client here asks for that.
+ * An entry of a consumer follows from the one before. While there is a lease by the clock of the leader that
+ * made it, it goes to no other holder. Nothing moves a position back, because no client here asks for that.
  */
 export function requireNext(incarnation: ReplayedIncarnation, key: string, index: number): void {
   const before = consumerAt(incarnation, key, index - 1);

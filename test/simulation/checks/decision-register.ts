@@ -5,7 +5,10 @@ import { entryKey } from "./entries.ts";
 export class DecisionRegister {
   readonly #made = new Map<number, { readonly checksum: number; readonly at: number }>();
 
-  /** A node writes `entry` at `now`. The first node to write it has made it; if it lost the entry, it may make another. */
+  /**
+   * A node writes `entry` at `now`. The first node to write it has made it; if it lost the entry, it may make
+   * another.
+   */
   written({ term, index, checksum }: Entry, now: number): void {
     const key = entryKey(term, index);
     if (this.#made.get(key)?.checksum !== checksum) this.#made.set(key, { checksum, at: now });

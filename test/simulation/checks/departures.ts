@@ -89,8 +89,8 @@ export class Departures {
   }
 
   /**
-   * A leader's entries leave before it has them on disk. From then on they are what this index and term mean, also if the
-   * leader loses them.
+   * A leader's entries leave before it has them on disk. From then on they are what this index and term mean,
+   * also if the leader loses them.
    */
   #appendLeft(message: AppendEntries, { isStale, hasUnwritten }: Sender): void {
     const { term, from, prevIndex, prevTerm, entries, commitIndex } = message;
@@ -119,10 +119,10 @@ export class Departures {
   }
 
   /**
-   * A replaced object may still lead, and learn that a majority has an entry of its own term. It must find out that it was replaced
-   * before it tells of that commit. There are two exceptions: it still reads its storage, or it brings entries to some peer, which it
-   * writes just behind its messages. The commit is then a true one: the object's next instance has the entry too, and votes for no
-   * candidate without it.
+   * A replaced object may still lead, and learn that a majority has an entry of its own term. It must find
+   * out that it was replaced before it tells of that commit. There are two exceptions: it still reads its
+   * storage, or it brings entries to some peer, which it writes just behind its messages. The commit is then
+   * a true one: the object's next instance has the entry too, and votes for no candidate without it.
    */
   #isOnQuorum(node: ObservedNode, index: number, term: Term): boolean {
     const { log, configurations } = diskOf(node).written;

@@ -74,8 +74,9 @@ export class Finale {
   }
 
   /**
-   * Whatever the faults left behind, a cluster without requests falls asleep. Only a later event can notice that an
-   * alarm was lost just before, so there are some: reads that wake no node. All members but `away` must hold the whole log then.
+   * Whatever the faults left behind, a cluster without requests falls asleep. Only a later event can notice
+   * that an alarm was lost just before, so there are some: reads that wake no node. All members but `away`
+   * must hold the whole log then.
    */
   #fallAsleep(away: Machine | null = null): void {
     const { scheduler, plan, oracle } = this.#ground.world;
@@ -90,7 +91,10 @@ export class Finale {
     this.#untilAsked(scheduler.now + patienceMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);
   }
 
-  /** A sleeping member is cut off, maybe the leader. The others commit and sleep. Then it must catch up, although no client asks. */
+  /**
+   * A sleeping member is cut off, maybe the leader. The others commit and sleep. Then it must catch up,
+   * although no client asks.
+   */
   #sleepWithoutOne(): void {
     const { world, network, machines } = this.#ground;
     const away = world.random.pick(this.#members());
@@ -120,8 +124,8 @@ export class Finale {
   }
 
   /**
-   * Leaves some nodes half or wholly cut off, or with a disk that takes nothing more. They must not keep the others, a quorum, from
-   * work. Returns the quorum.
+   * Leaves some nodes half or wholly cut off, or with a disk that takes nothing more. They must not keep the
+   * others, a quorum, from work. Returns the quorum.
    */
   #strandMinority(): readonly Machine[] {
     const { world, network, machines } = this.#ground;
@@ -146,7 +150,10 @@ export class Finale {
     return quorum;
   }
 
-  /** By the newest configuration in each node's log, because any of them may be the one in force, and by its next. */
+  /**
+   * By the newest configuration in each node's log, because any of them may be the one in force, and by its
+   * next.
+   */
   #canDecide(machines: readonly Machine[]): boolean {
     const ids = machines.map(({ id }) => id);
     const newest = this.#ground.machines.map(
@@ -185,8 +192,8 @@ export class Finale {
   }
 
   /**
-   * What makes room: a full storage takes no new log, and the clients that filled it have gone. One log is left, trimmed up to its
-   * committed tail. Its filler may know of fewer records, because answers get lost.
+   * What makes room: a full storage takes no new log, and the clients that filled it have gone. One log is
+   * left, trimmed up to its committed tail. Its filler may know of fewer records, because answers get lost.
    */
   #roomMakers(): readonly Command[] {
     const { plan, oracle } = this.#ground.world;
@@ -199,8 +206,8 @@ export class Finale {
   }
 
   /**
-   * With the smallest window, each entry that a node lacks costs a round trip and two writes. A snapshot begins at
-   * the node's commit index.
+   * With the smallest window, each entry that a node lacks costs a round trip and two writes. A snapshot
+   * begins at the node's commit index.
    */
   #catchUpMs(): number {
     const { world, machines } = this.#ground;
@@ -213,7 +220,9 @@ export class Finale {
     return 2 * lag * (network.latencyMsMax + disk.syncMsMax);
   }
 
-  /** A leader stays awake while it has records to archive. Each may be a segment of its own, with some calls. */
+  /**
+   * A leader stays awake while it has records to archive. Each may be a segment of its own, with some calls.
+   */
   #archivingMs(): number {
     const { plan, oracle } = this.#ground.world;
     const { heartbeatMs, electionTimeoutMs } = plan.options;
@@ -238,8 +247,8 @@ export class Finale {
   }
 
   /**
-   * No change is in progress; every member holds the same log, on disk, and knows all of it as committed; and no node
-   * counts anything as in flight.
+   * No change is in progress; every member holds the same log, on disk, and knows all of it as committed; and
+   * no node counts anything as in flight.
    */
   #isSettled(): boolean {
     const { world } = this.#ground;
@@ -264,7 +273,10 @@ export class Finale {
     return machines.filter(({ id }) => voters.includes(id));
   }
 
-  /** First time passes: a call that a fault took is known to have failed only later, and the next heartbeat repairs it. */
+  /**
+   * First time passes: a call that a fault took is known to have failed only later, and the next heartbeat
+   * repairs it.
+   */
   #hearSoon(): void {
     const { world, histories } = this.#ground;
     const { scheduler, plan } = world;
@@ -284,7 +296,10 @@ export class Finale {
     });
   }
 
-  /** Logs that are over end, and obsolete rows go. All nodes are asked meanwhile, because a sleeping node does not sweep. */
+  /**
+   * Logs that are over end, and obsolete rows go. All nodes are asked meanwhile, because a sleeping node does
+   * not sweep.
+   */
   #tidyUp(): void {
     const { scheduler, plan, oracle } = this.#ground.world;
     const { electionTimeoutMs } = plan.options;

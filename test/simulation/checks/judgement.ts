@@ -31,7 +31,9 @@ export function judge(
   judgeLateness(replay, histories);
 }
 
-/** A compacted log holds exactly the rows that may still be needed: so storage is bounded by what is alive. */
+/**
+ * A compacted log holds exactly the rows that may still be needed: so storage is bounded by what is alive.
+ */
 function requireLiveRows({ id, storage }: Machine, oracle: Oracle): void {
   const { index } = storage.written.snapshot;
   const replay = new Replay(oracle.committed);

@@ -4,7 +4,10 @@ type Operation =
   | { readonly kind: "append"; readonly append: AppendOperation }
   | { readonly kind: "observation"; readonly observation: Observation };
 
-/** The definition itself: is there an order of all operations that respects time and explains `log`? Exponential. */
+/**
+ * The definition itself: is there an order of all operations that respects time and explains `log`?
+ * Exponential.
+ */
 export function hasLinearization(history: History, log: readonly number[]): boolean {
   const inLog = new Set(log);
   const failedIsThere = history.appends.some(

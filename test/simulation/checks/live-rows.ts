@@ -10,8 +10,9 @@ interface Rows {
 }
 
 /**
- * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest incarnation's
- * state, metadata entries, segments, and batches from the first record on that can be read and is in no segment.
+ * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest
+ * incarnation's state, metadata entries, segments, and batches from the first record on that can be read and
+ * is in no segment.
  */
 export function liveRows(replay: Replay, index: number, entryAt: (index: number) => Entry): Rows {
   const live = new Map<number, boolean>();
@@ -52,7 +53,10 @@ function rowsOf(incarnation: ReplayedIncarnation, index: number): ReadonlyMap<nu
   ]);
 }
 
-/** The first record that readers of this incarnation, or of forks of it, may ask for; infinite where there are none. */
+/**
+ * The first record that readers of this incarnation, or of forks of it, may ask for; infinite where there are
+ * none.
+ */
 export function firstNeeded(incarnation: ReplayedIncarnation, index: number): number {
   const own = incarnation.isPresentAt(index) ? incarnation.state.earliest : Number.POSITIVE_INFINITY;
   const forks = incarnation.forks.map((fork) => {

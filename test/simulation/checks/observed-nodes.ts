@@ -24,7 +24,9 @@ export interface ObservedNode {
   readonly votes: Map<number, NodeId | null>;
   /** The chains of all that it ever wrote. */
   readonly everWritten: Set<Chain>;
-  /** For (term, index): the chain of the entry that it wrote last, even if it has dropped that entry since. */
+  /**
+   * For (term, index): the chain of the entry that it wrote last, even if it has dropped that entry since.
+   */
   readonly lastWritten: Map<number, Chain>;
 }
 
@@ -36,17 +38,18 @@ export class ObservedNodes {
     const known = this.all[id - 1];
     if (known !== undefined) return known;
     const made: ObservedNode = {
-      ...{
-        id,
-        disk: null,
-        term: 0,
-        commitIndex: 0,
-        role: "follower",
-        configuration: null,
-        sleepAtBoot: null,
-      },
+      id,
+      disk: null,
+      term: 0,
+      commitIndex: 0,
+      role: "follower",
+      configuration: null,
+      sleepAtBoot: null,
       isFailing: false,
-      ...{ votes: new Map(), lastWritten: new Map(), everWritten: new Set(), wallNow: () => Number.NaN },
+      votes: new Map(),
+      lastWritten: new Map(),
+      everWritten: new Set(),
+      wallNow: () => Number.NaN,
     };
     this.all[id - 1] = made;
     return made;

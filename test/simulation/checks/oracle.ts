@@ -19,8 +19,8 @@ import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
 
 /**
- * The properties of Raft (paper figure 3) and of persist-before-send, judged from outside: by writes, by the messages
- * that leave a node, and by its status.
+ * The properties of Raft (paper figure 3) and of persist-before-send, judged from outside: by writes, by the
+ * messages that leave a node, and by its status.
  */
 export class Oracle {
   readonly entries = new EntryRegister();
@@ -112,7 +112,8 @@ export class Oracle {
   }
 
   /**
-   * A write has ended this node. What a leader sent before the write may tell of a commit that its status did not show yet.
+   * A write has ended this node. What a leader sent before the write may tell of a commit that its status did
+   * not show yet.
    */
   failed(id: NodeId, { role, commitIndex, configuration }: Status): void {
     const node = this.#nodes.of(id);
@@ -160,7 +161,10 @@ export class Oracle {
     if (isNew) this.#requireQuorum(node, commitIndex, inForce);
   }
 
-  /** At its first commit, a majority has the entry on disk: of the configuration before that step, or after it. */
+  /**
+   * At its first commit, a majority has the entry on disk: of the configuration before that step, or after
+   * it.
+   */
   #requireQuorum(node: ObservedNode, index: number, inForce: readonly Configuration[]): void {
     const holds = this.#nodes.holders(node, index);
     require(inForce.some((configuration) => isQuorum(configuration, holds)), "durable quorum", () =>
@@ -195,8 +199,8 @@ export class Oracle {
   }
 
   /**
-   * Entries count only once they are durable. A leader that woke, wrote an entry, and lost both, sleeps on in its
-   * term. It may write another entry in that place, because no node has seen the first.
+   * Entries count only once they are durable. A leader that woke, wrote an entry, and lost both, sleeps on in
+   * its term. It may write another entry in that place, because no node has seen the first.
    */
   #durable({ id, votes }: ObservedNode, { persist: { hardState, sleep, append }, chains }: Written): void {
     if (sleep !== null && sleep !== "awake") this.sleep.durable(id, sleep);

@@ -6,7 +6,9 @@ import type { NodeId } from "../../../src/core/raft/types.ts";
 const isMajority = (voters: readonly NodeId[], has: (id: NodeId) => boolean): boolean =>
   voters.filter(has).length * 2 > voters.length;
 
-/** Whether the nodes for which `has` holds can decide: a majority, in a joint configuration one of each half. */
+/**
+ * Whether the nodes for which `has` holds can decide: a majority, in a joint configuration one of each half.
+ */
 export function isQuorum({ voters, outgoing }: Configuration, has: (id: NodeId) => boolean): boolean {
   return isMajority(voters, has) && (outgoing.length === 0 || isMajority(outgoing, has));
 }

@@ -184,7 +184,9 @@ export class Replay {
       `entry ${index} trims ${incarnation.name} to ${state.earliest}`);
   }
 
-  /** A segment has whole batches, and follows the one before, unless the records between them were trimmed. */
+  /**
+   * A segment has whole batches, and follows the one before, unless the records between them were trimmed.
+   */
   #archive(
     index: Index,
     incarnation: ReplayedIncarnation,
@@ -281,7 +283,10 @@ function noteChanges(
   if (value !== JSON.stringify(incarnation.state.retention)) incarnation.retentions.push({ value, madeAt });
 }
 
-/** A name is used again only after its log was deleted, or its time was over, and not while forks need the log. */
+/**
+ * A name is used again only after its log was deleted, or its time was over, and not while forks need the
+ * log.
+ */
 function requireOver(old: ReplayedIncarnation, index: number, madeAt: number): void {
   const isOver = old.endedAt < index || madeAt >= endOfTime(old);
   require(isOver, "replay", () => `entry ${index} creates ${old.name} again`);

@@ -8,7 +8,10 @@ import type { CommitRegister } from "./commits.ts";
 import type { EntryRegister } from "./entries.ts";
 import { require } from "./finding.ts";
 
-/** What compaction may leave of a batch: the batch without a replaced state, and a producer's trimmed batch without its records. */
+/**
+ * What compaction may leave of a batch: the batch without a replaced state, and a producer's trimmed batch
+ * without its records.
+ */
 function reducedForms({ index, term, kind, data }: Entry): readonly Entry[] {
   const logged = kind === "command" ? decodeLogEntry(data) : null;
   if (logged === null || !("producer" in logged)) return [];
@@ -63,7 +66,10 @@ export class SnapshotRegister {
     this.#checkStates(chunk);
   }
 
-  /** A chunk leaves out a log's state only if an entry up to `snapshotIndex` has replaced it. Otherwise the receiver drops that log. */
+  /**
+   * A chunk leaves out a log's state only if an entry up to `snapshotIndex` has replaced it. Otherwise the
+   * receiver drops that log.
+   */
   #checkStates({ from, prevIndex, lastIndex, snapshotIndex, entries }: InstallSnapshot): void {
     const sent = new Set<number>(entries.map(({ index }) => index));
     const missing = new Map<string, number>();

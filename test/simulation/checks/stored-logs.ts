@@ -46,7 +46,10 @@ export function pageOf(name: string, storage: Storage, upTo: Index, find: Find):
   return result;
 }
 
-/** The logs in `storage` as of `upTo` must be the result of their entries, which `replay` has seen up to there. */
+/**
+ * The logs in `storage` as of `upTo` must be the result of their entries, which `replay` has seen up to
+ * there.
+ */
 export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucket: Bucket): void {
   const view = storage.view(upTo);
   // An older state of a log may need what was removed since.

@@ -19,8 +19,9 @@ interface Steps {
 }
 
 /**
- * A member gets a snapshot in two parts, which random faults rarely bring about. Between the parts a log is deleted and created again:
- * the final check of the rows shows whether its first incarnation is gone. A reader that waits at the member must hear what the snapshot brings.
+ * A member gets a snapshot in two parts, which random faults rarely bring about. Between the parts a log is
+ * deleted and created again: the final check of the rows shows whether its first incarnation is gone. A
+ * reader that waits at the member must hear what the snapshot brings.
  */
 export function straggle({ world, network }: Ground, straggler: Machine, { commit, until }: Steps): void {
   const { commits } = world.oracle;

@@ -29,8 +29,9 @@ export class Tidiness {
   }
 
   /**
-   * The bucket has the segments that readers may need, and nothing else, but for objects of a leader with records that can still be
-   * read: it may yet propose their entries. Without CheckQuorum, one that was deposed never learns that it can't.
+   * The bucket has the segments that readers may need, and nothing else, but for objects of a leader with
+   * records that can still be read: it may yet propose their entries. Without CheckQuorum, one that was
+   * deposed never learns that it can't.
    */
   #isArchiveClean(last: number, machines: readonly Machine[]): boolean {
     const incarnations = [...this.#replay.names.values()].flat();

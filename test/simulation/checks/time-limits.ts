@@ -1,7 +1,8 @@
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /**
- * How long a log lives without use, ms. A read in the first tenth of its time to live leaves no entry, but counts.
+ * How long a log lives without use, ms. A read in the first tenth of its time to live leaves no entry, but
+ * counts.
  */
 const lifetimeMs = (ttlS: number): number => ttlS * 1_100;
 
@@ -11,7 +12,10 @@ export function endOfTime({ state: { ttlS, expiresAt }, timestamp }: ReplayedInc
   return Math.min(slides, expiresAt ?? Number.POSITIVE_INFINITY);
 }
 
-/** The first record that retention keeps at `now`; what a fork has of its source goes with its own first batch. */
+/**
+ * The first record that retention keeps at `now`; what a fork has of its source goes with its own first
+ * batch.
+ */
 function firstRetained({ state, tail, batches }: ReplayedIncarnation, now: number): number {
   const { ageMs, bytes, records } = state.retention;
   const bounds: number[] = [state.earliest];
@@ -25,7 +29,10 @@ function firstRetained({ state, tail, batches }: ReplayedIncarnation, now: numbe
   return Math.max(...bounds);
 }
 
-/** Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in the same segment. */
+/**
+ * Whether a log may begin at `earliest`: with the first record that retention keeps at `now`, or earlier in
+ * the same segment.
+ */
 export function retains(incarnation: ReplayedIncarnation, earliest: number, now: number): boolean {
   const first = firstRetained(incarnation, now);
   const least = incarnation.segmentStart(first);

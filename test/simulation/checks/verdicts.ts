@@ -42,7 +42,10 @@ function judgeConsumers(replay: Replay, { name, consumerWrites, consumerSighting
   for (const sighting of consumerSightings) judgeSighting(incarnation, sighting);
 }
 
-/** Every batch was asked for by a client, or by several that share an entry. It is there once, and was not refused. */
+/**
+ * Every batch was asked for by a client, or by several that share an entry. It is there once, and was not
+ * refused.
+ */
 export function judgeBatches(replay: Replay, histories: readonly LogHistory[], coverage: Coverage): void {
   const asked = new Map(
     histories.flatMap(({ appends }) => appends).map((append) => [append.records[0], append]),
@@ -63,7 +66,10 @@ export function judgeBatches(replay: Replay, histories: readonly LogHistory[], c
   }
 }
 
-/** No command takes effect on an incarnation of a log, nor undoes a change of it, that is newer than the command. */
+/**
+ * No command takes effect on an incarnation of a log, nor undoes a change of it, that is newer than the
+ * command.
+ */
 export function judgeLateness(replay: Replay, { began, firstAppends }: Histories): void {
   for (const incarnation of [...replay.names.values()].flat()) {
     const requireNewer = (key: number | string | null, changedAt = incarnation.madeAt): void => {

@@ -21,7 +21,9 @@ const askedBound: Bound = { trips: 6, syncs: 6 };
 
 const roundsJudged = 2;
 
-/** A round shows nothing if leadership moves in it, or a node has no room for another reader. Neither lasts. */
+/**
+ * A round shows nothing if leadership moves in it, or a node has no room for another reader. Neither lasts.
+ */
 const roundsMax = 20;
 
 /** Longer than any bound, in election timeouts. */
@@ -37,8 +39,9 @@ const hadNoRoom = ({ answer }: Heard): boolean =>
   answer?.kind === "failure" && ["too-many-readers", "too-many-requests"].includes(answer.reason);
 
 /**
- * A record is appended. Each follower has a reader that waited for it before, or one that comes just after, and knows that
- * the record is there. All must get it within a bounded time, which is shorter than most heartbeats.
+ * A record is appended. Each follower has a reader that waited for it before, or one that comes just after,
+ * and knows that the record is there. All must get it within a bounded time, which is shorter than most
+ * heartbeats.
  */
 export class WaitingReaders {
   readonly #ground: Ground;
@@ -98,7 +101,8 @@ export class WaitingReaders {
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
     const { network, disk, options } = this.#ground.world.plan;
     const { trips, syncs } = isEarly ? toldBound : askedBound;
-    // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader briefly (decision 31).
+    // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader
+    // briefly (decision 31).
     const ignoredMs = isSuspected && options.pingMs < 2 * network.latencyMsMax ? 2 * options.pingMs : 0;
     const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
     for (const reader of readers) this.#judge(reader, record, append.at, boundMs);

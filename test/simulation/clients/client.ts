@@ -51,7 +51,10 @@ export abstract class Client {
     });
   }
 
-  /** Mostly the node that is known as the leader, or that answered last; often one that still believes that it leads. */
+  /**
+   * Mostly the node that is known as the leader, or that answered last; often one that still believes that it
+   * leads.
+   */
   #chooseMachine(): Machine {
     const { world, machines } = this.ground;
     const choice = world.random.float();
@@ -62,8 +65,8 @@ export abstract class Client {
   }
 
   /**
-   * `done` is called once; with null if no answer came in time. `readable` is the last committed entry that the node
-   * could read when it answered. The call hangs for `hangsMs` before it is on its way.
+   * `done` is called once; with null if no answer came in time. `readable` is the last committed entry that
+   * the node could read when it answered. The call hangs for `hangsMs` before it is on its way.
    */
   protected ask(
     request: Request,

@@ -12,7 +12,9 @@ const deeds = [
   ...(["read", "read", "read", "read"] as const),
 ];
 
-/** Forks logs, and forks of them, at any record; uses, trims, closes and deletes the forks and their sources. */
+/**
+ * Forks logs, and forks of them, at any record; uses, trims, closes and deletes the forks and their sources.
+ */
 export class Forker extends LogUser {
   protected act(): void {
     const { histories, world } = this.ground;

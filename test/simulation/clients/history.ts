@@ -38,8 +38,8 @@ export class Histories {
   /** The largest Raft index that was acknowledged to a client. */
   acknowledgedIndex = 0;
   /**
-   * When commands began at the latest, as their nodes were told, by the first record, the fencing token or the retention of each.
-   * Only if all clocks agree.
+   * When commands began at the latest, as their nodes were told, by the first record, the fencing token or
+   * the retention of each. Only if all clocks agree.
    */
   readonly began = new Map<number | string, number>();
   /** The first records of the dated appends that could create their logs. */

@@ -4,7 +4,10 @@ import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { Client } from "./client.ts";
 import { LATE_LOG as name } from "./log-names.ts";
 
-/** A latecomer fences a log, changes its retention, and deletes it. Some of its calls hang, and arrive after newer ones. */
+/**
+ * A latecomer fences a log, changes its retention, and deletes it. Some of its calls hang, and arrive after
+ * newer ones.
+ */
 export class Latecomer extends Client {
   #changes = 0;
 

@@ -13,8 +13,9 @@ type Change = Pick<ConsumerCommand, "position" | "holder" | "leaseMs" | "expecte
 const consumer = "shared";
 
 /**
- * Shares a consumer with others: moves its position on while it has the lease, or by its version while no client has.
- * A write without an answer may still arrive later, so the client goes on under another name after one.
+ * Shares a consumer with others: moves its position on while it has the lease, or by its version while no
+ * client has. A write without an answer may still arrive later, so the client goes on under another name
+ * after one.
  */
 export class LeaseHolder extends Client {
   readonly #log: LogHistory;

@@ -20,7 +20,10 @@ interface Delivery {
 /** A batch is abandoned after this many attempts; the producer then goes on in a new epoch. */
 const attemptsMax = 12;
 
-/** Appends exactly once: tries each batch again, at any node and sometimes at two, until it is acknowledged. Its first batch may create the log. */
+/**
+ * Appends exactly once: tries each batch again, at any node and sometimes at two, until it is acknowledged.
+ * Its first batch may create the log.
+ */
 export class Producer extends Client {
   readonly #log: LogHistory;
   readonly #id: string;
@@ -122,7 +125,8 @@ export class Producer extends Client {
       return;
     }
     const isOldEpoch = command.producer !== null && command.producer.epoch < this.#epoch;
-    // Only the position of a producer's last batch stays known in the archive. A late copy of an earlier one is not stored again.
+    // Only the position of a producer's last batch stays known in the archive. A late copy of an earlier one
+    // is not stored again.
     const isLateCopy =
       refusal.reason === "batch-trimmed" &&
       this.ground.world.plan.archive.isThere &&

@@ -13,7 +13,10 @@ export interface Mutant extends Edit {
   readonly name: string;
   /** More edits, for a fault that gets through only if several barriers fail. */
   readonly also?: readonly Edit[];
-  /** For a rare fault: whether the simulator has a good chance to find it by this plan. The search skips other seeds. */
+  /**
+   * For a rare fault: whether the simulator has a good chance to find it by this plan. The search skips other
+   * seeds.
+   */
   readonly suits?: (plan: Plan) => boolean;
 }
 

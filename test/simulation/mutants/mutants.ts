@@ -34,7 +34,10 @@ const wholePathMutants = [...clusterMutants, ...handlerMutants];
 
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
 
-/** The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the simulation. */
+/**
+ * The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the
+ * simulation.
+ */
 async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<number>) {
   const runs: RunReport[] = [];
   // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.

@@ -1,6 +1,9 @@
 import type { Mutant } from "./mutant.ts";
 
-/** A known fault in code that the simulator does not run, or reaches only once in many thousand seeds. So tests must find it. */
+/**
+ * A known fault in code that the simulator does not run, or reaches only once in many thousand seeds. So
+ * tests must find it.
+ */
 export interface TestedMutant extends Mutant {
   /** The file of these tests, and a part of their names. */
   readonly tests: string;

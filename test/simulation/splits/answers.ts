@@ -22,8 +22,13 @@ export const metadataQuery = (name: string) =>
   ({ kind: "metadata-list", name, prefix: "", after: null, limit: 100 }) as const;
 
 export const pageQuery = (name: string, from: PageQuery["from"], waitMs = 0): PageQuery => ({
-  ...{ kind: "page", name, from, until: null },
-  ...{ recordsMax: 10_000, bytesMax: 10_000_000, waitMs },
+  kind: "page",
+  name,
+  from,
+  until: null,
+  recordsMax: 10_000,
+  bytesMax: 10_000_000,
+  waitMs,
 });
 
 /** Checks that a node answers every question about every name as its shard's ledger does. */
@@ -39,7 +44,10 @@ export function probe({ name: node }: Machine, replica: Replica, index: Index, l
   }
 }
 
-/** Checks an answer against the ledger of the node's shard. The node could read up to `readable` when it answered. */
+/**
+ * Checks an answer against the ledger of the node's shard. The node could read up to `readable` when it
+ * answered.
+ */
 export function checkAnswer(
   node: string,
   request: Request,

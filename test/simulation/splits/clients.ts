@@ -84,7 +84,10 @@ abstract class Client {
   }
 }
 
-/** Sends each batch until it is acknowledged. Much later it may send its last batch of a log again, maybe to another shard. */
+/**
+ * Sends each batch until it is acknowledged. Much later it may send its last batch of a log again, maybe to
+ * another shard.
+ */
 class Producer extends Client {
   readonly #last = new Map<string, { readonly append: OpenAppend; readonly command: AppendCommand }>();
 
@@ -186,7 +189,10 @@ class Reader extends Client {
   }
 }
 
-/** Creates, forks, trims and deletes logs under a growing set of names. The oracle checks what that commits and answers. */
+/**
+ * Creates, forks, trims and deletes logs under a growing set of names. The oracle checks what that commits
+ * and answers.
+ */
 class Churner extends Client {
   protected async act(): Promise<void> {
     const { world, network } = this.ground;

@@ -8,7 +8,10 @@ import type { Random } from "../world/random.ts";
 
 /** The production storage, with writes that may fail, and a record of its entries for the oracle. */
 class WatchedStorage extends MigratedStorage {
-  /** The entries of its log by index, except those of snapshots. One step can commit an entry and remove its row. */
+  /**
+   * The entries of its log by index, except those of snapshots. One step can commit an entry and remove its
+   * row.
+   */
   readonly appended = new Map<number, Entry>();
   readonly #drawFault: () => Fault;
 

@@ -64,7 +64,10 @@ export class Finale {
     }
   }
 
-  /** Without CheckQuorum, a leader that was removed while it was away never steps down. Only simulated nodes run without it. */
+  /**
+   * Without CheckQuorum, a leader that was removed while it was away never steps down. Only simulated nodes
+   * run without it.
+   */
   #restartFormerLeaders(): void {
     for (const { shard, configuration } of this.#ground.network.oracle.ledgers)
       for (const leader of this.#operator.leadersOf(shard))
@@ -154,6 +157,9 @@ function scrub(machine: Machine): void {
   });
 }
 
-/** A node whose disk failed in its first call is not abandoned. But without rows and without an alarm it costs as little. */
+/**
+ * A node whose disk failed in its first call is not abandoned. But without rows and without an alarm it costs
+ * as little.
+ */
 const isEmptied = ({ isAbandoned, hasAlarm, storage }: Machine): boolean =>
   (isAbandoned || !hasAlarm) && storage.load()?.lastIndex === 0;

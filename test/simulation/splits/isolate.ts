@@ -90,13 +90,19 @@ export class Isolate {
   }
 }
 
-/** All nodes are set up before a Worker can know them. So the routing may only look at a node that has lost its storage. */
+/**
+ * All nodes are set up before a Worker can know them. So the routing may only look at a node that has lost
+ * its storage.
+ */
 export function nodesOf(world: SplitWorld, network: Network): Nodes {
   const never = (): never => {
     throw new Error("the Worker sets up a node");
   };
   return {
-    ...{ prepare: never, start: never, socket: never, abort: never },
+    prepare: never,
+    start: never,
+    socket: never,
+    abort: never,
     bootstrapRecord: async ({ shard }) => ({ shards: world.plan.shards, lastId: recordedId(network, shard) }),
     status: async ({ shard, id }) =>
       network.machines.find((one) => one.shard === shard && one.id === id)?.status ?? null,
@@ -115,8 +121,9 @@ export function nodesOf(world: SplitWorld, network: Network): Nodes {
 }
 
 /**
- * The last node that a shard's bootstrap record names. The record misses all changes, so the Worker must find the members without its help.
- * It is up to date only once a member was lost: that member may have been the last one that leads to the others.
+ * The last node that a shard's bootstrap record names. The record misses all changes, so the Worker must find
+ * the members without its help. It is up to date only once a member was lost: that member may have been the
+ * last one that leads to the others.
  */
 function recordedId(network: Network, shard: string): number {
   const configuration = network.oracle.ledgers.find((one) => one.shard === shard)?.configuration;

@@ -18,14 +18,17 @@ export interface Version {
   readonly state: LogState;
   readonly deleted: boolean;
   readonly timestamp: number;
-  /** Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier incarnation. */
+  /**
+   * Its records by their sequence numbers, inherited and trimmed ones too. -1: one of an earlier incarnation.
+   */
   readonly records: readonly number[];
   readonly metadata: ReadonlyMap<string, { readonly version: number; readonly value: Uint8Array }>;
 }
 
 /**
- * What one shard has committed, as a plain model that shares nothing with the storage. The ledger of a new shard begins with all
- * of the old shard's ledger, unfiltered. So it tells what the new shard must answer, whatever its nodes have pulled.
+ * What one shard has committed, as a plain model that shares nothing with the storage. The ledger of a new
+ * shard begins with all of the old shard's ledger, unfiltered. So it tells what the new shard must answer,
+ * whatever its nodes have pulled.
  */
 export class Ledger {
   readonly shard: string;

@@ -49,7 +49,10 @@ export class Machine extends BaseMachine<Disk> {
   listener: { stepped(node: Node): void; ended(): void } | null = null;
   /** The status after its last step. Null: it has no identity. */
   status: Status | null = null;
-  /** Whether it has ever lost its storage, or had a row damaged. The damage may be unnoticed, or gone with its row. */
+  /**
+   * Whether it has ever lost its storage, or had a row damaged. The damage may be unnoticed, or gone with its
+   * row.
+   */
   hasDecayed = false;
   readonly #world: SplitWorld;
   readonly #wire: Wire;
@@ -156,7 +159,8 @@ export class Machine extends BaseMachine<Disk> {
           try {
             give(answer, node);
           } catch (error) {
-            // The reply names the members, and that may read a row. As in the object, the reply is lost and the node notes the damage.
+            // The reply names the members, and that may read a row. As in the object, the reply is lost and
+            // the node notes the damage.
             if (!isFault(error, "damaged")) throw error;
             this.after(0, () => {
               throw error;
@@ -185,7 +189,8 @@ export class Machine extends BaseMachine<Disk> {
     const before = this.status;
     const [node, hasFailed] = this.#run(input);
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
-    // The disk may lack what a failed follower has in memory. But only a leader is the first to commit something.
+    // The disk may lack what a failed follower has in memory. But only a leader is the first to commit
+    // something.
     if (!hasFailed || this.status?.role === "leader") this.#wire.stepped(this, node, before);
     // A leader that commits its own removal steps down in that step.
     else if (before?.role === "leader") this.#wire.oracle.committed(this, this.status?.commitIndex ?? 0);

@@ -72,7 +72,8 @@ export class Nemesis extends BaseNemesis<Machine> {
       "leader crashed": () => soon(0.2, () => this.crash(leader)),
       "leader cut off from its shard": () => {
         this.cut((from, to) => from.shard === to.shard && (from === leader || to === leader));
-        // Early alarms make the new nodes pull from one member after the other, while the step is not committed.
+        // Early alarms make the new nodes pull from one member after the other, while the step is not
+        // committed.
         for (const heir of [...heirs, ...heirs, ...heirs]) soon(1, () => heir.step((node) => node.alarm()));
       },
       "follower left behind": () => this.#cutOff(peers.length === 0 ? [] : [random.pick(peers)], 8),

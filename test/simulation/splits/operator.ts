@@ -16,7 +16,10 @@ import type { Machine } from "./machine.ts";
 import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
 
-/** The operator plans no split beyond this many shards, so that each shard still gets a good part of the events. */
+/**
+ * The operator plans no split beyond this many shards, so that each shard still gets a good part of the
+ * events.
+ */
 const shardsMax = 5;
 
 type Indexed = Pick<Identity, "configuration" | "configurationIndex">;
@@ -25,7 +28,10 @@ type Indexed = Pick<Identity, "configuration" | "configurationIndex">;
 export class Operator {
   readonly #world: SplitWorld;
   readonly #network: Network;
-  /** The shards in which the storage of a node may be lost or damaged, and those that may have too few voters for that. */
+  /**
+   * The shards in which the storage of a node may be lost or damaged, and those that may have too few voters
+   * for that.
+   */
   readonly #decayed = new Set<string>();
   readonly #shrunk = new Set<string>();
 
@@ -68,8 +74,8 @@ export class Operator {
   }
 
   /**
-   * Whether a member may lose its storage or have a row damaged: its shard has at least three voters, and has replaced all earlier such
-   * members. From then on the operator does not shrink the shard.
+   * Whether a member may lose its storage or have a row damaged: its shard has at least three voters, and has
+   * replaced all earlier such members. From then on the operator does not shrink the shard.
    */
   allowDecay({ shard, id, status }: Machine): boolean {
     if (status === null || status.identity.regions.length < 3 || this.#shrunk.has(shard)) return false;
@@ -116,8 +122,8 @@ export class Operator {
   }
 
   /**
-   * Sets up a node to add, and returns its number. With turnover it is the first one from `nextId` on that has no other identity, as in
-   * `setUpEach`. In other runs no node has had the number.
+   * Sets up a node to add, and returns its number. With turnover it is the first one from `nextId` on that
+   * has no other identity, as in `setUpEach`. In other runs no node has had the number.
    */
   #hire(status: Status): NodeId {
     const { shard, regions } = status.identity;

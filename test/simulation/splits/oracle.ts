@@ -43,7 +43,10 @@ export class Oracle {
     this.#ledgers.set(shard, new Ledger(shard, firstSlotsOf(identity), configuration, null));
   }
 
-  /** The newest incarnation of a name, found as a Worker finds it: from the name's own slot, along the pointers. */
+  /**
+   * The newest incarnation of a name, found as a Worker finds it: from the name's own slot, along the
+   * pointers.
+   */
   find(name: string): Version | null {
     return this.history(name).at(-1) ?? null;
   }
@@ -168,7 +171,10 @@ export class Oracle {
     require(regions[by] === regions[member], "replacements", () => `${shard}/${by} is in another region`);
   }
 
-  /** A shard may only delete the logs of other shards, and the old shard only once it has released the new one. */
+  /**
+   * A shard may only delete the logs of other shards, and the old shard only once it has released the new
+   * one.
+   */
   #checkClearing(ledger: Ledger, { kind }: LogEntry, { name, slot, index }: Version): void {
     const heir = this.ledgers.find((one) => one.parent === ledger && one.beganWith(slot));
     const isReleased = heir === undefined || ledger.step(heir.from, "released") !== null;

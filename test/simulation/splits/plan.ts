@@ -20,13 +20,19 @@ export interface SplitPlan extends Plan {
   readonly hasRelays: boolean;
   /** Whether requests come from the real client, through the Worker (`../cluster/`). */
   readonly hasRealClients: boolean;
-  /** What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two instances. */
+  /**
+   * What happens to the storage of some nodes. Unless it is null, writes fail too, and objects have two
+   * instances.
+   */
   readonly decay: "wipe" | "damage" | "both" | null;
   /** The most bytes that pad a record. */
   readonly paddingMax: number;
 }
 
-/** A twelfth of the plans have relays, and an eighth of the others have turnover. Each is drawn from a stream of its own. */
+/**
+ * A twelfth of the plans have relays, and an eighth of the others have turnover. Each is drawn from a stream
+ * of its own.
+ */
 export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
   const regions = ["weur", "enam", "apac"];
@@ -37,7 +43,10 @@ export function drawSplitPlan(seed: number): SplitPlan {
   return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
 }
 
-/** Takes the faults from the plan for one shard, but makes them milder: a split needs calm moments to get anywhere. */
+/**
+ * Takes the faults from the plan for one shard, but makes them milder: a split needs calm moments to get
+ * anywhere.
+ */
 function drawMildPlan(seed: number): SplitPlan {
   const plan = drawPlan(seed);
   const random = new Random(seed ^ 0x5157);

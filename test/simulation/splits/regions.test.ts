@@ -32,7 +32,10 @@ class Client {
     return client;
   }
 
-  /** The longest time until one of `count` requests is served, ms. After a problem the client tries again at once. */
+  /**
+   * The longest time until one of `count` requests is served, ms. After a problem the client tries again at
+   * once.
+   */
   async longestOf(count: number): Promise<number> {
     const { scheduler } = this.#network.world;
     let longestMs = 0;

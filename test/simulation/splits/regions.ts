@@ -11,7 +11,10 @@ import { SplitWorld } from "./world.ts";
 
 export const regions = ["wnam", "enam", "weur"] as const;
 
-/** A network without chance faults, whose calls take as long as between real regions. All Workers are in one region. */
+/**
+ * A network without chance faults, whose calls take as long as between real regions. All Workers are in one
+ * region.
+ */
 export class Regions extends Network {
   readonly world: SplitWorld;
   /** Each way takes between once and this many times as long as usual. */
@@ -78,7 +81,12 @@ export async function inRegions(
   });
   const world = new SplitWorld(1, false, {
     ...drawn,
-    ...{ options, shards, regions: nodes, nodes: nodes.length, hasRelays: false, decay: null },
+    options,
+    shards,
+    regions: nodes,
+    nodes: nodes.length,
+    hasRelays: false,
+    decay: null,
     network: { ...drawn.network, timeoutMs: options.electionTimeoutMs },
     disk: { ...drawn.disk, syncMsMin: 1, syncMsMax: 1 },
     clock: { ...drawn.clock, drift: 0, alarmLostAfterMs: 2_000 },

@@ -12,8 +12,8 @@ import type { Operator } from "./operator.ts";
 import type { SplitWorld } from "./world.ts";
 
 /**
- * Gives a node half of a snapshot from one leader, and the rest as entries from the next. That node then leads, and passes its rows on.
- * Random faults hardly ever get there.
+ * Gives a node half of a snapshot from one leader, and the rest as entries from the next. That node then
+ * leads, and passes its rows on. Random faults hardly ever get there.
  */
 export class Relay {
   readonly #world: SplitWorld;
@@ -59,7 +59,10 @@ export class Relay {
     await this.#until(() => !isMember(ledger.configuration, old));
   }
 
-  /** Begins a log, and replaces its state some entries later. A snapshot that ends in between has its records, but no state. */
+  /**
+   * Begins a log, and replaces its state some entries later. A snapshot that ends in between has its records,
+   * but no state.
+   */
   async #replaceState(ledger: Ledger, sender: Machine): Promise<boolean> {
     const { random } = this.#world;
     const isolate = new Isolate(this.#world, this.#network);
@@ -95,7 +98,9 @@ export class Relay {
     this.#network.barriers.delete(barrier);
   }
 
-  /** Waits for at most 15 election timeouts, and looks every `timeouts`. Returns whether the condition holds. */
+  /**
+   * Waits for at most 15 election timeouts, and looks every `timeouts`. Returns whether the condition holds.
+   */
   async #until(holds: () => boolean, timeouts = 0.1): Promise<boolean> {
     const world = this.#world;
     for (let waited = 0; waited < 15 && !world.healed; waited += timeouts) {

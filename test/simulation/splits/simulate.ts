@@ -14,7 +14,10 @@ import { Relay } from "./relay.ts";
 import { Turnover } from "./turnover.ts";
 import { SplitWorld } from "./world.ts";
 
-/** Runs a cluster whose shards split, with its clients and faults, for about `events` events. Then heals it and judges. */
+/**
+ * Runs a cluster whose shards split, with its clients and faults, for about `events` events. Then heals it
+ * and judges.
+ */
 export async function simulateSplits(seed: number, events: number, readable = false): Promise<Run> {
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);

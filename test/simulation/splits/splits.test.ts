@@ -2,7 +2,10 @@ import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
-/** Seed 73 has turnover. In seed 155 only the newer of two instances finds damage. In seed 324 a node with half of a snapshot leads. */
+/**
+ * Seed 73 has turnover. In seed 155 only the newer of two instances finds damage. In seed 324 a node with
+ * half of a snapshot leads.
+ */
 const seeds = [2, 53, 73, 92, 127, 155, 324, 467];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {

@@ -65,8 +65,9 @@ export class Turnover {
   }
 
   /**
-   * Strikes nodes that were removed, and tombstones. Their objects can be called again afterwards. A shard is spared while
-   * a new node pulls from it: if all its sources are gone, such a node never hears of a cancellation.
+   * Strikes nodes that were removed, and tombstones. Their objects can be called again afterwards. A shard is
+   * spared while a new node pulls from it: if all its sources are gone, such a node never hears of a
+   * cancellation.
    */
   #wipeFormer(): void {
     const { machines, oracle } = this.#network;
@@ -85,7 +86,10 @@ export class Turnover {
     }
   }
 
-  /** Whether a new Worker gets from the first nodes to the leader. Nothing helps a shard whose last pointer is gone. */
+  /**
+   * Whether a new Worker gets from the first nodes to the leader. Nothing helps a shard whose last pointer is
+   * gone.
+   */
   #isFoundWithout(gone: Machine, { shard, regions, configuration, configurationIndex }: Ledger): boolean {
     const known = new Set(regions.map((_, index) => index + 1));
     for (const id of known) {

@@ -7,8 +7,8 @@ import { repeat, type Surroundings, strikes } from "../world/world.ts";
 import { drawSplitPlan, type SplitPlan } from "./plan.ts";
 
 /**
- * What all parts of a run with splits share. The Worker's routing is asynchronous, so its promises run between two timers, until
- * all of them wait again. That keeps a run deterministic.
+ * What all parts of a run with splits share. The Worker's routing is asynchronous, so its promises run
+ * between two timers, until all of them wait again. That keeps a run deterministic.
  */
 export class SplitWorld implements Surroundings {
   readonly plan: SplitPlan;

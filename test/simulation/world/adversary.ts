@@ -34,7 +34,10 @@ export class Adversary {
       soon(() => this.#network.replayPast());
   }
 
-  /** All nodes sleep: takes their memories, or their leader. Sometimes a client asks before the leader is back. */
+  /**
+   * All nodes sleep: takes their memories, or their leader. Sometimes a client asks before the leader is
+   * back.
+   */
   allAsleep(): void {
     const { random, scheduler, plan } = this.#world;
     const { evictSleepers, crashSleeper, cutSleeper } = plan.nemesis;

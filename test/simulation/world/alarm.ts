@@ -8,7 +8,10 @@ const alarmMsMin = 0.1;
 /** Each alarm is billed. A node that sets this many in a row for a time that has passed is in a busy loop. */
 const overdueMax = 50;
 
-/** The one alarm of an object, as the platform keeps it. It outlives a crash. It may fire late, twice, or never. */
+/**
+ * The one alarm of an object, as the platform keeps it. It outlives a crash. It may fire late, twice, or
+ * never.
+ */
 export class Alarm {
   /** While this is set, only `fire` fires it. */
   isManual = false;

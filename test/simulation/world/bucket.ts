@@ -11,7 +11,10 @@ interface Way {
   readonly back: (answer: () => void) => void;
 }
 
-/** The archive: objects that outlive all machines. Calls come late or never, happen twice, and their answers get lost. */
+/**
+ * The archive: objects that outlive all machines. Calls come late or never, happen twice, and their answers
+ * get lost.
+ */
 export class Bucket {
   readonly #world: Surroundings;
   readonly objects = new Map<string, Uint8Array>();

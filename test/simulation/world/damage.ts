@@ -26,8 +26,8 @@ export function withWrongBit(bytes: Uint8Array, random: Random): Uint8Array {
 }
 
 /**
- * The columns that damage strikes. An `UPDATE` of any other one would change an index too, and so hide the row from searches. Damage
- * on a disk strikes only one of the two copies.
+ * The columns that damage strikes. An `UPDATE` of any other one would change an index too, and so hide the
+ * row from searches. Damage on a disk strikes only one of the two copies.
  */
 const entryColumns = [
   "data",
@@ -42,7 +42,10 @@ const entryColumns = [
 ];
 const nodeColumns = ["current_term", "voted_for", "readable_index", "step_sum"];
 
-/** Flips a bit in a row of a database, committed or not. It is often a new row or a step of a split. Returns where; null: nowhere. */
+/**
+ * Flips a bit in a row of a database, committed or not. It is often a new row or a step of a split. Returns
+ * where; null: nowhere.
+ */
 export function damageRow(sql: Sql, random: Random): string | null {
   const isOfNode = random.chance(0.1);
   const [table, name] = isOfNode

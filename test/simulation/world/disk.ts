@@ -29,12 +29,18 @@ import { BaseDisk, DiskFault, type Fault, MigratedStorage } from "./base-disk.ts
 /** One write, with the chains of the entries that it adds. */
 export interface Written {
   readonly persist: Persist;
-  /** The entries that a snapshot stands for: all committed ones after the end of the log, up to the snapshot's index. */
+  /**
+   * The entries that a snapshot stands for: all committed ones after the end of the log, up to the snapshot's
+   * index.
+   */
   readonly filled: readonly Link[];
   readonly chains: readonly Chain[];
 }
 
-/** What a node has written, or the part of it that is on disk. Kept beside the storage under test, not read from it. */
+/**
+ * What a node has written, or the part of it that is on disk. Kept beside the storage under test, not read
+ * from it.
+ */
 export class Image {
   readonly log = new ChainedLog();
   hardState: HardState = { currentTerm: 0, votedFor: null };
@@ -199,8 +205,8 @@ export class Disk extends BaseDisk implements Storage {
   }
 
   /**
-   * The reserve is never used up, so that what makes room can always be written. A snapshot may need more: the rows that it replaces go
-   * only once all of it is there, a few at a time.
+   * The reserve is never used up, so that what makes room can always be written. A snapshot may need more:
+   * the rows that it replaces go only once all of it is there, a few at a time.
    */
   #requireRoom(): void {
     const bytes = this.#inner.size();
@@ -215,7 +221,10 @@ export class Disk extends BaseDisk implements Storage {
     return isClean;
   }
 
-  /** Whether it reported that no obsolete rows are left; null: a half-received snapshot can't tell which rows are obsolete. */
+  /**
+   * Whether it reported that no obsolete rows are left; null: a half-received snapshot can't tell which rows
+   * are obsolete.
+   */
   get isClean(): boolean | null {
     const { index, readableIndex } = this.written.snapshot;
     return index < readableIndex ? null : index === this.#cleanTo;

@@ -115,7 +115,10 @@ function withCrowd(plan: Plan, random: Random): Plan {
   return { ...plan, clients: { ...plan.clients, appenders: random.between(6, 12) } };
 }
 
-/** Drawn after all the others, for the same reason. The schema and the logs of the other clients can take 200 kB, and must leave room. */
+/**
+ * Drawn after all the others, for the same reason. The schema and the logs of the other clients can take 200
+ * kB, and must leave room.
+ */
 function withSmallDisks(plan: Plan, random: Random): Plan {
   if (!random.chance(0.3)) return plan;
   const storageBytesMax = random.between(300_000, 600_000);
@@ -161,7 +164,10 @@ function withExactClocks(plan: Plan, random: Random): Plan {
   return { ...plan, clock: { ...plan.clock, isExact: true, drift: 0, jumpEveryMs: 0, jumpMsMax: 0 } };
 }
 
-/** One seed in 18 has clients that save snapshots. The rule draws nothing, and leaves out the seeds that tests have chosen. */
+/**
+ * One seed in 18 has clients that save snapshots. The rule draws nothing, and leaves out the seeds that tests
+ * have chosen.
+ */
 function withSummarizers(plan: Plan, seed: number): Plan {
   if (seed % 18 !== 15) return plan;
   return {
@@ -172,7 +178,9 @@ function withSummarizers(plan: Plan, seed: number): Plan {
 
 type Trailing = Pick<NodeOptions, "trailingEntries" | "trailingBytes" | "obsoleteRowsMax">;
 
-/** In half of the runs so few entries are kept that a node that falls behind for a moment needs a snapshot. */
+/**
+ * In half of the runs so few entries are kept that a node that falls behind for a moment needs a snapshot.
+ */
 function drawTrailing(random: Random): Trailing {
   const trailingEntries = random.chance(on) ? random.pick([1, 3, 10, 40]) : Number.MAX_SAFE_INTEGER;
   const trailingBytes = random.pick([200, 2_000, Number.MAX_SAFE_INTEGER]);
@@ -205,7 +213,11 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     },
     archive: {
       rule: { afterBytes: null, afterAgeMs: null },
-      ...{ segmentBytes: 1, blockBytes: 1, scanMs: 0, retryMs: 0, orphanScanMs: 0 },
+      segmentBytes: 1,
+      blockBytes: 1,
+      scanMs: 0,
+      retryMs: 0,
+      orphanScanMs: 0,
     },
   };
 }

@@ -23,7 +23,10 @@ interface Ghost {
   readonly lastIndex: number;
   /** When all its work is over, in virtual ms. */
   readonly until: number;
-  /** What it still reads, because a partition hides the change from it. Null: each use of the storage shows that it is superseded. */
+  /**
+   * What it still reads, because a partition hides the change from it. Null: each use of the storage shows
+   * that it is superseded.
+   */
   readonly stale: Storage | null;
 }
 
@@ -74,7 +77,10 @@ export class Haunting {
     return ghost.node.status()?.currentTerm ?? null;
   }
 
-  /** Whether the ghost has made new entries in the present step. It writes them behind its messages, and finds out then. */
+  /**
+   * Whether the ghost has made new entries in the present step. It writes them behind its messages, and finds
+   * out then.
+   */
   get hasUnwritten(): boolean {
     const ghost = this.isActive ? this.#ghost : null;
     return ghost !== null && (ghost.node.status()?.lastIndex ?? 0) > ghost.lastIndex;
@@ -97,7 +103,8 @@ export class Haunting {
       this.end();
       return;
     }
-    // The new instance of a sleeping leader goes on in the same term, so answers to that instance may contradict the old one.
+    // The new instance of a sleeping leader goes on in the same term, so answers to that instance may
+    // contradict the old one.
     const mayBeContradicted = stale !== null && node.status()?.asleep === true;
     this.isActive = true;
     try {

@@ -11,7 +11,10 @@ export class Nemesis extends BaseNemesis<Machine> {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #network: Network;
-  /** The node that last stayed in its term with an old instance of another node; that term; and until when, ms. */
+  /**
+   * The node that last stayed in its term with an old instance of another node; that term; and until when,
+   * ms.
+   */
   #split = { partner: 0, term: 0, until: Number.NEGATIVE_INFINITY };
 
   constructor(world: World, machines: readonly Machine[], network: Network) {
@@ -75,8 +78,9 @@ export class Nemesis extends BaseNemesis<Machine> {
   }
 
   /**
-   * The leader and a follower stay in their term, one of them as an old instance. Its new instance can elect a leader with the rest. Reads are
-   * safe from one such instance at a time, in a cluster of more than one voter (decision 21).
+   * The leader and a follower stay in their term, one of them as an old instance. Its new instance can elect
+   * a leader with the rest. Reads are safe from one such instance at a time, in a cluster of more than one
+   * voter (decision 21).
    */
   #splitInstances(): void {
     const { random, plan, scheduler } = this.#world;
@@ -96,7 +100,10 @@ export class Nemesis extends BaseNemesis<Machine> {
     this.#cutFor(this.#links().filter((link) => link.includes(partner.id) && !link.includes(twice.id)));
   }
 
-  /** For how long a message is held back, ms: the partner of an old instance hears nothing of later terms, and that instance reaches only it. */
+  /**
+   * For how long a message is held back, ms: the partner of an old instance hears nothing of later terms, and
+   * that instance reaches only it.
+   */
   delayOf(sender: Machine, { from, to, term }: Message): number {
     const { partner, term: oldTerm, until } = this.#split;
     const isHeld = sender.isStale ? to !== partner : (from === partner || to === partner) && term > oldTerm;

@@ -9,8 +9,8 @@ interface Held {
 }
 
 /**
- * The platform's output gate, over a slow disk: what leaves a node waits, in order, for the writes before it, and
- * for no others.
+ * The platform's output gate, over a slow disk: what leaves a node waits, in order, for the writes before it,
+ * and for no others.
  */
 export class OutputGate {
   /** While this is set, the disk hangs until `flush`. */

@@ -89,7 +89,10 @@ export interface NemesisPlan {
   readonly oneWayEveryMs: number;
   readonly bridgeEveryMs: number;
   readonly ringEveryMs: number;
-  /** A new instance of an object begins while the old one is at work, and overlaps with it for up to `overlapMsMax`. */
+  /**
+   * A new instance of an object begins while the old one is at work, and overlaps with it for up to
+   * `overlapMsMax`.
+   */
   readonly supersedeEveryMs: number;
   readonly overlapMsMax: number;
   /** The same, but the old instance still reads its storage, and keeps its term with one other node. */

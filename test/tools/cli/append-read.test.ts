@@ -28,7 +28,10 @@ const numbers = (count: number): string => Array.from({ length: count }, (_, i) 
 
 const described = (log: string) => new Timberline({ url: cluster.url }).log(log).describe();
 
-/** An address of the cluster at which only a producer's first batch gets an answer. So a longer append can't end. */
+/**
+ * An address of the cluster at which only a producer's first batch gets an answer. So a longer append can't
+ * end.
+ */
 async function onlyFirstBatch(): Promise<string> {
   const proxy = createServer((asked, response) => {
     const { method, url, headers } = asked;

@@ -35,7 +35,9 @@ describe("logs", () => {
   test("are created, described, changed, forked, listed and deleted", async () => {
     const created = await jsonOf("logs", "create", "a/1", "--keep-for", "36h", "--ttl", "1h");
     expect(created).toMatchObject({
-      ...{ name: "a/1", created: true, ttlS: 3_600 },
+      name: "a/1",
+      created: true,
+      ttlS: 3_600,
       retention: { ageMs: 129_600_000, bytes: null, records: null },
     });
     await program.pipe("1\n2\n3\n", "append", "a/1");
@@ -91,7 +93,8 @@ describe("logs", () => {
     await client().log("seen/by-all").create({ public: true });
     await client().log("seen/by-few").create();
     const onTerminal = new Program(cluster.directory, {
-      ...{ TIMBERLINE_URL: cluster.url, TIMBERLINE_TOKEN: secrets.TIMBERLINE_ADMIN_TOKEN },
+      TIMBERLINE_URL: cluster.url,
+      TIMBERLINE_TOKEN: secrets.TIMBERLINE_ADMIN_TOKEN,
       NODE_OPTIONS: "--import=data:text/javascript,process.stdout.isTTY=true",
     });
     expect((await onTerminal.run("logs", "ls", "seen/")).stdout).toBe("seen/by-all  (public)\nseen/by-few\n");

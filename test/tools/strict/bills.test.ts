@@ -34,7 +34,10 @@ function usageAtRest(): Promise<BilledUsage> {
   }, patience);
 }
 
-/** The full size takes minutes. `workerd/rows-read.test.ts` always has it, but at one node and without the routes. */
+/**
+ * The full size takes minutes. `workerd/rows-read.test.ts` always has it, but at one node and without the
+ * routes.
+ */
 const size =
   process.env.FULL_SIZE === undefined
     ? { logs: 20, commits: 300, options: {} }
@@ -58,7 +61,8 @@ describe("after many commits of positions", size.options, () => {
     for (const isEvicted of [false, true])
       for (const [name, work] of Object.entries(works))
         await vi.waitFor(async () => {
-          // An append that comes sooner after the last attempt's is not alone: the leader then stays awake for more.
+          // An append that comes sooner after the last attempt's is not alone: the leader then stays awake
+          // for more.
           if (name === "append") await setTimeout(optionsFrom({}).sleepAfterMs);
           await expect.poll(async () => (await status()).asleep, patience).toBe(true);
           await cluster.platform.beginDay();

@@ -10,7 +10,10 @@ const cluster = useCluster({
   vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: ELECTION_TIMEOUT_MS, TIMBERLINE_HEARTBEAT_MS: "500" },
 });
 
-/** The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed for waiting fails here. */
+/**
+ * The usage, once nothing was billed for longer than any alarm of a node takes. A live reader that is billed
+ * for waiting fails here.
+ */
 async function usageAtRest(): Promise<BilledUsage> {
   let before: BilledUsage | null = null;
   const isAtRest = async (): Promise<boolean> => {

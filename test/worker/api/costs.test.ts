@@ -2,7 +2,10 @@ import { expect, test, vi } from "vitest";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
 import { Harness } from "./harness.ts";
 
-/** What a text may be full of: characters that expressions and loops look for, and pieces of what the API takes. */
+/**
+ * What a text may be full of: characters that expressions and loops look for, and pieces of what the API
+ * takes.
+ */
 const runs = [
   ...["/", "[", "{", '"', "\\", " ", "%", "0", "a", ".", ",", ";", "=", "-", "*", "\n", "\r"],
   ...["a/", "a,", "a=", "[]", '\\"', " charset=", "%0A"],
@@ -33,9 +36,9 @@ async function leastTimeOf(act: Act, length: number): Promise<number> {
 }
 
 /**
- * Whether a text takes longer than its two halves, and these longer than its eight eighths: two and four times, if each character looks at all
- * others. One comparison is not enough, because the runtime gets slower by a step at some length. Most texts take so little that this
- * needs no closer look.
+ * Whether a text takes longer than its two halves, and these longer than its eight eighths: two and four
+ * times, if each character looks at all others. One comparison is not enough, because the runtime gets slower
+ * by a step at some length. Most texts take so little that this needs no closer look.
  */
 async function costsTooMuch(act: Act, length: number): Promise<boolean> {
   const noticeableMs = 20;

@@ -7,7 +7,9 @@ type Paths = Readonly<
   Record<string, Readonly<Record<string, { readonly responses: Readonly<Record<string, object>> }>>>
 >;
 
-/** Those of one kind of operation, which the document names there. Any operation may answer with the others. */
+/**
+ * Those of one kind of operation, which the document names there. Any operation may answer with the others.
+ */
 const special = new Set(Object.keys({ ...logProblems, ...clusterProblems, ...sessionProblems }));
 
 /** Some tests send thousands of requests. */
@@ -15,7 +17,10 @@ const checked = new Set<string>();
 
 let paths: Promise<Paths> | undefined;
 
-/** Checks that the document of the API names a problem, of this `type`, at the operation that answered with it. */
+/**
+ * Checks that the document of the API names a problem, of this `type`, at the operation that answered with
+ * it.
+ */
 export async function expectDocumented(method: string, url: string, type: unknown): Promise<void> {
   const kind = /\/problems\/(.+)$/.exec(String(type))?.[1];
   // `GET /problems/NAME` describes one, and `test/worker/streams/` checks the streams.

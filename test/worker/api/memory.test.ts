@@ -3,10 +3,16 @@ import { Worker } from "node:worker_threads";
 import { expect, test } from "vitest";
 import type { MemoryTask } from "./memory-worker.ts";
 
-/** The memory of an isolate, MB, which also has the code. In Node values take up to twice as much as in the Workers runtime. */
+/**
+ * The memory of an isolate, MB, which also has the code. In Node values take up to twice as much as in the
+ * Workers runtime.
+ */
 const isolateMb = 128;
 
-/** Serves requests in a thread with the memory of an isolate. Returns the last one that began, and the error that ended the thread. */
+/**
+ * Serves requests in a thread with the memory of an isolate. Returns the last one that began, and the error
+ * that ended the thread.
+ */
 async function serve(waste: MemoryTask["waste"]) {
   const worker = new Worker(join(import.meta.dirname, "memory-worker.ts"), {
     resourceLimits: { maxOldGenerationSizeMb: isolateMb, maxYoungGenerationSizeMb: 8 },

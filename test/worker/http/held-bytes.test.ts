@@ -22,7 +22,10 @@ async function tenant(prefix: string): Promise<Headers> {
 
 const [a, b] = [await tenant("a"), await tenant("b")];
 
-/** A Worker with the text streams `a` and `b`. Each has two records, which are one page each. The stream `a` is closed. */
+/**
+ * A Worker with the text streams `a` and `b`. Each has two records, which are one page each. The stream `a`
+ * is closed.
+ */
 async function withStreams(TIMBERLINE_TENANT_QUOTA = "1"): Promise<Harness> {
   const api = new Harness({ ...vars, TIMBERLINE_TENANT_QUOTA });
   for (const log of ["a", "b"]) {

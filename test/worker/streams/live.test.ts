@@ -66,8 +66,10 @@ describe("a long poll", () => {
     const api = await withStream();
     api.meanwhile.push(() => api.close("a"));
     expect(endOf(await api.get("a", from(1, longPoll)))).toEqual({
-      ...{ status: 204, next: 1 },
-      ...{ upToDate: true, closed: true },
+      status: 204,
+      next: 1,
+      upToDate: true,
+      closed: true,
     });
     const { now } = api.cluster;
     expect(endOf(await api.get("a", from(1, longPoll)))).toMatchObject({ status: 204, closed: true });

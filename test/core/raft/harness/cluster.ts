@@ -20,7 +20,9 @@ export const defaults: Options = {
 export interface ClusterSetup {
   /** How many nodes: 1, 2 … */
   readonly size: number;
-  /** How many of them, the first, are voters from the start: by default all. The others are not members yet. */
+  /**
+   * How many of them, the first, are voters from the start: by default all. The others are not members yet.
+   */
   readonly voters?: number;
   /** Logs to begin with, by node, as the terms of their entries; all others are empty. */
   readonly logs?: Readonly<Record<NodeId, readonly Term[]>>;

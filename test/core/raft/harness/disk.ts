@@ -26,7 +26,9 @@ export interface Image {
   readonly log: readonly Entry[];
 }
 
-/** The image of a node whose entries have these terms. By default the node is in the term of its last entry. */
+/**
+ * The image of a node whose entries have these terms. By default the node is in the term of its last entry.
+ */
 export function imageOf(
   terms: readonly Term[] = [],
   currentTerm: Term = terms.at(-1) ?? 0,
@@ -65,8 +67,8 @@ export interface Effects extends Outputs {
 }
 
 /**
- * The disk of a pure Raft node. The tests of Raft, the explorer and the site's simulation all run the core on it. Each of them
- * decides by itself when a write becomes `durable`, and when a message arrives.
+ * The disk of a pure Raft node. The tests of Raft, the explorer and the site's simulation all run the core on
+ * it. Each of them decides by itself when a write becomes `durable`, and when a message arrives.
  */
 export class Disk implements LogReader {
   written: Image;
@@ -97,7 +99,9 @@ export class Disk implements LogReader {
     return { writes: [persist], ...afterPersist };
   }
 
-  /** Ends a cycle as `src/node/member.ts` does: takes the effects of the input, and lets a leader replicate. */
+  /**
+   * Ends a cycle as `src/node/member.ts` does: takes the effects of the input, and lets a leader replicate.
+   */
   endCycle(raft: Raft, now: number, maySleep = true): Effects {
     const input = this.take(raft);
     raft.replicate(now, maySleep);

@@ -15,10 +15,16 @@ const ok = (result: unknown) => Response.json({ success: true, errors: [], messa
 const refusal = (status: number, code: number, message: string) =>
   Response.json({ success: false, errors: [{ code, message }] }, { status });
 
-/** An account for one test: the part of Cloudflare's API that a rehearsal and wrangler use, and the commands of wrangler's stand-in. */
+/**
+ * An account for one test: the part of Cloudflare's API that a rehearsal and wrangler use, and the commands
+ * of wrangler's stand-in.
+ */
 export class Cloudflare {
   readonly workers = new Set(["production"]);
-  /** The uploads and deletions that were asked for, and `deployed` when the stand-in has lived to the end of a deployment. */
+  /**
+   * The uploads and deletions that were asked for, and `deployed` when the stand-in has lived to the end of a
+   * deployment.
+   */
   readonly changes: string[] = [];
   accounts = [{ id: accountId, name: "Acme" }];
   /** What the real wrangler has uploaded beside the script. */

@@ -121,7 +121,10 @@ describe("the cluster", () => {
     expect(await api.send("GET", "/v1/logs/a", { cf: location })).toMatchObject({ status: 200 });
     // Not what its leader still believes of its log.
     expect((await api.send("GET", "/v1/cluster")).json.members[2]).toEqual({
-      ...{ id: 3, region: expect.any(String), suffrage: "voter", state: "absent" },
+      id: 3,
+      region: expect.any(String),
+      suffrage: "voter",
+      state: "absent",
     });
   });
 
@@ -260,15 +263,22 @@ describe("the status of a cluster", () => {
     const started = { state: "started", term: 2, clock: api.cluster.now, ...indexes, ...awake, ...load };
     const follows = { silent_ms: 5, mode: "replicate", append_share: 0 };
     expect(json).toEqual({
-      ...{ name: "main", leader: 2, term: 2, commit_index: 4, asleep: false },
-      ...{
-        storage_full: false,
-        follows_writers: true,
-        last_transfer: { to: 2, cause: "request", at: transferredAt },
-      },
+      name: "main",
+      leader: 2,
+      term: 2,
+      commit_index: 4,
+      asleep: false,
+      storage_full: false,
+      follows_writers: true,
+      last_transfer: { to: 2, cause: "request", at: transferredAt },
       configuration: {
-        ...{ index: 0, state: "stable", fault_tolerance: 1 },
-        ...{ voters: [1, 2, 3], outgoing: [], learners: [], leaving: [] },
+        index: 0,
+        state: "stable",
+        fault_tolerance: 1,
+        voters: [1, 2, 3],
+        outgoing: [],
+        learners: [],
+        leaving: [],
       },
       members: [
         { ...member(1, "wnam"), ...started, role: "follower", ...follows },

@@ -28,7 +28,10 @@ describe("a change of members", () => {
     });
     expect(api.nodes.touched.get("main/4")).toBe("oc");
     expect((await status()).members[3]).toMatchObject({
-      ...{ id: 4, region: "oc", suffrage: "voter", state: "started" },
+      id: 4,
+      region: "oc",
+      suffrage: "voter",
+      state: "started",
     });
     await remove(4);
     expect((await change({ add: [{ region: "oc" }] })).json.added).toEqual([5]);
@@ -70,8 +73,12 @@ describe("a change of members", () => {
     await change({ add: [{ region: "oc" }] });
     const identity = (await api.nodes.status({ shard: "main", id: 4, region: "oc" }))?.identity;
     expect(identity).toMatchObject({
-      ...{ shard: "main", id: 4, region: "oc", regions: ["wnam", "enam", "weur"] },
-      ...{ configuration: { voters: [1, 2], learners: [] }, configurationIndex: 3 },
+      shard: "main",
+      id: 4,
+      region: "oc",
+      regions: ["wnam", "enam", "weur"],
+      configuration: { voters: [1, 2], learners: [] },
+      configurationIndex: 3,
     });
   });
 });

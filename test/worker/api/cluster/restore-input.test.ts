@@ -23,7 +23,10 @@ function stepsAt(first: number) {
   const position = fc.nat(4).map((more) => first + more);
   const begin = fc.record({
     kind: fc.constant("begin"),
-    ...{ start: fc.constant(first), beyond: position, createdAt: time, contentType: fc.constant(null) },
+    start: fc.constant(first),
+    beyond: position,
+    createdAt: time,
+    contentType: fc.constant(null),
     fork: fc.option(fc.record({ sourceName: fc.constant("b"), anchor: position, subOffset: large }), {
       freq: 2,
     }),
@@ -36,15 +39,23 @@ function stepsAt(first: number) {
     });
   const emptied = batch.map((one) => ({ ...one, records: new Uint8Array() }));
   const state = fc.record({
-    ...{ earliest: position, closed: fc.boolean(), closedBy: producer },
-    ...{ fencingToken: fc.constant(null), writerSeq: fc.constant(null) },
-    ...{ ttlS: fc.option(upTo(TTL_SECONDS_MAX)), expiresAt: fc.option(time) },
+    earliest: position,
+    closed: fc.boolean(),
+    closedBy: producer,
+    fencingToken: fc.constant(null),
+    writerSeq: fc.constant(null),
+    ttlS: fc.option(upTo(TTL_SECONDS_MAX)),
+    expiresAt: fc.option(time),
     retention: fc.record({ ageMs: bound, bytes: bound, records: bound }),
     archive: fc.constant({ afterBytes: null, afterAgeMs: null }),
   });
   const finish = fc.record({
     kind: fc.constant("finish"),
-    ...{ tail: position, state, timestamp: time, producer, deleted: fc.boolean() },
+    tail: position,
+    state,
+    timestamp: time,
+    producer,
+    deleted: fc.boolean(),
   });
   const skip = fc.record({ kind: fc.constant("skip"), to: position });
   const consumer = fc.record({

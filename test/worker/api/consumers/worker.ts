@@ -6,7 +6,10 @@ import { type ConsumeOptions, Consumption } from "../../../../src/client/consump
 import { unlessAborted } from "../../../../src/client/pause.ts";
 import type { Harness } from "../harness.ts";
 
-/** What becomes of a request: it arrives and its answer is lost; it is lost; or it arrives when the test says so. */
+/**
+ * What becomes of a request: it arrives and its answer is lost; it is lost; or it arrives when the test says
+ * so.
+ */
 export type Fault = "lost-answer" | "lost" | "late";
 
 const root = "http://log.test";

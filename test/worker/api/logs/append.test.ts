@@ -55,8 +55,14 @@ describe("an append", () => {
     const first = await api.appendRecords("a", { data: "one" }, { data: "two" });
     expect(first.status).toBe(200);
     expect(first.json).toEqual({
-      ...{ start: 0, end: 2, tail: 2, index: 3, term: 1 },
-      ...{ timestamp: api.cluster.now, duplicate: false, closed: false },
+      start: 0,
+      end: 2,
+      tail: 2,
+      index: 3,
+      term: 1,
+      timestamp: api.cluster.now,
+      duplicate: false,
+      closed: false,
     });
     expect((await api.appendRecords("a", { data: "three" })).json).toMatchObject({
       start: 2,

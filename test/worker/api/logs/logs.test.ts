@@ -24,25 +24,22 @@ describe("a log", () => {
     const { status, json, headers } = await api.send("GET", "/v1/logs/a");
     expect(status).toBe(200);
     expect(json).toEqual({
-      ...{
-        name: "a",
-        earliest: 0,
-        tail: 1,
-        bytes: expect.any(Number),
-        created_at,
-        timestamp: created_at + 10,
-      },
-      ...{
-        closed: false,
-        fencing_token: null,
-        content_type: null,
-        ttl_s: null,
-        expires_at: null,
-        public: false,
-        fork: null,
-      },
+      name: "a",
+      earliest: 0,
+      tail: 1,
+      bytes: expect.any(Number),
+      created_at,
+      timestamp: created_at + 10,
+      closed: false,
+      fencing_token: null,
+      content_type: null,
+      ttl_s: null,
+      expires_at: null,
+      public: false,
+      fork: null,
       retention: { age_ms: null, bytes: null, records: null },
-      ...{ archive: { after_bytes: null, after_age_ms: null }, archived: 0 },
+      archive: { after_bytes: null, after_age_ms: null },
+      archived: 0,
     });
     expect(json.bytes).toBeGreaterThan(0);
     const head = await api.send("HEAD", "/v1/logs/a");

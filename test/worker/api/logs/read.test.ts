@@ -24,7 +24,10 @@ describe("a page", () => {
         { seq: 1, timestamp, headers: {}, json: [1] },
         { seq: 2, timestamp, headers: {}, base64: "Ag==" },
       ],
-      ...{ next: 3, tail: 5, complete: false, closed: false },
+      next: 3,
+      tail: 5,
+      complete: false,
+      closed: false,
     });
     expect(Object.fromEntries(headers)).toMatchObject({
       "timberline-index": "4",

@@ -183,7 +183,10 @@ describe("records", () => {
     await api.sendJson("POST", "/v1/logs/other/trim", { before: 1 }, admin);
     expect(await call("read_log", { log: "other" })).toMatchObject({
       records: [{ seq: 1 }, { seq: 2 }],
-      ...{ next: 3, tail: 6, complete: false, closed: false },
+      next: 3,
+      tail: 6,
+      complete: false,
+      closed: false,
     });
     expect(await call("read_log", { log: "other", from: 3 })).toMatchObject({
       records: [
@@ -191,7 +194,9 @@ describe("records", () => {
         { seq: 4, too_large: true },
         { seq: 5, data: "last" },
       ],
-      ...{ next: 6, complete: true, closed: true },
+      next: 6,
+      complete: true,
+      closed: true,
     });
   });
 });
