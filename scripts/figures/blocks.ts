@@ -41,11 +41,11 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
 const withDistances = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = measuredText(`not at Cloudflare, ${withDistances}`, figures.three, figures.handlers);
+  const conditions = measuredText(`not on Cloudflare, ${withDistances}`, figures.three, figures.handlers);
   return [
     picture("./docs/images"),
     headlines(figures).join("\n"),
-    `<sub>${conditions} At Cloudflare, plan with at most 1,000 requests a second for each shard. [Performance](docs/explanation/performance.md) has the details.</sub>`,
+    `<sub>${conditions} On Cloudflare, plan for at most 1,000 requests a second per shard. [Performance](docs/explanation/performance.md) has the details.</sub>`,
   ];
 }
 
@@ -85,7 +85,7 @@ function latency({ three, five }: Figures): readonly string[] {
   ];
   return [
     table(["with the leader in wnam, from", "wnam", "enam", "weur"], rows),
-    `Each time is the shortest of five tries, less the time of a local read (about ${msText(three.localMs)}).\n${measuredText(withDistances, three, five)}`,
+    `Each time is the best of five tries, minus the time of a local read (about ${msText(three.localMs)}).\n${measuredText(withDistances, three, five)}`,
   ];
 }
 

@@ -5,12 +5,7 @@ import type { Figures } from "./parts.ts";
 
 export const root = new URL("../../", import.meta.url);
 
-const pages = [
-  "README.md",
-  "docs/explanation/cost.md",
-  "docs/explanation/performance.md",
-  "docs/development/benchmarks.md",
-];
+const pages = ["README.md", "docs/explanation/performance.md", "docs/development/benchmarks.md"];
 
 const marked = /^(<!-- figures(?:: (\S+))? -->)$.*?^(<!-- \/figures -->)$/gms;
 
