@@ -193,8 +193,8 @@ export function lacksMajority(status: ClusterStatus): boolean {
 export function toleranceText(voters: readonly ClusterMember[], added = 0): string {
   const silent = voters.filter((member) => !isUp(member));
   const spare = Math.max(0, Math.floor((voters.length + added - 1) / 2) - silent.length);
-  if (silent.length === 0) return `${spare} may fail`;
-  return `${namedWith(silent, "is", "are")} down, so ${spare} more may fail`;
+  if (silent.length === 0) return `${spare} can safely fail`;
+  return `${namedWith(silent, "is", "are")} down, so ${spare} more can safely fail`;
 }
 
 /**
@@ -323,7 +323,8 @@ function wellText(status: ClusterStatus): string {
     return `All is well. ${one}.${sleeps} ${ONE_NODE_RISK}`;
   }
   const leads = shards.length === 1 ? `node ${status.leader} leads` : "each shard has a leader";
-  return `All is well: ${leads}, and ${spare} may fail${shards.length === 1 ? "" : " in each"}.${sleeps}`;
+  const where = shards.length === 1 ? "" : " in each";
+  return `All is well: ${leads}, and ${spare} can safely fail${where}.${sleeps}`;
 }
 
 /** The columns in which the command line and the dashboard show a shard. */

@@ -42,7 +42,7 @@ const three = [member(1), member(2), member(3)];
 
 describe("the health of a cluster", () => {
   test.each([
-    ["well", "node 1 leads, and 1 node may fail", status(three)],
+    ["well", "node 1 leads, and 1 node can safely fail", status(three)],
     [
       "warning",
       "(out of memory)",
@@ -157,10 +157,10 @@ describe("the health of a cluster", () => {
 });
 
 test("nodes that are down count against those that may fail", () => {
-  expect(toleranceText(three, 1)).toBe("1 may fail");
+  expect(toleranceText(three, 1)).toBe("1 can safely fail");
   const weak = [member(1, empty), member(2), member(3)];
-  expect(toleranceText(weak)).toBe("node 1 (region-1) is down, so 0 more may fail");
-  expect(toleranceText(weak, 2)).toBe("node 1 (region-1) is down, so 1 more may fail");
+  expect(toleranceText(weak)).toBe("node 1 (region-1) is down, so 0 more can safely fail");
+  expect(toleranceText(weak, 2)).toBe("node 1 (region-1) is down, so 1 more can safely fail");
 });
 
 test("the advice for an outage names the stored log, because a live one replaces the nodes", () => {
@@ -178,7 +178,11 @@ describe("the health of a cluster with several shards", () => {
   const down = status([member(1), member(2, lost), member(3, lost)]);
 
   test.each([
-    ["well", /^All is well: each shard has a leader, and 1 node may fail in each\.$/, ofShards(well, well)],
+    [
+      "well",
+      /^All is well: each shard has a leader, and 1 node can safely fail in each\.$/,
+      ofShards(well, well),
+    ],
     [
       "warning",
       /^Shard 4: The cluster is up, .*`timberline members replace 3 --shard 4`\.$/,

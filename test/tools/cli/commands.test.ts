@@ -162,7 +162,9 @@ describe("clusters", () => {
     expect(replaced.stderr).toContain(misplaced);
     expect((await program.run("doctor")).stdout).toContain(`warn   regions  ${misplaced}`);
     const { stdout } = await program.run("status");
-    expect(stdout).toMatch(/All is well: node 3 leads, and 1 node may fail\.[\s\S]*^4 +sam +follower/m);
+    expect(stdout).toMatch(
+      /All is well: node 3 leads, and 1 node can safely fail\.[\s\S]*^4 +sam +follower/m,
+    );
     expect(await program.run("members", "remove", "9")).toMatchObject({ code: 1, stdout: "" });
   });
 
