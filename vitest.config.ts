@@ -8,11 +8,15 @@ import { runsIn } from "./test/suite/sets.ts";
 // The Worker imports it.
 buildDashboard();
 
-/** Only a test or a hook that hangs takes this long, even on a busy machine, ms. */
-const hangsMs = 120_000;
+/** Only a test or a hook that hangs takes this long, even on a busy machine. */
+const testTimeoutMs = 120_000;
 
-/** So that what is awaited may take as long on a busy machine. */
-const patience = { testTimeout: hangsMs, hookTimeout: hangsMs, expect: { poll: { timeout: 30_000 } } };
+/** These are generous, so that a busy machine does not fail a test. */
+const timeouts = {
+  testTimeout: testTimeoutMs,
+  hookTimeout: testTimeoutMs,
+  expect: { poll: { timeout: 30_000 } },
+};
 
 /** More than a small machine has processors: most of the long tests wait for a cluster. */
 const maxWorkers = 4;
@@ -27,8 +31,8 @@ const core = [
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
 ];
 
-/** Those of them that need a process of their own. */
-const loners = [
+/** The test files that need a process of their own. */
+const isolatedFiles = [
   // They replace a module.
   "test/node/upgrade.test.ts",
   "test/core/raft/format.test.ts",
@@ -79,21 +83,21 @@ export default defineConfig(({ mode }) => ({
       {
         test: {
           name: "core",
-          include: filesIn(mode, core, loners),
+          include: filesIn(mode, core, isolatedFiles),
           setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
           // Node runs the sources as they are.
           experimental: { viteModuleRunner: false, nodeLoader: false },
-          ...patience,
+          ...timeouts,
         },
       },
       {
         test: {
           name: "cluster",
-          include: filesIn(mode, cluster, [...loners, ...longClusters]),
+          include: filesIn(mode, cluster, [...isolatedFiles, ...longClusters]),
           setupFiles: [...setupFiles, "test/suite/tidy.ts"],
           isolate: false,
-          ...patience,
+          ...timeouts,
         },
       },
       {
@@ -105,10 +109,10 @@ export default defineConfig(({ mode }) => ({
               ["test/**/*.test.ts"],
               [...core, ...cluster, "test/{workerd,conformance,browser,package,examples,docs}/**"],
             ),
-            ...filesIn(mode, [...loners, ...longClusters]),
+            ...filesIn(mode, [...isolatedFiles, ...longClusters]),
           ],
           setupFiles,
-          ...patience,
+          ...timeouts,
         },
       },
       {
@@ -116,7 +120,7 @@ export default defineConfig(({ mode }) => ({
           name: "package",
           include: filesIn(mode, ["test/package/**/*.test.ts"]),
           globalSetup: "test/package/archive.ts",
-          ...patience,
+          ...timeouts,
           // They install packages.
           testTimeout: 300_000,
         },
@@ -127,14 +131,14 @@ export default defineConfig(({ mode }) => ({
         test: {
           name: "examples",
           include: filesIn(mode, ["examples/*.test.ts", "test/examples/**/*.test.ts"]),
-          ...patience,
+          ...timeouts,
         },
       },
       {
         test: {
           name: "docs",
           include: filesIn(mode, ["test/docs/**/*.test.ts"]),
-          ...patience,
+          ...timeouts,
           testTimeout: 300_000,
           // Each page has a cluster, and other tests run beside them.
           maxConcurrency: 3,
@@ -144,7 +148,7 @@ export default defineConfig(({ mode }) => ({
         test: {
           name: "conformance",
           include: filesIn(mode, ["test/conformance/**/*.test.ts"]),
-          ...patience,
+          ...timeouts,
         },
       },
       {
@@ -176,7 +180,7 @@ export default defineConfig(({ mode }) => ({
           name: "workerd",
           globalSetup: "test/suite/quiet-runtime.ts",
           include: filesIn(mode, ["test/workerd/**/*.test.ts"]),
-          ...patience,
+          ...timeouts,
         },
       },
     ],

@@ -27,7 +27,7 @@ async function load(): Promise<void> {
   }
 }
 
-/** Pays in, or takes out if the amount is negative. False: there is not enough. */
+/** Deposits the amount, or withdraws it if it is negative. Returns false if the balance is too low. */
 async function pay(amount: number): Promise<boolean> {
   for (;;) {
     await load();

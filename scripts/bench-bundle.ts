@@ -1,3 +1,5 @@
+/** Measures the bundle size and start-up time of Workers that use the package. */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -34,7 +36,7 @@ function bundled(cwd: string, ...flags: readonly string[]): string {
 
 const gzippedKiB = (script: string): number => Math.round(gzipSync(script).length / 1_024);
 
-/** The median of several starts, ms. */
+/** The median of several starts, in milliseconds. */
 async function startMs(script: string, data: string): Promise<number> {
   const times: number[] = [];
   while (times.length < starts) {

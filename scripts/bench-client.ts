@@ -1,3 +1,5 @@
+/** Measures the overhead of the client's producer compared with a bare session. */
+
 import { tmpdir } from "node:os";
 import { compareClient, measureClientMemory } from "./bench/client.ts";
 import { growthLine } from "./bench/memory.ts";
@@ -6,12 +8,12 @@ import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const USAGE = `Usage: npx node scripts/bench-client.ts [options]
 
-Compares the client's producer with the least that a program can do with a session, in turns, on a local cluster.
+Compares the client's producer with a bare session, in alternating rounds on a local cluster.
 
   --rounds N     Rounds (default 7)
-  --records N    Records of 100 bytes that each appends in a round (default 200000)
+  --records N    The number of 100-byte records per round (default 200000)
   --memory       Measures the memory of the client instead, while it appends a million records
-  --help         Show this`;
+  --help         Shows this help`;
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({

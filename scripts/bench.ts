@@ -1,3 +1,5 @@
+/** The command `npm run bench`. It parses the options and starts one of the measurements in `bench/`. */
+
 import { choiceOf, contenderNames, workloadNames } from "./bench/choice.ts";
 import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
@@ -10,9 +12,9 @@ import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
 const USAGE = `Usage: npm run bench -- [options]
 
-Compares a cluster of three nodes with other systems, all on this machine, in turns. Judge by the processor time of the
-servers against that of the skeleton, three objects that do the same writes and calls without Raft: load on the machine
-changes each of the two, but hardly their ratio.
+Compares a cluster of three nodes with other systems, all on this machine, in alternating rounds.
+The most stable figure is the servers' processor time relative to the skeleton: three objects that make the
+same writes and calls without Raft. Other load on the machine affects both, but barely changes their ratio.
 
   --only NAMES        Contenders and workloads, or families of workloads: --only skeleton,timberline,append
   --rounds N          Rounds over all workloads and contenders (default 5)
@@ -24,8 +26,8 @@ changes each of the two, but hardly their ratio.
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
-  --profile WORKLOAD  Records a CPU profile of it instead, in ${PROFILE_FILE}; 64 means append-64
-  --help              Show this
+  --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
+  --help              Shows this help
 
 Contenders: ${contenderNames.join(", ")}
 Workloads: ${workloadNames.join(", ")}
@@ -33,7 +35,7 @@ Workloads: ${workloadNames.join(", ")}
 With --regions:
   --only NAMES        Clusters and rows. A named row shows each kind of request, by default with three nodes
   --kinds NAMES       Only these kinds of requests during a fault
-  --from REGION       Where all kinds come from: wnam, enam or weur (default: the region of the fault)
+  --from REGION       Where the requests come from: wnam, enam or weur (default: the region of the fault)
   --seconds N         How long a fault lasts (default: up to 5), or the jitter of the row calm (default 600)
   --trace             Prints the Worker's log, with each vote and change of role
 

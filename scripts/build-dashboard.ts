@@ -5,8 +5,8 @@ import { buildSync } from "esbuild";
 import MarkdownIt from "markdown-it";
 
 /**
- * Makes `dist/dashboard/` from `src/dashboard/`: a module, `#dashboard`, that the Worker contains. So the
- * dashboard is there wherever the Worker runs, also as a part of another one, and needs no settings.
+ * Builds `dist/dashboard/` from `src/dashboard/`: a module, `#dashboard`, that the Worker contains. So the
+ * dashboard is there wherever the Worker runs, even as part of another one, and needs no settings.
  */
 export function buildDashboard(): void {
   const root = fileURLToPath(new URL("..", import.meta.url));

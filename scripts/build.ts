@@ -1,15 +1,17 @@
+/**
+ * Builds `dist/`, the contents of the package: the dashboard, and a module with types for every other file in
+ * `src/`.
+ *
+ * The Worker, the rehearsal Worker, the strict runtime and the simulated distance are also bundled into one
+ * module each, so that they run without a bundler.
+ */
+
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chmod, rm, writeFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { bundleWorker } from "../src/tools/local/bundle.ts";
 import { buildDashboard } from "./build-dashboard.ts";
-
-/**
- * Makes `dist/`, what the package contains: the dashboard, a module and its types for each other file of
- * `src/`, and the whole Worker, the Worker of a rehearsal, the strict runtime and the simulated distance in
- * one module each, so that they run without a bundler.
- */
 
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
 

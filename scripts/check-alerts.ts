@@ -1,3 +1,11 @@
+/**
+ * Checks the Grafana dashboard and the alerts while Prometheus scrapes a real cluster. Every panel must show
+ * data under load, and every alert must fire when its fault is injected.
+ *
+ * Run it with `npx node scripts/check-alerts.ts`. It takes a few minutes and needs Debian's `prometheus`
+ * package.
+ */
+
 import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -9,15 +17,8 @@ import { dashboardPanels } from "./monitoring/dashboard.ts";
 import { startPrometheus } from "./monitoring/prometheus.ts";
 import { Victim } from "./monitoring/victim.ts";
 
-/**
- * Checks the Grafana dashboard and the alerts with a Prometheus that reads a real cluster:
- * `npx node scripts/check-alerts.ts`. Each panel must show something under load, and each alert must fire
- * when its fault is made. Takes some minutes, and needs `prometheus`, from the package of the same name of
- * Debian.
- */
-
-/** How long anything may take, ms. */
-const patienceMs = 180_000;
+/** How long anything may take. */
+const timeoutMs = 180_000;
 
 /** The alert rules in a world where a minute lasts two seconds. */
 function hastyRules(): string {
@@ -30,7 +31,7 @@ function hastyRules(): string {
 }
 
 async function until(what: string, isThere: () => Promise<boolean>): Promise<void> {
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + timeoutMs;
   while (!(await isThere())) {
     if (Date.now() > deadline) throw new Error(`${what} did not come`);
     await setTimeout(250);

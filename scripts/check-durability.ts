@@ -1,3 +1,5 @@
+/** Checks on a real cluster that appended data survives leader crashes and a full restart. */
+
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -23,8 +25,8 @@ Appends a file to a new local cluster while its leader is crashed again and agai
 and starts the cluster, reads it again, and compares checksums and counts. Without a FILE, ${LINES}
 generated lines are used. Exits with 1 on any difference.
 
-  --crashes N    The least number of crashes of the leader (default ${CRASHES_MIN})
-  --help         Show this`;
+  --crashes N    The minimum number of leader crashes (default ${CRASHES_MIN})
+  --help         Shows this help`;
 
 /** The properties by which the file and the read-back copy are compared. */
 interface Fingerprint {

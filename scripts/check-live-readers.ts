@@ -1,3 +1,5 @@
+/** Checks on a real cluster that many live readers each receive every record once and in order. */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -29,7 +31,7 @@ Exits with 1 if a record is lost, repeated or out of order.
   --rate N       Records per second, each in its own append (default ${RATE})
   --events N     Readers that follow by server-sent events (default ${EVENTS})
   --sockets N    Readers that follow over a WebSocket (default ${SOCKETS})
-  --help         Show this`;
+  --help         Shows this help`;
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
@@ -99,7 +101,7 @@ async function write(url: URL, load: Load): Promise<number> {
   return Math.max(...answers.map(({ tail }) => tail));
 }
 
-/** The text of the record is the time at which it was sent, ms since the epoch. */
+/** The text of the record is the time at which it was sent, in milliseconds since the epoch. */
 function append(url: URL): Promise<Appended> {
   const body = String(performance.timeOrigin + performance.now());
   return untilServed(url, { method: "POST", headers: { "Content-Type": "text/plain" }, body });

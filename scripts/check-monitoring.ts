@@ -1,3 +1,10 @@
+/**
+ * Uses `promtool` to check a real cluster's metrics, the alert rules and their tests, and the queries of the
+ * Grafana dashboard.
+ *
+ * Run it with `npx node scripts/check-monitoring.ts`. It needs Debian's `prometheus` package.
+ */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -5,12 +12,6 @@ import { join } from "node:path";
 import { startTimberline } from "../src/tools/testing.ts";
 import { dashboardPanels } from "./monitoring/dashboard.ts";
 import { Victim } from "./monitoring/victim.ts";
-
-/**
- * Checks the metrics of a real cluster, the alert rules with their tests, and the queries of the Grafana
- * dashboard with Prometheus' own tool: `npx node scripts/check-monitoring.ts`. Needs `promtool`, from the
- * package `prometheus` of Debian.
- */
 
 const promtool = (args: readonly string[], input = ""): void => {
   execFileSync("promtool", args, { input, stdio: ["pipe", "inherit", "inherit"] });

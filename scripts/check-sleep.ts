@@ -1,3 +1,5 @@
+/** Checks on a real cluster that sleeping nodes do no work, and wake without an election. */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,7 +28,7 @@ for its status: every alarm, call to a peer and row written. Then it appends, wh
 Exits with 1 if a member did anything, or if the term has changed.
 
   --seconds N    How long the cluster is left alone (default ${SECONDS})
-  --help         Show this`;
+  --help         Shows this help`;
 
 interface Counters {
   readonly alarms: number;

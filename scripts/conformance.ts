@@ -1,3 +1,5 @@
+/** The command `npm run conformance`, which runs the public Durable Streams test suite. */
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -26,7 +28,7 @@ how many of its tests passed. Exits with 1 if one failed.
   --shards N    The cluster has N shards (default 1). --disturb reaches only the first
   --splits      Splits a shard every two seconds, until there are ${SHARDS_MAX}
   --url URL     Tests this server instead of a local cluster, with the token in CONFORMANCE_TOKEN if it needs one
-  --help        Show this`;
+  --help        Shows this help`;
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
@@ -87,7 +89,7 @@ async function runDisturbed(url: string, disturbances: readonly Disturbance[]): 
   }
 }
 
-/** Waits until the next disturbance is due. False: the suite is over. */
+/** Waits until the next disturbance is due. Returns false if the suite is over. */
 function isDue(over: AbortSignal): Promise<boolean> {
   return setTimeout(EVERY_MS, true, { signal: over }).catch(() => false);
 }

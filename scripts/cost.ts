@@ -1,3 +1,5 @@
+/** The command `npm run cost`, which estimates the monthly bill for a steady load. */
+
 import { isRegion } from "../src/protocol/platform/regions.ts";
 import { workOf } from "../src/tools/cli/cost.ts";
 import type { Workload } from "../src/tools/cli/cost-rows.ts";
@@ -10,11 +12,12 @@ const text = { type: "string" } as const;
 
 const USAGE = `Usage: npm run cost -- [options]
 
-Prices a month of a steady load, by a model of what the nodes do and Cloudflare's prices (docs/explanation/cost.md).
+Estimates the monthly cost of a steady load from a model of the nodes and Cloudflare's prices
+(see docs/explanation/cost.md).
 
   --appends-per-s N      Appends at equal intervals (default 1)
   --record-bytes N       The size of the records of one append (default 100)
-  --logs N               The logs that take turns (default 1)
+  --logs N               The number of logs that share the appends (default 1)
   --new-producers        Each append has an id, or comes from a new isolate
   --handlers N           The handlers that get each record (default 0)
   --emit                 Each handler emits a record of the same size, to a log without retention
@@ -23,9 +26,9 @@ Prices a month of a steady load, by a model of what the nodes do and Cloudflare'
   --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
   --near-follower        The writers are nearer to a follower than to the leader
   --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
-                         bill. With retention, take at least 50.
+                         bill. With retention, use at least 50 seconds.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
-  --help                 Show this`;
+  --help                 Shows this help`;
 
 await runProgram(USAGE, async () => {
   const { values } = parseCommandLine({
@@ -67,9 +70,9 @@ await runProgram(USAGE, async () => {
 async function check(load: Workload, regions: readonly string[], seconds: number): Promise<void> {
   const { text, off } = compare(workOf(load), await countWork(load, regions, seconds), load);
   console.log(text);
-  const told = `The model is ${(off * 100).toFixed(1)} % off`;
-  if (Math.abs(off) > TOLERANCE) throw new Error(told);
-  console.log(told);
+  const summary = `The model is ${(off * 100).toFixed(1)} % off`;
+  if (Math.abs(off) > TOLERANCE) throw new Error(summary);
+  console.log(summary);
 }
 
 function rate(text: string): number {

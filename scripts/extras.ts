@@ -1,3 +1,8 @@
+/**
+ * Installs the packages that only slow tests, the site and the benchmarks need. Keeping them separate keeps
+ * the root install small.
+ */
+
 import { execSync } from "node:child_process";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

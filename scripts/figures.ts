@@ -1,3 +1,5 @@
+/** The command `npm run figures`, which measures the published figures and writes them into the docs. */
+
 import { writeFileSync } from "node:fs";
 import { keepFigures, keptFigures } from "./bench/figures.ts";
 import { withConditions } from "./figures/conditions.ts";
@@ -15,7 +17,7 @@ machine. Each part is saved in scripts/bench/figures.json as soon as it ends, wi
   --only PARTS  Measures only these, and keeps the others: ${partNames.join(", ")}
   --quick       One round instead of five, for throughput and processor time
   --saved       Measures nothing, and writes the pages from the saved results
-  --help        Show this`;
+  --help        Shows this help`;
 
 // An interrupted run stops its servers, and removes their storage.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));

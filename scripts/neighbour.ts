@@ -1,3 +1,5 @@
+/** The noisy-neighbour check: one tenant must not be able to starve or lock out another. */
+
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -17,13 +19,13 @@ const FACTOR_MAX = 2;
 
 const USAGE = `Usage: npx node scripts/neighbour.ts [options]
 
-Starts a new local cluster with tokens. Tenant b appends and reads, first alone, and then while tenant a does all at once what
-could slow it down or lock it out: long polls that hang up, lists, large and malformed bodies, consumers and
+Starts a new local cluster with tokens. Tenant b appends and reads, first alone, and then while tenant a tries
+to slow it down or lock it out: long polls that hang up, lists, large and malformed bodies, consumers and
 sessions. Exits with 1 if b is refused anything, or if its median wait is ${FACTOR_MAX} times as long or more.
 
   --seconds N    How long each part lasts (default ${SECONDS})
-  --only NAMES   Only these attacks, by commas: polls, lists, appends, consumers, brackets, sessions
-  --help         Show this`;
+  --only NAMES   A comma-separated list of attacks: polls, lists, appends, consumers, brackets, sessions
+  --help         Shows this help`;
 
 const secret = { TIMBERLINE_ADMIN_TOKEN: crypto.randomUUID(), TIMBERLINE_JWT_SECRET: crypto.randomUUID() };
 
@@ -75,7 +77,7 @@ interface Tenant {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** How long each request took, ms. */
+/** How long each request took, in milliseconds. */
 interface Times {
   readonly appends: readonly number[];
   readonly reads: readonly number[];
@@ -90,7 +92,7 @@ async function timesOf(tenant: Tenant, ms: number): Promise<Times> {
   return times;
 }
 
-/** Returns how long it took, ms. Throws if it is refused. */
+/** Returns how long it took, in milliseconds. Throws if it is refused. */
 async function ask({ url, headers }: Tenant, method: string, path: string, body?: string): Promise<number> {
   const beganAt = performance.now();
   const json =

@@ -1,13 +1,15 @@
+/** Command-line parsing and error reporting for the development scripts. */
+
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { shardCounts } from "../src/core/log/slot.ts";
 import { describeError } from "../src/tools/cli/failure.ts";
 
-/** The command line was wrong; the message, which is for people, says why. */
+/** An invalid command line. The message is shown to the user. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
 }
 
-/** `parseArgs`; throws `UsageError` if the options do not parse. */
+/** Like `parseArgs`, but throws `UsageError` if the options do not parse. */
 export function parseCommandLine<T extends ParseArgsConfig>(config: T): ReturnType<typeof parseArgs<T>> {
   try {
     return parseArgs(config);

@@ -1,3 +1,5 @@
+/** The command `npm run screenshots`, which regenerates the screenshots in `docs/images`. */
+
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

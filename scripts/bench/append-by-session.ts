@@ -12,7 +12,7 @@ export interface SessionLoad {
   /** Makes a new record each time. */
   readonly record: () => object;
   readonly recordsPerMessage: number;
-  /** Whether there is more to send after so many messages. */
+  /** Whether there is more to send after the given number of messages. */
   readonly hasMore: (sent: number) => boolean;
 }
 

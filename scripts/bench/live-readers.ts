@@ -88,7 +88,9 @@ class Readers {
   }
 }
 
-/** The record has 100 bytes, and says when it was sent. Returns the time until the answer, ms. */
+/**
+ * The record has 100 bytes, and says when it was sent. Returns the time until the answer, in milliseconds.
+ */
 async function append(log: URL): Promise<number> {
   const sentAt = performance.now();
   const headers = { "content-type": "text/plain" };

@@ -1,14 +1,14 @@
 /** Whose work says how fast this machine is: its processor time is the unit for others. */
 export interface Yardstick {
   readonly contender: "naive" | "skeleton";
-  /** Absent: the same workload. */
+  /** Defaults to the same workload. */
   readonly workload?: "append-64" | "read-json";
 }
 
 interface Workload {
   readonly title: string;
   /**
-   * Absent: the workload waits for something that happens. Only its time means anything, not the rate or the
+   * Absent if the workload waits for an event. Then only its time means anything, not the rate or the
    * work.
    */
   readonly yardstick?: Yardstick;

@@ -20,7 +20,7 @@ const overheadBytes = 200;
 /** The records of a month. */
 interface Records {
   readonly bytes: number;
-  /** Null: there is no retention, and the month begins with empty logs. */
+  /** Null if there is no retention, and the month begins with empty logs. */
   readonly keptDays: number | null;
 }
 

@@ -17,8 +17,8 @@ export interface Task {
   readonly sockets: number;
 }
 
-/** How long the last records may take to arrive, ms. */
-const PATIENCE_MS = 30_000;
+/** How long the last records may take to arrive. */
+const TIMEOUT_MS = 30_000;
 const RETRY_MS = 200;
 
 type Follow = (options: FollowOptions) => Promise<void>;
@@ -72,7 +72,7 @@ function see(at: number, { seq, data }: { readonly seq: number; readonly data: s
 }
 
 async function untilAllSaw(records: number): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   while (nexts.some((next) => next < records) && performance.now() < deadline) await setTimeout(50);
   for (const [at, next] of nexts.entries())
     if (next < records) tally.fault(`Reader ${at} saw nothing after record ${next - 1} of ${records}`);

@@ -1,4 +1,4 @@
-/** Longer delays count as this, ms. */
+/** Longer delays count as this. */
 const DELAY_MS_MAX = 60_000;
 
 /** The results of all readers, in a form that can be sent to another process. */

@@ -24,7 +24,7 @@ export class Victim {
     return this.#send("POST", `/faults/${node}/${fault}`);
   }
 
-  /** Appends so many records at the same time, and reads. */
+  /** Appends the given number of records at the same time, and reads. */
   async append(count: number): Promise<void> {
     const records = [{ json: "an order" }];
     const append = () => this.#send("POST", "/v1/logs/orders/records?timeout_ms=5000", { records });
@@ -32,7 +32,7 @@ export class Victim {
     await this.#send("GET", "/v1/logs/orders/records?consistency=local");
   }
 
-  /** Adds so many entries at the same time. Appends without a producer would share them. */
+  /** Adds the given number of entries at the same time. Appends without a producer would share them. */
   async appendEntries(count: number): Promise<void> {
     const append = () => {
       const producer = { "Producer-Id": crypto.randomUUID(), "Producer-Epoch": "0", "Producer-Seq": "0" };

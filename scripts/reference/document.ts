@@ -15,7 +15,7 @@ export interface Operation {
   readonly security?: readonly Readonly<Record<string, readonly string[]>>[];
   readonly parameters?: readonly Parameter[];
   readonly requestBody?: Body;
-  readonly responses: Readonly<Record<string, Answer>>;
+  readonly responses: Readonly<Record<string, OpenApiResponse>>;
 }
 
 export interface Parameter {
@@ -31,7 +31,7 @@ export interface Body {
   readonly content: Readonly<Record<string, { readonly schema: Schema }>>;
 }
 
-export interface Answer {
+export interface OpenApiResponse {
   readonly description: string;
   readonly headers?: Readonly<Record<string, { readonly description?: string }>>;
   readonly content?: Body["content"];

@@ -1,5 +1,5 @@
 import { isProblemName } from "../../src/protocol/http/problem-table.ts";
-import { type Answer, document, type Operation, type Parameter } from "./document.ts";
+import { document, type OpenApiResponse, type Operation, type Parameter } from "./document.ts";
 import { boundsOf, choicesOf, exampleOf, schemaSections, typeOf } from "./schemas.ts";
 import { table, withLinks } from "./table.ts";
 
@@ -72,13 +72,13 @@ function parameterRow({ name, in: where, description = "", schema }: Parameter):
 }
 
 /** The answer that stands for all problems has no row. */
-function answerRow([status, answer]: readonly [string, Answer]): readonly (readonly string[])[] {
+function answerRow([status, answer]: readonly [string, OpenApiResponse]): readonly (readonly string[])[] {
   if (status === "default") return [];
   const body = status < "4" && answer.content !== undefined ? ` ${contentOf(answer)}` : "";
   return [[status, `${linked(answer.description)}${body}`]];
 }
 
-function contentOf({ content = {} }: Pick<Answer, "content">): string {
+function contentOf({ content = {} }: Pick<OpenApiResponse, "content">): string {
   const bodies = Object.entries(content).map(([type, { schema }]) => {
     const what = choicesOf(schema).length === 0 ? schema.description : typeOf(schema);
     const parts = [...(type === json ? [] : [`\`${type}\``]), ...(what === undefined ? [] : [linked(what)])];

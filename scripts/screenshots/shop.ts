@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import type { Log } from "../../src/client/log.ts";
 import type { Timberline } from "../../src/client/timberline.ts";
 
-/** How often the shop sells something, ms. */
+/** How often the shop sells something. */
 const everyMs = 60;
 const day = 86_400_000;
 

@@ -16,7 +16,7 @@ interface AppendContext {
   readonly raft: Raft;
   readonly log: readonly Entry[];
   readonly waiting: Waiting;
-  /** The node's time, ms. */
+  /** The node's time, in milliseconds. */
   readonly now: number;
 }
 

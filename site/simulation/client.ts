@@ -2,10 +2,10 @@ import type { Seq } from "../../src/core/log/types.ts";
 import type { NodeId } from "../../src/core/raft/types.ts";
 import type { Agenda, AppendReply, AppendRequest, Reply } from "./network.ts";
 
-/** How long the client waits for an answer before it asks the next node, ms. */
-const PATIENCE_MS = 1_800;
+/** How long the client waits for an answer before it asks the next node. */
+const TIMEOUT_MS = 1_800;
 
-/** How long the client waits if there is no leader, ms. */
+/** How long the client waits if there is no leader. */
 const PAUSE_MS = 200;
 
 /** What the client knows about a record that it wants in the log. */
@@ -15,7 +15,7 @@ interface ClientRecord {
   readonly seq: number;
   /** How often the client has asked. */
   attempts: number;
-  /** Where the record is in the log; null: the client does not know. */
+  /** Where the record is in the log, or null if the client does not know. */
   position: Seq | null;
 }
 
@@ -102,7 +102,7 @@ export class Client {
       text,
       producer: { id: "client", epoch: 0, seq },
     });
-    this.#cancelWait = agenda.after(PATIENCE_MS, () => {
+    this.#cancelWait = agenda.after(TIMEOUT_MS, () => {
       tell(`The client has no answer about ${text}, and does not know if it is in the log.`);
       this.#silent = this.#leader;
       this.#askNext();

@@ -86,12 +86,12 @@ export class Film {
     return this.#run;
   }
 
-  /** The time since the story began, ms. */
+  /** The time since the story began, in milliseconds. */
   get now(): number {
     return this.#run.world.now - this.#run.beganAt;
   }
 
-  /** How far the film has been played, ms. */
+  /** How far the film has been played, in milliseconds. */
   get end(): number {
     return Math.max(this.#end, this.now);
   }
@@ -110,9 +110,9 @@ export class Film {
   /** Goes on to the next event that can be seen: mail leaves or arrives, or there is something to tell. */
   step(): void {
     const { network, lines } = this.#run.world;
-    const [before, told] = [[...network.flights], lines.length];
+    const [before, linesBefore] = [[...network.flights], lines.length];
     const isSame = (): boolean =>
-      lines.length === told &&
+      lines.length === linesBefore &&
       network.flights.size === before.length &&
       before.every((flight) => network.flights.has(flight));
     while (isSame() && this.#next(Number.MAX_VALUE)) {}

@@ -2,7 +2,7 @@ import type { ProducerTuple, Seq } from "../../src/core/log/types.ts";
 import type { Message } from "../../src/core/raft/messages.ts";
 import type { NodeId } from "../../src/core/raft/types.ts";
 
-/** How long lost mail stays visible, ms. */
+/** How long lost mail stays visible. */
 const LOST_MS = 60;
 
 /** Something on its way from one place to another. */
@@ -17,7 +17,7 @@ export interface Flight {
   lostAt: number | null;
 }
 
-/** The time between two places, ms: some are nearer than others. */
+/** The time between two places, in milliseconds: some are nearer than others. */
 function distance(from: NodeId, to: NodeId): number {
   return from === CLIENT || to === CLIENT ? 50 : 50 + 10 * ((from + to) % 3);
 }

@@ -142,10 +142,10 @@ const SILENT = 6;
 /** How much faster time passes while a story waits, and only heartbeats are on their way. */
 const WAITING = 3;
 
-/** The time between two pictures for a visitor that wants no motion, ms. */
+/** The time between two pictures for a visitor that wants no motion. */
 const STILL_MS = 700;
 
-/** A time longer than any part of a story, ms. */
+/** A time longer than any part of a story, in milliseconds. */
 const LONG = 60_000;
 
 interface Playback {

@@ -7,7 +7,7 @@ import { Disk } from "../../test/core/raft/harness/disk.ts";
 import { serveAppend, Waiting } from "./appends.ts";
 import { type Agenda, type AppendRequest, CLIENT, type Mail } from "./network.ts";
 
-/** How long a write takes to become durable, ms. */
+/** How long a write takes to become durable. */
 const DISK_MS = 20;
 
 interface ServerSetup {

@@ -37,9 +37,9 @@ function Simulation() {
     0,
     stories.findIndex(({ story }) => addressOf(story.id) === address),
   );
-  const [told, next] = stories.slice(index);
-  if (told === undefined) return null;
-  const { story, title } = told;
+  const [selected, next] = stories.slice(index);
+  if (selected === undefined) return null;
+  const { story, title } = selected;
   return (
     <div class="simulation" ref={page}>
       <nav class="stories" aria-label="Stories">

@@ -36,11 +36,11 @@ export function Stage({ world, act }: StageProps) {
   );
 }
 
-/** The longest time that a node waits for its leader, ms. */
+/** The longest time that a node waits for its leader. */
 const timeoutMaxMs = 2 * options.electionTimeoutMs;
 
 /** The share of its election timeout that a node has left, from 0 to 1. A leader waits for none. */
-function patienceOf({ state, clock }: Server): number {
+function timeoutLeft({ state, clock }: Server): number {
   if (state === null) return 0;
   if (state.role.name === "leader") return 1;
   return Math.max(0, state.electionDeadline - clock.now()) / timeoutMaxMs;
@@ -58,7 +58,7 @@ function NodeMark({ server, point }: { readonly server: Server; readonly point: 
         class="timer"
         r={RADIUS}
         pathLength={1}
-        stroke-dasharray={`${patienceOf(server)} 1`}
+        stroke-dasharray={`${timeoutLeft(server)} 1`}
         transform="rotate(-90)"
       />
       <text class="number" dy="-0.05em">

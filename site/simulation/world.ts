@@ -35,7 +35,7 @@ interface WorldSetup {
   readonly random: () => number;
 }
 
-/** How long dropped entries stay visible, ms. */
+/** How long dropped entries stay visible. */
 const DROPPED_MS = 500;
 
 /** Entries that a node has removed, because they were never committed. */

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { BATCHES, reportOf } from "./report.ts";
 import { runSeeds } from "./run-seeds.ts";
 
-/** Only seeds that hang take this long, even on a busy machine, ms. */
+/** Only seeds that hang take this long, even on a busy machine. */
 const timeoutMs = 600_000;
 
 /**

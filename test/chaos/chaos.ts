@@ -1,3 +1,8 @@
+/**
+ * The command `npm run chaos`, which injects faults into a real cluster in workerd. Unlike in the simulator,
+ * a seed fixes only the plan and not the timing. See test/README.md.
+ */
+
 import { quantile } from "../../scripts/bench/statistics.ts";
 import {
   integerOption,
@@ -22,24 +27,24 @@ oracle judges what they saw: each record once, in order, nothing skipped. A chai
 random outputs meanwhile, and is paused and replayed: each input must have one set of outputs, or one open
 letter.
 
-Exits with 1 if something was wrong, says how to run that seed again, and keeps its trace.
+If a check fails, it saves the trace, prints the command that reruns the seed, and exits with 1.
 
 A seed fixes the plan: clients, sizes, after how many bytes connections break, after how many batches faults strike. It
 does not fix the timing, which is that of real processes. So run a seed that failed several times.
 
-  --seed N       This seed alone
-  --seeds A-B    These seeds (default ${SEEDS})
-  --minutes M    Seeds from the first one on, until so much time is over
-  --batches N    What the writers of a seed append, together (default ${BATCHES})
-  --shards N     On N shards (default 1). Not with --mutants
-  --splits       Shards split, by hand and by load, each time beside a fault or a backup. Not with --mutants
-  --auth         With tokens: the cluster refuses requests without one
-  --archive      With an archive for old records
+  --seed N       Runs only this seed
+  --seeds A-B    Runs this range of seeds (default ${SEEDS})
+  --minutes M    Runs consecutive seeds for M minutes
+  --batches N    The total number of batches to append per seed (default ${BATCHES})
+  --shards N     The number of shards (default 1). Not with --mutants
+  --splits       Splits shards, manually and by load, during a fault or a backup. Not with --mutants
+  --auth         Requires a token on every request
+  --archive      Moves old records to an archive
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
-  --only TEXT    Only the faults with the text in their names
+  --only TEXT    Injects only the known faults whose names contain TEXT
   --first        Stops at the first finding
-  --judge FILE   Judges again the history that a seed with a finding has left
-  --help         Show this`;
+  --judge FILE   Checks the saved history of a failed seed again
+  --help         Shows this help`;
 
 const seedMax = 1_000_000_000;
 

@@ -1,3 +1,8 @@
+/**
+ * One long run of the production Worker while its shards split. It checks that no record is lost, and
+ * measures how much the splits delay clients.
+ */
+
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../../scripts/bench/statistics.ts";
@@ -20,11 +25,11 @@ const USAGE = `Usage: npx node test/chaos/check-splits.ts [options]
 
 Lets 40 clients of all kinds use a local cluster of the production Worker, while it splits four times by hand and twice
 by load. Nodes crash between the splits. The oracle of \`npm run chaos\` accounts for each record. Prints how long moved
-logs were away, and how long appends took before, during and after the splits. Exits with 1 if something was wrong.
+logs were unavailable, and how long appends took before, during and after the splits. Exits with 1 if a check fails.
 
   --seconds N   How long the clients work, at least (default 300)
   --logs N      How many logs they use (default 500)
-  --help        Show this`;
+  --help        Shows this help`;
 
 /** The splits in their order, each with the crash that follows it in the new shard. */
 const steps: readonly (readonly [SplitPlan["by"], FaultKind | null])[] = [
@@ -55,11 +60,11 @@ const watchedCount = 12;
 const watchedWriters = 5;
 const writerForms: readonly WriterForm[] = ["session", "http", "stream", "session", "http"];
 /**
- * The longest pause of a client, ms. Together the clients stay below the load threshold, until `underLoad`
+ * The longest pause of a client. Together the clients stay below the load threshold, until `underLoad`
  * adds to them.
  */
 const thinkMsMax = 4_000;
-/** A split counts from at least this long before the status shows it, until this long after that, ms. */
+/** A split counts from at least this long before the status shows it, until this long after that. */
 const aroundMs = 1_000;
 
 /** A split as the clients met it. Times are ms since the beginning of the run. */

@@ -6,15 +6,15 @@ import { ChaosCluster } from "./world/chaos-cluster.ts";
 import { liveReaderForms } from "./world/draw-plan.ts";
 import { damageRow, flawsLeft, loseStorage } from "./world/healing.ts";
 import type { LogPlan, Plan } from "./world/plan.ts";
-import { PATIENCE_MS, Scene } from "./world/scene.ts";
+import { Scene, WAIT_TIMEOUT_MS } from "./world/scene.ts";
 import { plainWriter } from "./world/splits.ts";
 import { until } from "./world/until.ts";
 
-/** Only a run that hangs takes this long, even on a busy machine, ms. */
+/** Only a run that hangs takes this long, even on a busy machine. */
 const timeoutMs = 600_000;
-/** How long the cluster may take to replace a node, ms. */
+/** How long the cluster may take to replace a node. */
 const healingMs = 60_000;
-/** The longest pause of a client, ms. */
+/** The longest pause of a client. */
 const thinkMsMax = 300;
 
 const log: LogPlan = { name: "orders", kind: "text", closes: true };
@@ -86,7 +86,7 @@ async function expectReplaced(scene: Scene, node: number, fault: string, count: 
 async function moreBatches({ appends }: Scene): Promise<void> {
   const acknowledged = () => appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null).length;
   const goal = acknowledged() + 30;
-  expect(await until(() => acknowledged() >= goal, PATIENCE_MS)).toBe(true);
+  expect(await until(() => acknowledged() >= goal, WAIT_TIMEOUT_MS)).toBe(true);
 }
 
 /** Writers of both APIs, with and without a producer, append while `work` lasts. */

@@ -6,7 +6,7 @@ import { judge } from "./oracle/judge.ts";
 export const historyToJson = ({ logs, ...rest }: History): string =>
   JSON.stringify({ logs: [...logs], ...rest });
 
-/** Judges a history that was kept in a file. Returns the findings. */
+/** Checks a history that was kept in a file. Returns the findings. */
 export function judgeFile(file: string): readonly string[] {
   const { logs, ...rest } = JSON.parse(readFileSync(file, "utf8"));
   return judge({ logs: new Map(logs), ...rest });

@@ -26,9 +26,9 @@ export interface Append {
   /** Whether it had a condition that can't hold. */
   readonly isDoomed: boolean;
   readonly attempts: Attempt[];
-  /** When it was first sent, ms since the beginning of the run; null: never. */
+  /** When it was first sent, in milliseconds since the beginning of the run, or null for never. */
   sentMs: number | null;
-  /** When its writer first learned that it is in the log; null: never. */
+  /** When its writer first learned that it is in the log, or null for never. */
   acknowledgedMs: number | null;
 }
 
@@ -57,7 +57,7 @@ export interface Read {
   readonly reader: string;
   readonly log: string;
   readonly tail: number;
-  /** When it began and ended, ms since the beginning of the run. */
+  /** When it began and ended, in milliseconds since the beginning of the run. */
   readonly beganMs: number;
   readonly endedMs: number;
 }
@@ -68,7 +68,7 @@ export interface Move {
   /** Where the consumer was when the worker took the lease. */
   readonly from: number;
   readonly to: number;
-  /** The consumer's version since then; null: it was not accepted, or nobody knows. */
+  /** The consumer's version since then, or null if it was not accepted, or nobody knows. */
   readonly version: number | null;
   /** Whether it may have happened without an answer. */
   readonly isOpen: boolean;

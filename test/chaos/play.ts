@@ -9,7 +9,7 @@ import { LiveReader } from "./live-readers/live-reader.ts";
 import { runFaults } from "./world/faults.ts";
 import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
-import { LIVE_READER_PATIENCE_MS, type Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
+import { LIVE_READER_TIMEOUT_MS, type Scene, WORK_TIMEOUT_MS } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
 /**
@@ -32,7 +32,7 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   scene.heal();
   await closeLogs(scene);
   const logs = await readLogs(scene);
-  await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_PATIENCE_MS);
+  await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_TIMEOUT_MS);
   await scene.end();
   await operator.check(logs);
   return logs;
@@ -46,7 +46,7 @@ async function workByPlan(scene: Scene): Promise<void> {
     isOver = true;
   });
   all.catch(() => undefined);
-  if (!(await until(() => isOver, WORK_PATIENCE_MS)))
+  if (!(await until(() => isOver, WORK_TIMEOUT_MS)))
     throw new Error(`the writers are stuck: ${scene.settled} batches were answered`);
   await all;
 }

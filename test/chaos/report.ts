@@ -10,7 +10,7 @@ const shownMax = 10;
 /** Batches of all writers of a seed together, by default. */
 export const BATCHES = 200;
 
-/** The findings of a seed, how to run it again, and where its trace is kept; null: there are none. */
+/** The findings of a seed, how to run it again, and where its trace is kept, or null if there are none. */
 export function reportOf(run: Run): string | null {
   const { seed, batches, archives, isClosed, shards, splits, findings } = run;
   if (findings.length === 0) return null;

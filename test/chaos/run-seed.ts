@@ -1,3 +1,8 @@
+/**
+ * Runs one chaos seed from start to finish. After the clients are done, it checks their history, waits for
+ * each shard to heal and fall asleep, and compares the databases of its members.
+ */
+
 import { setTimeout } from "node:timers/promises";
 import { describeError } from "../../src/tools/cli/failure.ts";
 import { statusOf } from "../cluster/requests.ts";
@@ -12,7 +17,7 @@ import { withSplits } from "./world/draw-splits.ts";
 import { flawsLeft } from "./world/healing.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readPullers, readReplicas } from "./world/replicas.ts";
-import { PATIENCE_MS, Scene, WORK_PATIENCE_MS } from "./world/scene.ts";
+import { Scene, WAIT_TIMEOUT_MS, WORK_TIMEOUT_MS } from "./world/scene.ts";
 import { shardQuery, shardsNow } from "./world/shards.ts";
 import { until } from "./world/until.ts";
 
@@ -28,21 +33,21 @@ export interface Run {
   readonly shards: number;
   /** Whether they split. */
   readonly splits: boolean;
-  /** The findings; empty: nothing was wrong. */
+  /** The findings, or empty if nothing was wrong. */
   readonly findings: readonly string[];
-  /** Null: the seed did not come to its end. */
+  /** Null if the seed did not come to its end. */
   readonly history: History | null;
   /** What happened, as readable lines. */
   readonly lines: readonly string[];
   readonly coverage: ReadonlyMap<string, number>;
-  /** How long after each fault the cluster served again, ms. */
+  /** How long after each fault the cluster served again. */
   readonly recoveriesMs: readonly number[];
 }
 
 type Outcome = Pick<Run, "history" | "findings">;
 
-/** Only a seed that hangs takes this long, ms. */
-const seedMsMax = WORK_PATIENCE_MS + 2 * PATIENCE_MS;
+/** Only a seed that hangs takes this long. */
+const seedMsMax = WORK_TIMEOUT_MS + 2 * WAIT_TIMEOUT_MS;
 
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
@@ -104,7 +109,7 @@ export async function outcomeOf(scene: Scene, work?: (scene: Scene) => Promise<v
 }
 
 /**
- * Judges each shard at rest. A split that was still in progress adds a shard before its old shard falls
+ * Checks each shard at rest. A split that was still in progress adds a shard before its old shard falls
  * asleep.
  */
 async function findingsInShards(scene: Scene): Promise<readonly string[]> {
@@ -125,10 +130,10 @@ async function findingsInShards(scene: Scene): Promise<readonly string[]> {
 
 /**
  * In the end, each node of a new shard is initialized or is abandoned. Any other would keep its alarm, and be
- * billed, for ever.
+ * billed, forever.
  */
 async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string[]> {
-  await until(() => readPullers(directory).length === 0, PATIENCE_MS, 500);
+  await until(() => readPullers(directory).length === 0, WAIT_TIMEOUT_MS, 500);
   return readPullers(directory).map((node) => `the node ${node} still pulls`);
 }
 
@@ -137,7 +142,7 @@ async function findingsAtRest(scene: Scene, shard: string): Promise<readonly str
   const { url, directory } = scene.cluster;
   const flaws = await flawsLeft(scene, shard);
   if (flaws.length > 0) return flaws;
-  if (!(await until(async () => (await statusOf(url, shardQuery(shard))).asleep, PATIENCE_MS)))
+  if (!(await until(async () => (await statusOf(url, shardQuery(shard))).asleep, WAIT_TIMEOUT_MS)))
     return ["the cluster does not come to rest"];
   const { voters } = (await statusOf(url, shardQuery(shard))).configuration;
   return judgeReplicas(readReplicas(directory, shard).filter(({ node }) => voters.includes(node)));

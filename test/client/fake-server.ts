@@ -23,7 +23,7 @@ export class FakeSocket extends EventTarget {
   readonly protocols: readonly string[];
   readonly sent: unknown[] = [];
   isClosed = false;
-  /** How long the answer to a ping takes, ms. Null: none comes. */
+  /** How long the answer to a ping takes. Null if none comes. */
   pongMs: number | null = 0;
 
   constructor(url: string, protocols: readonly string[]) {

@@ -28,7 +28,7 @@ const luck = fc.array(
 );
 
 /** No run of bad luck lasts this long. With less patience, a producer may give up. */
-const patient = { retryForMs: 3_600_000 };
+const longRetries = { retryForMs: 3_600_000 };
 
 const world = fc.record({
   luck,
@@ -39,7 +39,7 @@ const world = fc.record({
   ),
   batchRecords: fc.integer({ min: 1, max: 3 }),
   hasSockets: fc.boolean(),
-  patience: fc.constantFrom<{ retryForMs?: number }>(patient, patient, { retryForMs: 3_000 }, {}),
+  retryOptions: fc.constantFrom<{ retryForMs?: number }>(longRetries, longRetries, { retryForMs: 3_000 }, {}),
   /** Another producer of the same name begins before this record. */
   successorAt: fc.option(fc.nat(29)),
   /** What `Math.random` gives the client for its pauses, in percent. */
@@ -75,11 +75,13 @@ it("stores each record once and in order, and tells the truth, whatever the netw
   await fc.assert(
     fc.asyncProperty(
       world,
-      async ({ luck, records, batchRecords, hasSockets, patience, successorAt, draws }) => {
+      async ({ luck, records, batchRecords, hasSockets, retryOptions, successorAt, draws }) => {
         vi.spyOn(Math, "random").mockImplementation(() => draws.next().value / 100);
         const server = new UnluckyServer();
         server.luck = [...luck];
-        const log = server.connect({ ...patience, ...(hasSockets ? {} : { WebSocket: null }) }).log("orders");
+        const log = server
+          .connect({ ...retryOptions, ...(hasSockets ? {} : { WebSocket: null }) })
+          .log("orders");
         const first = log.producer({ name: "importer", batchRecords });
         const mine = records.slice(0, successorAt ?? records.length);
         const outcomes = mine.map((isFit, at) => append(first, `first ${at}`, isFit));
@@ -89,7 +91,7 @@ it("stores each record once and in order, and tells the truth, whatever the netw
           check(server.log.values, ended);
           const failed = ended.filter((outcome) => "error" in outcome);
           const unfit = mine.filter((isFit) => !isFit).length;
-          if (patience === patient) expect(failed.length).toBeLessThanOrEqual(unfit * batchRecords);
+          if (retryOptions === longRetries) expect(failed.length).toBeLessThanOrEqual(unfit * batchRecords);
         } else {
           await vi.advanceTimersByTimeAsync(2);
           const second = log.producer({ name: "importer", batchRecords });

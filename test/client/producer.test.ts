@@ -23,7 +23,7 @@ function scene(...luck: readonly Luck[]) {
   return { server, log: server.connect().log("orders") };
 }
 
-/** What a promise rejects with; null: it does not. */
+/** What a promise rejects with, or null if it does not. */
 function failureOf(promise: Promise<unknown>): Promise<unknown> {
   return inTime(
     promise.then(

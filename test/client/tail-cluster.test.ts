@@ -158,7 +158,7 @@ describe("a live reader whose tokens expire", () => {
   const secured = useCluster(securedFor());
 
   it.concurrent.each(["websocket", "events"] as const)("goes on with new ones, by %s", async (via) => {
-    /** When each token was given, ms. */
+    /** When each token was given, in milliseconds. */
     const givenAt: number[] = [];
     const shortLived = (): Promise<string> => {
       givenAt.push(Date.now());

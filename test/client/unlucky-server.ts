@@ -52,7 +52,10 @@ export class UnluckyServer {
     });
   }
 
-  /** Takes an append from a connection. Null: the connection is lost. Throws the problem of a refusal. */
+  /**
+   * Takes an append from a connection. Returns null if the connection is lost. Throws the problem of a
+   * refusal.
+   */
   take(append: Append, line: Line): ReturnType<FakeLog["append"]> | null {
     this.arrived.push({ ...append, way: line.way });
     this.#carryOutLate(this.arrived.length);

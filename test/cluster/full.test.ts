@@ -8,7 +8,7 @@ const cluster = useCluster({ vars: { TIMBERLINE_STORAGE_MAX_BYTES: "4000000" } }
 
 const body = "x".repeat(100_000);
 const full = { status: 507, body: { type: expect.stringContaining("/problems/storage-full") } };
-const patience = { timeout: 30_000, interval: 100 };
+const polling = { timeout: 30_000, interval: 100 };
 
 const append = (log: string) => send(cluster.url, "POST", `/v1/logs/${log}/records`, { body });
 
@@ -86,7 +86,7 @@ test("a full cluster refuses records and logs, serves all else, and takes record
     const answer = await append("first");
     expect(answer.status).toBe(200);
     return answer.body;
-  }, patience);
+  }, polling);
   expect(next).toMatchObject({ start: count });
   expect(await starts()).toEqual(before);
 });

@@ -18,7 +18,7 @@ const cluster = useCluster({
 /** Both shards have orders, and the copies of `north` go to the other shard. */
 const names = ["north", "south", "east"];
 const grow = ["members", "set", "wnam,enam,weur"];
-const patiently = { timeout: 60_000, interval: 200 };
+const polling = { timeout: 60_000, interval: 200 };
 
 const newIsolate = () => ({ headers: { [REGION_HEADER]: "enam", [ISOLATE_HEADER]: crypto.randomUUID() } });
 
@@ -40,7 +40,7 @@ async function tailOf(log: string): Promise<number> {
 async function untilProgress(): Promise<void> {
   const waits = names.map(async (name) => {
     const tail = await tailOf(`orders/${name}`);
-    await expect.poll(() => tailOf(`copies/${name}`), patiently).toBeGreaterThan(tail);
+    await expect.poll(() => tailOf(`copies/${name}`), polling).toBeGreaterThan(tail);
   });
   await Promise.all(waits);
 }
@@ -82,6 +82,6 @@ test("one region grows to three under load, and then survives the loss of the fi
   for (const [at, length] of (await writers).entries()) {
     const acknowledged = Array.from({ length }, (_, seq) => `record ${seq}`);
     expect(await dataOf(`orders/${names[at]}`)).toEqual(acknowledged);
-    await expect.poll(() => dataOf(`copies/${names[at]}`), patiently).toEqual(acknowledged);
+    await expect.poll(() => dataOf(`copies/${names[at]}`), polling).toEqual(acknowledged);
   }
 }, 180_000);

@@ -5,7 +5,7 @@ import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog, send } from "./requests.ts";
 import { Socket } from "./sockets.ts";
 
-const patience = { timeout: 30_000, interval: 20 };
+const polling = { timeout: 30_000, interval: 20 };
 const cluster = useCluster();
 
 const upTo = (count: number) => Array.from({ length: count }, (_, seq) => `record ${seq}`);
@@ -91,7 +91,7 @@ test("with two shards, a session serves the logs of one, forks too, and the clie
   const outcomes = async (session: Socket): Promise<readonly string[]> => {
     for (const [reader, log] of ["orders", "source", "copy"].entries())
       session.say({ kind: "follow", reader, log });
-    await vi.waitFor(() => expect(session.said).toHaveLength(4), patience);
+    await vi.waitFor(() => expect(session.said).toHaveLength(4), polling);
     return session.said.slice(1).map(({ kind, problem }) => problem?.type ?? kind);
   };
   expect(await outcomes(first)).toEqual(["following", "/problems/moved", "/problems/moved"]);
@@ -106,7 +106,7 @@ test("with two shards, a session serves the logs of one, forks too, and the clie
     for await (const { data } of copy.tail({ from: 0, via })) seen[at]?.push(data);
   });
   // Each live reader has had its first page, so the next record comes over its connection.
-  await vi.waitFor(() => expect(seen.flat()).toHaveLength(3), patience);
+  await vi.waitFor(() => expect(seen.flat()).toHaveLength(3), polling);
   await using writer = copy.producer();
   await Promise.all([writer.append({ data: "record 1" }, { close: true }), ...following]);
   expect(seen).toEqual(Array(3).fill(upTo(2)));

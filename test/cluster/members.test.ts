@@ -19,7 +19,7 @@ const change = (body: unknown) =>
 
 const status = async (): Promise<Status> => (await send(cluster.url, "GET", "/v1/cluster")).body as Status;
 
-/** The voters, once no change is in progress and they are so many. */
+/** Waits until no change is in progress and the number of voters is as given, and returns them. */
 async function votersOnceStable(size: number): Promise<readonly number[]> {
   const stable = { state: "stable", voters: { length: size } };
   await expect.poll(async () => (await status()).configuration).toMatchObject(stable);

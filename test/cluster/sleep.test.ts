@@ -6,7 +6,7 @@ import { appendText, createLog, readFrom, send } from "./requests.ts";
 /** Longer than two election timeouts of a local cluster: every alarm that was set before has fired. */
 const WHILE_MS = 2_500;
 
-const patience = { timeout: 60_000, interval: 100 };
+const polling = { timeout: 60_000, interval: 100 };
 const logged: string[] = [];
 const cluster = useCluster({
   vars: { TIMBERLINE_SLEEP_AFTER_MS: "500" },
@@ -32,7 +32,7 @@ const untilAsleep = () =>
     const found = await status();
     expect(found.asleep).toBe(true);
     return found;
-  }, patience);
+  }, polling);
 
 const countersOf = ({ members }: ClusterStatus) => members.map(({ counters }) => counters);
 

@@ -1,14 +1,14 @@
 import { WebSocket } from "undici";
 import { Conversation } from "../sockets/conversation.ts";
 
-const patienceMs = 30_000;
+const timeoutMs = 30_000;
 
 /** A client's WebSocket to a cluster. */
 export class Socket extends Conversation {
   protected readonly socket: WebSocket;
 
   constructor(url: string, path: string, headers: Record<string, string> = {}) {
-    super(patienceMs);
+    super(timeoutMs);
     const address = new URL(path, url);
     address.protocol = "ws:";
     this.socket = new WebSocket(address, { protocols: "timberline.v1", headers });

@@ -18,7 +18,7 @@ const data = "\u0001".repeat(1_000_000);
 /** A masked close frame without a code (RFC 6455 §5.5.1). */
 const closeFrame = Uint8Array.of(0x88, 0x80, 0, 0, 0, 0);
 
-/** Opens a live reader whose client does not read; null: it is refused. */
+/** Opens a live reader whose client does not read, or null if it is refused. */
 function openReader(log: string, token: string): Promise<Socket | null> {
   const headers = {
     Authorization: `Bearer ${token}`,

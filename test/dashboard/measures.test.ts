@@ -10,7 +10,7 @@ const member = (node: number, values: Readonly<Record<string, number>>): string 
     })
     .join("");
 
-/** So many appends took up to 10 ms, up to 100 ms, and longer. */
+/** The numbers of appends that took up to 10 ms, up to 100 ms, and longer. */
 const appends = (short: number, long: number, longest: number) => ({
   'append_duration_seconds_bucket,le="0.01"': short,
   'append_duration_seconds_bucket,le="0.1"': short + long,

@@ -40,7 +40,7 @@ function check(output: string, shown: string): void {
     throw new Error(`It is answered with a problem that the page does not show:\n${output}`);
 }
 
-/** What a terminal runs for this block; null: nothing. */
+/** What a terminal runs for this block, if anything. */
 function scriptOf(session: Session, { language, line, text }: Block): string | null {
   if (language === "sh") return text;
   if (language !== "ts" && language !== "js") return null;

@@ -7,8 +7,8 @@ import { standIns } from "./packages.ts";
 /** The commands that start a cluster. */
 const starts = /\b(timberline dev|wrangler dev|npm start)\b( --(?= ))?/g;
 
-/** After this time a script is one that does not end, ms. */
-const patienceMs = 100_000;
+/** A script that runs longer than this is considered to hang. */
+const timeoutMs = 100_000;
 
 const manifest = '{ "private": true, "type": "module", "scripts": { "start": "timberline dev" } }';
 
@@ -65,7 +65,7 @@ export class Session {
       await this.leaveRunning('timberline dev --data "$HOME/cluster"', null);
     const remember = `trap 'declare -p > "$HOME/variables"; pwd > "$HOME/directory"' EXIT`;
     const run = this.#bash(`${remember}\n${script}`);
-    const { code, stdout } = await patiently(run, run.ended);
+    const { code, stdout } = await withWatchdog(run, run.ended);
     if (code === 0) return stdout;
     throw new Error(`${code === null ? "It did not end" : `It ended with ${code}`}, and printed:\n${stdout}`);
   }
@@ -77,7 +77,7 @@ export class Session {
     if (startsCluster) await this.close();
     const run = this.#bash(script);
     this.#endless.push(run);
-    await patiently(run, run.until("stdout", shown ?? (startsCluster ? /Ready/ : /^/)));
+    await withWatchdog(run, run.until("stdout", shown ?? (startsCluster ? /Ready/ : /^/)));
   }
 
   /** Ends all that runs. */
@@ -112,11 +112,11 @@ export class Session {
 }
 
 /** Ends the run if it takes too long. */
-async function patiently<T>(run: Run, result: Promise<T>): Promise<T> {
-  const impatience = setTimeout(() => run.stop(), patienceMs);
+async function withWatchdog<T>(run: Run, result: Promise<T>): Promise<T> {
+  const watchdog = setTimeout(() => run.stop(), timeoutMs);
   try {
     return await result;
   } finally {
-    clearTimeout(impatience);
+    clearTimeout(watchdog);
   }
 }

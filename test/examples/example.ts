@@ -28,7 +28,7 @@ export class Example {
     this.#end = once(child, "close");
   }
 
-  /** Its exit code; null: it was killed. */
+  /** Its exit code, or null if it was killed. */
   async end(): Promise<unknown> {
     const [code] = await this.#end;
     return code;

@@ -23,19 +23,19 @@ const mutantStates = "330000";
 
 export const USAGE = `Usage: npm run explore -- [options]
 
-Runs the core of Raft through every order of events within bounds. Exits with 1 if something was wrong, and prints the
-fewest steps that lead to it.
+Runs the core of Raft through every order of events within bounds. Exits with 1 if a check fails, and
+prints the shortest sequence of steps that leads to the failure.
 
   --states N     Cuts a scenario off after N states (default ${scenarioStates}; with --mutants ${mutantStates})
   --depth N      Cuts a scenario off after N steps
   --mutants      Puts known faults into a copy of the core, and prints which are found
   --first        Stops at the first finding
-  --help         Show this
+  --help         Shows this help
 
 These options describe one scenario of your own, which runs instead of the usual ones:
 
-  --start NAME   Its first state: ${Object.keys(starts).join(", ")}
-  --BOUND N      How many it has at most of: ${boundNames.join(", ")}`;
+  --start NAME   The initial state: ${Object.keys(starts).join(", ")}
+  --BOUND N      An upper limit, where BOUND is one of: ${boundNames.join(", ")}`;
 
 const text = { type: "string" } as const;
 

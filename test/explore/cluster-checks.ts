@@ -42,7 +42,7 @@ export class ClusterChecks {
     return match;
   }
 
-  /** Committed entries are on the disks of a majority, from their first commit on and for ever. */
+  /** Committed entries are on the disks of a majority, from their first commit on and forever. */
   #checkMajority(history: number, durableLogs: readonly number[]): void {
     const { length } = this.#outcomes.histories.value(history).committed;
     const held = durableLogs.map((log) => this.#holds(history, log)).sort((a, b) => b - a);

@@ -1,3 +1,8 @@
+/**
+ * The model checker's search loop. It is breadth first, so the first violation that it finds comes with a
+ * shortest trace.
+ */
+
 import { initialConfiguration } from "../../src/core/raft/configuration.ts";
 import { type Bounds, budgets } from "./bounds.ts";
 import { ClusterChecks } from "./cluster-checks.ts";

@@ -1,10 +1,15 @@
+/**
+ * The command `npm run explore`, a bounded model checker for the real Raft core. "Every order of events" in
+ * test/README.md lists what it checks and what it simplifies.
+ */
+
 import { runProgram } from "../../scripts/options.ts";
 import { parseCommand, USAGE } from "./cli-options.ts";
 import { explore, type Limits } from "./exploration.ts";
+import { formatRun, formatTotal, type Run } from "./format.ts";
 import { huntMutants } from "./mutants.ts";
 import type { Scenario } from "./scenarios.ts";
 import { startOf } from "./start.ts";
-import { type Run, tellRun, tellTotal } from "./telling.ts";
 
 function run({ start, bounds }: Scenario, limits: Limits): Run {
   const began = performance.now();
@@ -18,10 +23,10 @@ function runAll(scenarios: readonly Scenario[], limits: Limits, stopAtFirst: boo
   for (const scenario of scenarios) {
     const done = run(scenario, limits);
     runs.push(done);
-    console.log(tellRun(scenario, done));
+    console.log(formatRun(scenario, done));
     if (stopAtFirst && done.report.finding !== null) break;
   }
-  console.log(tellTotal(runs));
+  console.log(formatTotal(runs));
   return runs.every(({ report }) => report.finding === null);
 }
 

@@ -1,3 +1,8 @@
+/**
+ * Checks the invariants that depend on the past. For example, two leaders of one term need not exist at the
+ * same moment, so each state also records who was elected in each term.
+ */
+
 import type { Entry, Index, NodeId, Term } from "../../src/core/raft/types.ts";
 import type { Applied, NodeState } from "./node-state.ts";
 

@@ -36,8 +36,8 @@ export function exploreCopy(directory: string, args: readonly string[]): Verdict
 }
 
 /**
- * Puts each known fault of the core into a copy, and reports which ones are found. False: the core itself has
- * a fault.
+ * Puts each known fault of the core into a copy, and reports which ones are found. Returns false if the core
+ * itself has a fault.
  */
 export function huntMutants({ depth, states }: Limits): boolean {
   const args = ["--depth", String(depth), "--states", String(states), "--first"];

@@ -1,3 +1,8 @@
+/**
+ * Wraps the Raft core as a function from a state and an input to a new state. States are immutable, so the
+ * search can branch from any of them.
+ */
+
 import type { Configuration } from "../../src/core/raft/configuration.ts";
 import type { Message } from "../../src/core/raft/messages.ts";
 import type { Raft } from "../../src/core/raft/raft.ts";
@@ -98,7 +103,7 @@ export function apply(node: NodeState, input: Input): Applied {
   }
 }
 
-/** As `apply`, with a disk that writes instantly. */
+/** Like `apply`, with a disk that writes instantly. */
 export function applyDurably(node: NodeState, input: Input): Applied {
   let applied = apply(node, input);
   while (applied.node.isWriting) {

@@ -1,3 +1,8 @@
+/**
+ * Caches the transitions of a single node. The same node state occurs in many cluster states, so the core
+ * runs once for each input and the search reuses the result.
+ */
+
 import type { Message } from "../../src/core/raft/messages.ts";
 import type { Entry } from "../../src/core/raft/types.ts";
 import { type History, recorded } from "./history.ts";
@@ -125,11 +130,11 @@ export class Outcomes {
     const input = this.inputOf(code);
     const { id } = this.nodes.value(node).core;
     if (input.kind === "propose") return `node ${id}: proposal ${input.command}`;
-    return input.kind === "deliver" ? tellMessage(input.message) : `node ${id}: ${input.kind}`;
+    return input.kind === "deliver" ? formatMessage(input.message) : `node ${id}: ${input.kind}`;
   }
 }
 
-function tellMessage({ type, from, to, ...rest }: Message): string {
+function formatMessage({ type, from, to, ...rest }: Message): string {
   const fields = Object.entries(rest).map(([name, value]) =>
     name === "entries" ? `entries=${tellEntries(value as readonly Entry[])}` : `${name}=${textOf(value)}`,
   );

@@ -1,7 +1,11 @@
+/**
+ * The model's transition relation. The scenario's bounds decide which events are still allowed in a state.
+ */
+
 import { type Bounds, type Budget, budgets } from "./bounds.ts";
 import type { ClusterChecks } from "./cluster-checks.ts";
 import type { ClusterState } from "./cluster-state.ts";
-import { isMoot } from "./moot.ts";
+import { isIrrelevant } from "./irrelevant-messages.ts";
 import type { LocalKind } from "./node-state.ts";
 import { codeOfDelivery, codeOfLocal, codeOfProposal, type Outcomes } from "./outcomes.ts";
 
@@ -104,7 +108,7 @@ export class Successors {
     at: number,
   ): readonly number[] {
     const outcomes = this.#outcomes;
-    const isDead = (message: number): boolean => isMoot(outcomes, nodes, message);
+    const isDead = (message: number): boolean => isIrrelevant(outcomes, nodes, message);
     const concerns = (message: number): boolean => {
       const { from, to } = outcomes.messages.value(message);
       return from - 1 === at || to - 1 === at;

@@ -35,7 +35,7 @@ export function tellPath(
     });
     if (step === null) throw new Error("a known state can't be reached again");
     lines.push(
-      `${tell(step.action)}\n      ${tellNode(outcomes, step.next.nodes[step.action.node] as number)}`,
+      `${tell(step.action)}\n      ${formatNode(outcomes, step.next.nodes[step.action.node] as number)}`,
     );
     state = step.next;
   }
@@ -69,7 +69,7 @@ function faultOf(successors: Successors, state: ClusterState, action: Action): s
   }
 }
 
-function tellNode(outcomes: Outcomes, node: number): string {
+function formatNode(outcomes: Outcomes, node: number): string {
   const { core, written, durable, isWriting }: NodeState = outcomes.nodes.value(node);
   const { role, currentTerm, votedFor, commitIndex } = core;
   const unsynced = isWriting

@@ -15,7 +15,7 @@ export class Visited {
     return this.#size;
   }
 
-  /** The index of a new state; null: it was met before. */
+  /** The index of a new state, or null if it was met before. */
   add(numbers: readonly number[], parent: number): number | null {
     const { high, low } = fingerprint(numbers);
     let slot = this.#slotOf(high, low);

@@ -10,7 +10,7 @@ import { Run } from "../tools/cli/program.ts";
 const run = promisify(execFile);
 const directory = mkdtempSync(join(tmpdir(), "timberline-init-"));
 const cwd = join(directory, "My.Log");
-/** To remove the packages of a project takes long on a busy disk, ms. */
+/** Removing a project's packages is slow on a busy disk. */
 const removalMs = 60_000;
 afterAll(() => rmSync(directory, { recursive: true }), removalMs);
 

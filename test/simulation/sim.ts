@@ -1,3 +1,5 @@
+/** The command `npm run sim`, which searches a range of seeds in one of the three simulations. */
+
 import { availableParallelism } from "node:os";
 import { URL } from "node:url";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
@@ -10,18 +12,18 @@ const SEEDS = "1000";
 const USAGE = `Usage: npm run sim -- [options]
 
 Simulates one cluster for each seed, with its clients and faults, and checks every step. Prints how often each fault
-struck. Exits with 1 if something was wrong, and says how to see that seed again.
+struck. Exits with 1 if a check fails, and prints the command that replays the seed.
 
   --splits       Simulates several shards that split, instead of one shard
   --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
-  --events N     The events of a seed before its faults end (default ${defaultEvents};
+  --events N     The number of events per seed before the faults stop (default ${defaultEvents};
                  with --splits ${splitEvents}, with --cluster ${simulations.cluster.events})
   --jobs N       The number of threads (default: one for each core)
-  --trace        Prints all that happens, on one thread
+  --trace        Prints every event, and uses a single thread
   --first        Stops at the first finding
-  --help         Show this`;
+  --help         Shows this help`;
 
 const natural = (name: string, text: string): number => integerOption(name, text, 0, Number.MAX_SAFE_INTEGER);
 

@@ -1,9 +1,19 @@
+/**
+ * Runs one seed of the simulation of a single shard. Start reading the simulator here.
+ *
+ * The seed determines a plan, and the plan determines the nodes, the clients and the faults. An oracle checks
+ * every step. Then the faults stop, the cluster must recover, and all answers to clients are checked.
+ *
+ * The same seed always gives the same run. Adding, removing or reordering a random draw changes what the
+ * seeds in `regressions.txt` test.
+ */
+
 import { CodecError } from "../../src/core/log/packed.ts";
 import { bootstrapIdentity, type Identity } from "../../src/core/raft/configuration.ts";
 import { StorageError } from "../../src/node/storage/contract.ts";
 import "./fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
-import { Finale } from "./checks/finale.ts";
+import { FinalPhase } from "./checks/final-phase.ts";
 import { Finding } from "./checks/finding.ts";
 import { Oracle } from "./checks/oracle.ts";
 import { Histories } from "./clients/history.ts";
@@ -12,10 +22,10 @@ import type { Run } from "./summary.ts";
 import { Adversary } from "./world/adversary.ts";
 import { Bucket } from "./world/bucket.ts";
 import { drawPlan } from "./world/draw-plan.ts";
-import { startLulls } from "./world/lulls.ts";
 import { Machine } from "./world/machine.ts";
 import { Nemesis } from "./world/nemesis.ts";
 import { Network } from "./world/network.ts";
+import { startQuietPeriods } from "./world/quiet-periods.ts";
 import { Random } from "./world/random.ts";
 import { Scheduler } from "./world/scheduler.ts";
 import { Coverage, Trace } from "./world/trace.ts";
@@ -27,7 +37,7 @@ export function simulate(seed: number, events: number, readable = false): Run {
   const coverage = new Coverage();
   const world: World = {
     plan,
-    // The plan's random numbers begin with the seed itself; these must be others.
+    // The plan is drawn from the seed itself, so the run needs a different sequence.
     random: new Random(~seed),
     scheduler: new Scheduler(),
     trace: new Trace(readable),
@@ -74,17 +84,17 @@ function play(world: World, events: number): void {
       ground.histories.dated(request.command, request.beganAt);
   };
   startClients(ground);
-  startLulls(world);
+  startQuietPeriods(world);
   nemesis.start();
   const audit = new Audit(machines, world.oracle, bucket);
   while (world.scheduler.events < events && world.scheduler.step()) audit.passed(world.scheduler.events);
-  new Finale(ground).run();
+  new FinalPhase(ground).run();
   for (const { storage } of machines) storage.recycle();
 }
 
 function attempt(run: () => void): string | null {
   const report = console.error;
-  // Nodes tell an operator of damaged bytes.
+  // Nodes log an error when they find damaged bytes, which is expected here.
   console.error = () => {};
   try {
     run();

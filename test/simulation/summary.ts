@@ -10,7 +10,7 @@ export interface Task {
 export interface Run {
   readonly seed: number;
   readonly events: number;
-  /** Null: nothing was wrong. */
+  /** Null if nothing was wrong. */
   readonly finding: string | null;
   /** Equal for equal seed, number of events and code. */
   readonly traceHash: string;

@@ -4,7 +4,7 @@ import { textOf } from "../../site/simulation/appends.ts";
 import { Film, type Run } from "../../site/simulation/film.ts";
 import { deaths, stories } from "../../site/simulation/stories.ts";
 
-/** Far more than any story takes, ms. */
+/** Far more than any story takes, in milliseconds. */
 const LONG = 60_000;
 
 const textsOf = ({ world }: Run) => world.committed.flatMap((entry) => textOf(entry) ?? []);

@@ -14,11 +14,11 @@ export abstract class Conversation {
   /** The same, as they came. */
   readonly saidTexts: string[] = [];
   closed: Closed | null = null;
-  readonly #patience: { readonly timeout: number; readonly interval: number };
+  readonly #polling: { readonly timeout: number; readonly interval: number };
 
   /** `timeoutMs`: how long anything is waited for. */
   constructor(timeoutMs: number) {
-    this.#patience = { timeout: timeoutMs, interval: 10 };
+    this.#polling = { timeout: timeoutMs, interval: 10 };
   }
 
   /** The client's end; its events go to `heard` and `ended`. */
@@ -46,20 +46,20 @@ export abstract class Conversation {
     return this.said.filter((message) => message.kind === kind);
   }
 
-  /** The last of so many messages of a kind, once they have come. */
+  /** Waits for the given number of messages of one kind, and returns the last. */
   async until(kind: string, count = 1): Promise<Said> {
     return vi.waitFor(() => {
       const found = this.of(kind);
       if (found.length < count) throw new Error(`only ${JSON.stringify(this.said.slice(-3))}`);
       return found.at(-1);
-    }, this.#patience);
+    }, this.#polling);
   }
 
   async untilClosed(): Promise<Closed> {
     return vi.waitFor(() => {
       if (this.closed === null) throw new Error("the socket is open");
       return this.closed;
-    }, this.#patience);
+    }, this.#polling);
   }
 
   /** The texts of all records so far, in the order in which they came. */
@@ -73,6 +73,6 @@ export abstract class Conversation {
       const texts = this.texts(reader);
       if (texts.length < count) throw new Error(`only ${texts.length} records`);
       return texts;
-    }, this.#patience);
+    }, this.#polling);
   }
 }

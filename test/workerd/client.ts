@@ -5,14 +5,14 @@ import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
 import type { TestCluster } from "./cluster.ts";
 
-const patienceMs = 50_000;
+const timeoutMs = 50_000;
 
 /** The client's end of a socket to a node. */
 export class Client extends Conversation {
   protected readonly socket: WebSocket;
 
   constructor(socket: WebSocket) {
-    super(patienceMs);
+    super(timeoutMs);
     this.socket = socket;
     socket.accept();
     socket.addEventListener("message", ({ data }) => this.heard(data));

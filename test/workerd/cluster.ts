@@ -19,7 +19,7 @@ import type { Answer, NodeAddress, PageResult, Request } from "../../src/protoco
 import type { Status } from "../../src/protocol/transport/status.ts";
 import { TransportError } from "../../src/protocol/transport/transport-error.ts";
 
-const patience = { timeout: 50_000, interval: 20 };
+const polling = { timeout: 50_000, interval: 20 };
 let made = 0;
 
 /** A cluster of real objects under a name of its own, reached as the Worker reaches it. */
@@ -81,7 +81,7 @@ export class TestCluster {
       const leading = statuses.find((status) => status?.role === "leader");
       if (leading === undefined || leading === null) throw new Error("no node leads");
       return leading.identity.id;
-    }, patience);
+    }, polling);
   }
 
   async ask(id: number, request: Request, forwarded = false): Promise<Answer> {
@@ -105,7 +105,7 @@ export class TestCluster {
       const answer = await this.ask(id, request);
       if (answer.kind === "outcome") return answer.outcome;
       throw new Error(JSON.stringify(answer));
-    }, patience);
+    }, polling);
   }
 
   /** A linearizable read of the whole log through one node. */
@@ -117,7 +117,7 @@ export class TestCluster {
       const answer = await this.ask(id, request);
       if (answer.kind === "result" && answer.result.kind === "page") return answer.result;
       throw new Error(JSON.stringify(answer));
-    }, patience);
+    }, polling);
   }
 }
 

@@ -37,7 +37,7 @@ async function answerTo(
   const { link: slow, release } = held(isKnown ? link : { ...link, name: `new ${link.name}` });
   const options = { timeoutMs: 60_000, forwarded: !isForwarded, knownIndex: null };
   const reply = askNode(slow, asked(late), options);
-  // What a quicker call tells of the node's clock may be wrong by as much.
+  // A quicker call's estimate of the node's clock may be wrong by as much.
   await new Promise((resolve) => setTimeout(resolve, 1_100));
   for (const command of meanwhile)
     expect(await cluster.ask(leader, asked(command))).toMatchObject({ kind: "outcome" });

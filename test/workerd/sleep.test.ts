@@ -6,7 +6,7 @@ import { requestAbort } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
 import { appendOf, TestCluster } from "./cluster.ts";
 
-const patience = { timeout: 50_000, interval: 50 };
+const polling = { timeout: 50_000, interval: 50 };
 const hourMs = 3_600_000;
 const producer = { id: "writer", epoch: 0, seq: 0 };
 
@@ -16,7 +16,7 @@ const untilAsleep = (cluster: TestCluster) =>
     const statuses = await Promise.all(cluster.members.map(({ id }) => cluster.status(id)));
     expect(statuses.map((status) => status?.asleep)).toEqual([true, true, true]);
     return statuses;
-  }, patience);
+  }, polling);
 
 const alarmsOf = (cluster: TestCluster) =>
   Promise.all(cluster.members.map(({ id }) => cluster.inside(id, ({ storage }) => storage.getAlarm())));
@@ -26,7 +26,7 @@ it("a sleeping cluster whose objects lost their memory goes on in its term, with
   await cluster.create("a");
   const leader = await cluster.leader();
   const before = await untilAsleep(cluster);
-  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
+  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), polling);
   for (const member of cluster.members) await requestAbort(env.DROWSY, member);
   const counters = { alarms: 0, calls: 0, rows: 0 };
   for (const [i, { id }] of cluster.members.entries()) {
@@ -74,7 +74,7 @@ it("a session in a cluster that sleeps ends with its token, though its client st
     const [alarm] = await alarmsOf(cluster);
     expect(alarm).toBeGreaterThanOrEqual(expiresAt);
     expect(alarm).toBeLessThanOrEqual(expiresAt + 10_000);
-  }, patience);
+  }, polling);
   client.say({ kind: "ping" });
   await client.until("pong");
   // The objects run in this isolate, so their clock jumps too.
@@ -83,7 +83,7 @@ it("a session in a cluster that sleeps ends with its token, though its client st
   onTestFinished(() => clock.mockRestore());
   await runDurableObjectAlarm(cluster.stub(1));
   expect(await client.untilClosed()).toEqual({ code: 1008, reason: "the token has expired" });
-  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
+  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), polling);
 });
 
 it("a reader that waits for its log lets the cluster sleep, and its socket hibernate", async () => {
@@ -93,7 +93,7 @@ it("a reader that waits for its log lets the cluster sleep, and its socket hiber
   client.say({ kind: "follow", reader: 0, log: "a", allow_missing: true });
   await client.until("following");
   await untilAsleep(cluster);
-  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), patience);
+  await vi.waitFor(async () => expect(await alarmsOf(cluster)).toEqual([null, null, null]), polling);
   await evictDurableObject(cluster.stub(2));
   await cluster.create("a");
   await cluster.ask(await cluster.leader(), appendOf("a", "first", producer));

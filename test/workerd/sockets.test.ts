@@ -179,15 +179,15 @@ describe("a node", () => {
 
   it("knows whether readers follow its logs, so that the leader tells it of commits at once", async () => {
     const { cluster, follower } = await started();
-    const told = vi.spyOn(Node.prototype, "followed");
+    const followed = vi.spyOn(Node.prototype, "followed");
     // The nodes of other tests may be awake too.
     const isOurs = ({ identity }: Node) => identity?.shard === cluster.name && identity.id === follower;
-    const last = () => told.mock.calls.findLast((_, at) => isOurs(told.mock.contexts[at] as Node));
+    const last = () => followed.mock.calls.findLast((_, at) => isOurs(followed.mock.contexts[at] as Node));
     const client = await Client.follow(cluster, follower, await beginning(cluster, follower));
     await expect.poll(last).toEqual([true]);
     client.close();
     await expect.poll(last).toEqual([false]);
-    told.mockRestore();
+    followed.mockRestore();
   });
 
   it("that finds damage as it starts sends the clients elsewhere that have outlived its memory", async () => {

@@ -44,7 +44,7 @@ class Drowsy extends Node {
   }
 }
 
-/** A node that has no patience with slow live readers, and almost no time for tenants. */
+/** A node that does not wait for slow live readers, and has almost no time for tenants. */
 class Hasty extends Node {
   constructor(ctx: DurableObjectState, env: NodeEnv & { readonly HASTY: DurableObjectNamespace }) {
     super(ctx, { ...env, TIMBERLINE_NODES: env.HASTY, TIMBERLINE_TENANT_QUOTA: "0.000001" });

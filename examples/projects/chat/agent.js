@@ -1,5 +1,6 @@
 /**
- * A program in the room. It answers each message that begins with "@agent" once, also if it was away, or dies meanwhile.
+ * A program in the room. It answers each message that begins with "@agent" once, even if it was away, or dies
+ * meanwhile.
  *
  *     npx node agent.js
  */

@@ -3,7 +3,7 @@ export interface Command {
   readonly key: string;
   /** Without it the key is deleted. */
   readonly value?: string | undefined;
-  /** Only if this is the key's revision; 0: only if there is no such key. */
+  /** The revision that the key must have. 0 means that the key must not exist. */
   readonly ifRevision?: number | undefined;
 }
 
@@ -43,7 +43,7 @@ export class State {
     if (this.changes.length > changesMax) this.since = this.changes.shift()?.revision ?? this.since;
   }
 
-  /** Null: they are too old, and some are forgotten. */
+  /** Returns null if some of the changes are too old to be kept. */
   changesAfter(revision: number): readonly Change[] | null {
     return revision < this.since ? null : this.changes.filter((change) => change.revision > revision);
   }

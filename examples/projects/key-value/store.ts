@@ -5,7 +5,7 @@ import { type Change, type Command, State } from "./state.ts";
 /** There is a snapshot after this many commands. */
 const snapshotEvery = 1_000;
 
-/** Of a call that waits for changes, ms. */
+/** The timeout of a call that waits for changes. */
 const waitMs = 20_000;
 
 /** Changes, and the revision after which to ask for more. */
@@ -40,8 +40,8 @@ export class Store {
   }
 
   /**
-   * Sets a key, or deletes it if `value` is undefined. Returns the new revision; null: the key's revision is
-   * not `ifRevision`, so nothing has changed. 0 stands for a key that does not exist.
+   * Sets a key, or deletes it if `value` is undefined. Returns the new revision, or null if the key's
+   * revision is not `ifRevision`, so nothing has changed. 0 stands for a key that does not exist.
    */
   async set(key: string, value: string | undefined, ifRevision?: number): Promise<number | null> {
     // The first use of a new store makes its log.
@@ -69,8 +69,8 @@ export class Store {
   }
 
   /**
-   * The changes after this revision. If there are none yet, it waits for some. Null: they are so old that
-   * some are forgotten.
+   * The changes after this revision. If there are none yet, it waits for some. Returns null if they are so
+   * old that some are forgotten.
    */
   async changes(after: number, signal?: AbortSignal): Promise<Update | null> {
     const state = await this.#present(after < this.#state.revision ? { signal } : { signal, waitMs });

@@ -7,7 +7,7 @@ import { answerTo, type ModelEnv } from "./model.ts";
 export class Writer extends DurableObject<ModelEnv> {
   readonly #answers = new Answers(client, { waitUntil: (work) => this.ctx.waitUntil(work) });
 
-  /** False: the answer has not begun, for example because another one is running. */
+  /** Returns false if the answer has not begun, for example because another one is running. */
   async begin(chat: string, question: string): Promise<boolean> {
     const { ok } = await this.#answers.start(chat, (signal) => answerTo(question, this.env, signal));
     return ok;

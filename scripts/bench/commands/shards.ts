@@ -70,7 +70,7 @@ async function metricsOf(url: string): Promise<ReadonlyMap<string, number>> {
   );
 }
 
-/** The median time of a request, ms. */
+/** The median time of a request, in milliseconds. */
 async function timeOf(url: URL): Promise<string> {
   const timesMs: number[] = [];
   for (let round = 0; round < 9; round += 1) {

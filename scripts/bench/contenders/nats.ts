@@ -10,7 +10,7 @@ import { startProgram } from "./program.ts";
 
 const STREAM = "bench";
 const POLL_MS = 100;
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /**
  * Three servers, and a stream with a copy in the files of each. They answer before a message is on the disk.
@@ -79,7 +79,7 @@ async function startNats(data: string): Promise<Server> {
  */
 async function createStream(servers: string[]): Promise<string> {
   const client = await connect({ servers, waitOnFirstConnect: true });
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   for (;;) {
     try {
       const manager = await jetstreamManager(client);

@@ -9,7 +9,7 @@ import { atMost, sendOrder } from "./shop.ts";
 
 const steadyLoad = { rate: 5, seconds: 20 };
 const LONE_ORDERS = 5;
-/** A shard without a request for this long is asleep, ms. To ask for its status would be billed. */
+/** A shard without a request for this long is asleep. Asking for its status would be billed. */
 const QUIET_MS = 3_000;
 
 /** The rows have the requests. Each bill runs from one sleep to the next. */

@@ -6,8 +6,8 @@ import type { Row } from "../regions/row.ts";
 
 export const entryPoint = fileURLToPath(new URL("../worker/shop.ts", import.meta.url));
 
-/** How long an invoice may take before the measurement fails, ms. */
-const PATIENCE_MS = 60_000;
+/** How long an invoice may take before the measurement fails. */
+const TIMEOUT_MS = 60_000;
 
 export const ORDER = { price: 30 };
 
@@ -65,7 +65,7 @@ export async function withInvoices<T>(
   };
   try {
     return await use((order) =>
-      unlessAborted(unlessAborted(invoiced(order), over.signal), AbortSignal.timeout(PATIENCE_MS)),
+      unlessAborted(unlessAborted(invoiced(order), over.signal), AbortSignal.timeout(TIMEOUT_MS)),
     );
   } finally {
     over.abort();

@@ -12,7 +12,7 @@ import type { Row } from "../regions/row.ts";
 import { median } from "../statistics.ts";
 import { atMost, sendOrder, withInvoices } from "./shop.ts";
 
-/** The goals by the region of the leader and the client, ms. */
+/** The goals by the region of the leader and the client, in milliseconds. */
 export const latencyGoals = { wnam: 200, weur: 235 };
 const SAMPLES = 21;
 
@@ -37,7 +37,7 @@ export async function measureLatencies(cluster: DistantCluster): Promise<readonl
 const OUTAGE_GOAL_MS = 3_000;
 /** The orders around a fault. The regions take turns to send them. */
 const outageLoad = { rate: 10, seconds: 2 };
-/** How long orders flow before a fault strikes a shard that is awake, ms. */
+/** How long orders flow before a fault strikes a shard that is awake. */
 const LEAD_MS = 500;
 
 export type OutageRow = Row & Pick<Outage, "region" | "fault">;

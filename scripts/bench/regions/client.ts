@@ -5,7 +5,7 @@ import { ISOLATE_HEADER, REGION_HEADER } from "../../../src/tools/distance/proto
 import { recordsPath } from "../cluster.ts";
 import { RECORD } from "../works.ts";
 
-/** The pause before a retry, ms. It is short and fixed, so that the time of a request is the cluster's. */
+/** The pause before a retry. It is short and fixed, so that the time of a request is the cluster's. */
 export const RETRY_MS = 25;
 
 /** A client in a region. Its first request starts an isolate of the Worker that no other client uses. */

@@ -72,7 +72,7 @@ export function withDistantCluster(
 }
 
 /**
- * The shortest path of an append or a linearizable read while the region `lost` is gone, ms: to the leader,
+ * The shortest path of an append or a linearizable read while the region `lost` is gone: to the leader,
  * to its nearest majority, and back. Of three nodes, the leader and the follower beside the client are a
  * majority already.
  */

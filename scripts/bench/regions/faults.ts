@@ -4,7 +4,7 @@ import { type DistantCluster, LEADER } from "./cluster.ts";
 
 export interface Fault {
   readonly title: string;
-  /** The longest that a request may take, ms. */
+  /** The longest that a request may take. */
   readonly limitMs: number;
   /** The region that it hits. */
   readonly region: string;
@@ -51,11 +51,11 @@ export const faults: Readonly<Record<string, Fault>> = {
   split,
 };
 
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** Waits for a condition. Throws if that takes too long. */
 export async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   while (!(await holds())) {
     if (performance.now() > deadline) throw new Error(`Waited in vain for ${what}.`);
     await pause(100);

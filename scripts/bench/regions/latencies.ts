@@ -33,7 +33,7 @@ export const latencies: Readonly<Record<string, Latency>> = {
   },
 };
 
-/** Creates the log of the latencies, and returns the time of a local read, ms. */
+/** Creates the log of the latencies, and returns the time of a local read, in milliseconds. */
 export async function localReadMs({ url }: DistantCluster): Promise<number> {
   const client = new Client(url, LEADER);
   await client.create(LOG);

@@ -9,7 +9,7 @@ import { basicKinds, type Kind, newKinds, openKinds, plainAppend } from "./kinds
 import { latencyRow, type Row } from "./row.ts";
 
 /**
- * The pause between two requests of a probe, ms. All nodes and isolates share one thread, which must not be
+ * The pause between two requests of a probe. All nodes and isolates share one thread, which must not be
  * full.
  */
 const THINK_MS = 700;
@@ -17,7 +17,7 @@ const THINK_MS = 700;
 const WARM_MS = 300;
 /** The same for `/healthz`. It is short, so that no stall of that thread goes unseen. */
 const WATCH_MS = 40;
-/** How long the steady append is in flight when the fault strikes, ms. */
+/** How long the steady append is in flight when the fault strikes. */
 const LEAD_MS = 20;
 /** A fault lasts until each probe has this many answers, but at most `FAULT_MS`. */
 const ANSWERS = 3;

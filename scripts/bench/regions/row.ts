@@ -1,7 +1,7 @@
 /** A line of the table. Its unit is ms, unless `what` names another. */
 export interface Row {
   readonly what: string;
-  /** Null: it can't be measured. */
+  /** Null if it can't be measured. */
   readonly measured: number | null;
   readonly limit: number;
   readonly holds: boolean;

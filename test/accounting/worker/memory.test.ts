@@ -42,7 +42,7 @@ const copies = 4;
 const uncountedMax = copies * SMALL_BYTES + 2 * text.length;
 
 const nodes = newNodes();
-/** The calls to nodes that wait until the test lets them go on. Null: calls don't wait. */
+/** The calls to nodes that wait until the test lets them go on. Null if calls don't wait. */
 let heldCalls: (() => void)[] | null = null;
 const ask = nodes.ask.bind(nodes);
 nodes.ask = async (address, request, options) => {

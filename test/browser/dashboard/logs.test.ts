@@ -46,7 +46,7 @@ test("the dashboard opens on folders and totals, and finds logs by name, size an
   await row("050").waitFor();
 
   await client.log("many/077").append({ data: "x".repeat(1_000) });
-  // So many logs are listed only on demand.
+  // A list this long is loaded only on demand.
   await turn("Refresh");
   const first = page.locator("tbody tr").first();
   await page.getByLabel("Order").selectOption("Largest first");

@@ -6,7 +6,7 @@ export { TimberlineRunner, TimberlineService } from "../../../src/index.ts";
 /** The nodes that are lost, by name. The Worker and its objects share it on one machine. */
 const lost = new Set<string | undefined>();
 
-/** Longer than anybody waits for a node, ms. */
+/** Longer than anybody waits for a node. */
 const foreverMs = 60_000;
 
 /** A node that can be lost: then it neither answers nor does anything. */

@@ -4,12 +4,12 @@ import type { FinalLogs } from "../history.ts";
 import { judgeOutputs } from "../oracle/judge-outputs.ts";
 import { chain, type Output, targetsOf } from "../worker/chain.ts";
 import { readLog } from "../world/logs.ts";
-import { PATIENCE_MS, type Scene } from "../world/scene.ts";
+import { type Scene, WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
 
 const names = Object.keys(chain);
 const pollMs = 100;
-/** The longest pause between two operations, ms. It lets a shard fall asleep now and then. */
+/** The longest pause between two operations. It lets a shard fall asleep now and then. */
 const thinkMsMax = 1_500;
 /** A replay repeats a whole log, so many of them would keep a handler from new records. */
 const replaysMax = 2;
@@ -52,10 +52,10 @@ export class HandlerOperator {
     const think = () => setTimeout(random.between(0, thinkMsMax));
     let replays = 0;
     for (await think(); !scene.isHealed && !scene.over.aborted; await think()) {
-      if (scene.isLull || !scene.cluster.isRunning) continue;
+      if (scene.isQuietPeriod || !scene.cluster.isRunning) continue;
       const handler = this.#client.handler(random.pick(names));
       const log = random.pick(this.#inputsOf(handler.name));
-      const signal = scene.patience(5_000);
+      const signal = scene.requestTimeout(5_000);
       if (random.chance(0.25)) {
         this.#paused.add(handler.name);
         await this.#note(`${handler.name} paused`, handler.pause({ signal }));
@@ -80,7 +80,7 @@ export class HandlerOperator {
     }
   }
 
-  /** Judges each handler as the faults have left it, and again once its letters are worked off. */
+  /** Checks each handler as the faults have left it, and again once its letters are worked off. */
   async check(logs: FinalLogs): Promise<void> {
     if (!this.#hasWork) return;
     let inputs = new Map(Array.from(logs, ([log, texts]) => [log, texts.length]));
@@ -94,7 +94,7 @@ export class HandlerOperator {
         await this.#untilIdle(name);
         return count === 0;
       };
-      if (!(await until(hasNoLetters, PATIENCE_MS))) throw new Error(`the letters of ${name} stay open`);
+      if (!(await until(hasNoLetters, WAIT_TIMEOUT_MS))) throw new Error(`the letters of ${name} stay open`);
       inputs = await this.#judge(name, inputs);
     }
     // This makes room for later seeds.
@@ -107,7 +107,7 @@ export class HandlerOperator {
       const { status, lag, logs, complete } = await handler.get();
       return status === "active" && complete && lag === 0 && logs.length === 0;
     };
-    if (!(await until(isIdle, PATIENCE_MS, pollMs)))
+    if (!(await until(isIdle, WAIT_TIMEOUT_MS, pollMs)))
       throw new Error(`a handler does not catch up: ${JSON.stringify(await handler.get())}`);
   }
 

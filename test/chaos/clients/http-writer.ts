@@ -60,7 +60,7 @@ export class HttpWriter {
 
   async #attempt({ records }: Append, { url, headers }: Request): Promise<Attempt> {
     const { body, type } = this.#api.body(records, this.#plan.log.kind);
-    const signal = this.#scene.patience();
+    const signal = this.#scene.requestTimeout();
     try {
       const init = { method: "POST", headers: { "Content-Type": type, ...headers }, body, signal };
       const response = await fetch(url, init);

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import { offsetOf } from "../../apis/requests.ts";
 import type { Random } from "../../simulation/world/random.ts";
 import type { Scene } from "../world/scene.ts";
-import { type Answer, untilAnswered } from "./until-answered.ts";
+import { type FinalResponse, untilAnswered } from "./until-answered.ts";
 
 const json = { "Content-Type": "application/json", Accept: "application/json" };
 const pauseMsMax = 30;
@@ -110,7 +110,7 @@ export class Keeper {
     statuses: readonly number[],
     body?: string,
     headers: Readonly<Record<string, string>> = {},
-  ): Promise<Answer | null> {
+  ): Promise<FinalResponse | null> {
     const url = new URL(`/v1/logs/${path}`, this.#url);
     const init = { method, headers: { ...json, ...headers }, ...(body !== undefined && { body }) };
     const answer = await untilAnswered(this.#scene, url, init);

@@ -60,10 +60,11 @@ export class LeaseWorker {
   }
 
   /**
-   * One attempt. Null: it was refused, or there was no answer; `onFailure` says whether it may have happened.
+   * One attempt. Returns null if it was refused, or there was no answer; `onFailure` says whether it may have
+   * happened.
    */
   async #put(change: object, onFailure?: (isOpen: boolean) => void): Promise<Consumer | null> {
-    const signal = this.#scene.patience();
+    const signal = this.#scene.requestTimeout();
     const init = { method: "PUT", headers, signal, body: JSON.stringify(change) };
     try {
       const response = await fetch(`${this.#log}/consumers/${this.#plan.name}`, init);

@@ -12,7 +12,7 @@ export async function readTails(scene: Scene, { name, log, thinkMsMax }: ReaderP
     await setTimeout(random.between(0, thinkMsMax));
     const beganMs = scene.now();
     const headers = { Accept: "application/json", ...sentFrom(random.pick(locations)) };
-    const tail = await readTail(url, { headers, signal: scene.patience() }).catch((error: unknown) => {
+    const tail = await readTail(url, { headers, signal: scene.requestTimeout() }).catch((error: unknown) => {
       scene.say(() => `${name}: ${String((error as Error).cause ?? error)}`);
       return null;
     });

@@ -11,7 +11,7 @@ import { sessionPath, Wire } from "./wire.ts";
 
 const retryMs = 20;
 /**
- * The longest pause before a batch is sent again, ms. A slow writer's pause would count as time that the
+ * The longest pause before a batch is sent again. A slow writer's pause would count as time that the
  * cluster took.
  */
 const againMsMax = 50;
@@ -108,8 +108,8 @@ export class SessionWriter {
   }
 
   /**
-   * Answers come in the order of requests. False: a producer must start again with the first open batch, or
-   * the log has moved.
+   * Answers come in the order of requests. Returns false if a producer must start again with the first open
+   * batch, or the log has moved.
    */
   #answered(said: Said, inFlight: Numbered[]): boolean {
     const sent = inFlight.shift();

@@ -3,16 +3,20 @@ import type { Scene } from "../world/scene.ts";
 
 const retryMs = 50;
 
-export interface Answer {
+export interface FinalResponse {
   readonly status: number;
   readonly text: string;
 }
 
-/** Repeats a request until it is carried out or refused. Null: the scene is over. */
-export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): Promise<Answer | null> {
+/** Repeats a request until it is carried out or refused. Returns null if the scene is over. */
+export async function untilAnswered(
+  scene: Scene,
+  url: URL,
+  init: RequestInit,
+): Promise<FinalResponse | null> {
   while (!scene.over.aborted) {
     try {
-      const response = await fetch(url, { ...init, signal: scene.patience() });
+      const response = await fetch(url, { ...init, signal: scene.requestTimeout() });
       const answer = { status: response.status, text: await response.text() };
       // 408: the body was late. 429: too much is in flight.
       const isOpen = answer.status >= 500 || answer.status === 408 || answer.status === 429;
@@ -29,5 +33,5 @@ export async function untilAnswered(scene: Scene, url: URL, init: RequestInit): 
  * If the clock jumps while a request is on its way, the request can seem older than its log. Nothing is
  * written then.
  */
-const isMisdated = ({ coverage }: Scene, { status, text }: Answer): boolean =>
+const isMisdated = ({ coverage }: Scene, { status, text }: FinalResponse): boolean =>
   status === 409 && text.includes("/problems/overtaken") && coverage.counts.has("shift the clock");

@@ -2,7 +2,7 @@ import { setTimeout } from "node:timers/promises";
 import type { Random } from "../../simulation/world/random.ts";
 import type { FinalLogs, Follow, Seen } from "../history.ts";
 import type { LiveReaderForm, LiveReaderPlan } from "../world/plan.ts";
-import { PATIENCE_MS, type Scene } from "../world/scene.ts";
+import { type Scene, WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
 import type { Connect, Observer } from "./form.ts";
 import { followEvents, followPages } from "./native-http.ts";
@@ -48,7 +48,7 @@ export class LiveReader implements Observer {
   /** Runs until the scene is over, or the end of the log was reported. */
   async run(): Promise<void> {
     const { over } = this.#scene;
-    await until(() => this.#scene.settled >= this.#plan.joinsAt || over.aborted, PATIENCE_MS);
+    await until(() => this.#scene.settled >= this.#plan.joinsAt || over.aborted, WAIT_TIMEOUT_MS);
     const line = await this.#scene.lineOf(this.#plan.name);
     const connect = forms[this.#plan.form](this.#plan, this);
     while (!this.follow.isEnded && !over.aborted) {

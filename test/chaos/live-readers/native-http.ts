@@ -33,7 +33,7 @@ interface Page {
   readonly closed: boolean;
 }
 
-/** How long to wait for a page, ms. */
+/** How long to wait for a page. */
 const waitMs = 5_000;
 
 /** Follows page by page, and waits for the next one. A connection carries many pages. */

@@ -36,16 +36,16 @@ export function followStreamEvents(plan: LiveReaderPlan, observer: Observer): Co
     const headers = locationHeaders(plan);
     const response = await fetch(streamUrl(plan, url, "sse", at), { headers, signal });
     if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
-    let untold: SentEvent[] = [];
+    let unconfirmed: SentEvent[] = [];
     for await (const event of sentEvents(textsOf(response))) {
       if (signal.aborted) return;
-      if (event.name === "data") untold.push(event);
+      if (event.name === "data") unconfirmed.push(event);
       if (event.name !== "control") continue;
       const control = JSON.parse(event.data) as Control;
       at.offset = control.streamNextOffset;
       at.cursor = control.streamCursor ?? at.cursor;
-      for (const { data } of untold) records.takeEvent(data);
-      untold = [];
+      for (const { data } of unconfirmed) records.takeEvent(data);
+      unconfirmed = [];
       if (control.streamClosed === true) return observer.ends();
     }
   };

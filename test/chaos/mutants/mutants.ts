@@ -16,8 +16,8 @@ const visible = [
 const mutants = [...ownMutants, ...coreMutants.filter(({ name }) => visible.includes(name))];
 
 /**
- * Puts each known fault into a copy of the Worker, and prints after how many seeds it is found. False: one is
- * not found.
+ * Puts each known fault into a copy of the Worker, and prints after how many seeds it is found. Returns false
+ * if one is not found.
  */
 export async function findMutants(seeds: readonly number[], batches: number, only: string): Promise<boolean> {
   const copy = new MutatedCopy([

@@ -5,7 +5,7 @@ import { brief } from "./brief.ts";
 type Positions = ReadonlyMap<string, readonly number[]>;
 
 /**
- * Judges the logs by what their writers know. A batch is there in one piece or not at all. An acknowledged
+ * Checks the logs by what their writers know. A batch is there in one piece or not at all. An acknowledged
  * batch is where its answer says. A batch that was refused, or had to be, is nowhere. An unknown one is there
  * at most once. No other records are there. Acknowledged batches, and those of a producer, are in the order
  * in which they were sent.
@@ -43,12 +43,12 @@ function judgeBatch(append: Append, positions: Positions): readonly string[] {
   return judgeOutcome(append, start).map((what) => `${called} ${what}`);
 }
 
-/** `start`: its position; null: it is not there. */
+/** `start`: its position, or null if it is not there. */
 function judgeOutcome({ attempts, isDoomed }: Append, start: number | null): readonly string[] {
   if (isDoomed && start !== null) return [`had a condition that can't hold, and is at ${start}`];
-  const told = toldStarts(attempts);
+  const acknowledgedAt = acknowledgedStarts(attempts);
   if (start === null && attempts.some(isStored)) return ["was acknowledged, and is not there"];
-  const wrong = told.find((one) => one !== start);
+  const wrong = acknowledgedAt.find((one) => one !== start);
   if (wrong !== undefined) return [`was acknowledged at ${wrong}, and is at ${start}`];
   const isRefused = attempts.every(({ kind }) => kind === "refused");
   return isRefused && start !== null ? [`was refused or never sent, and is at ${start}`] : [];
@@ -72,7 +72,7 @@ function judgeAnswers({ writer, log, records, isNumbered, isDoomed, attempts }: 
   });
 }
 
-function toldStarts(attempts: Append["attempts"]): readonly number[] {
+function acknowledgedStarts(attempts: Append["attempts"]): readonly number[] {
   return attempts.flatMap((attempt) => (attempt.kind === "acknowledged" ? [attempt.start] : []));
 }
 
@@ -93,8 +93,8 @@ function phantoms(appends: readonly Append[], logs: FinalLogs): readonly string[
 function disorder(appends: readonly Append[], positions: ReadonlyMap<string, Positions>): readonly string[] {
   const last = new Map<string, number>();
   return appends.flatMap(({ writer, log, records, isNumbered, attempts }) => {
-    const [told] = toldStarts(attempts);
-    const start = isNumbered ? positions.get(log)?.get(records[0] ?? "")?.[0] : told;
+    const [acknowledgedAt] = acknowledgedStarts(attempts);
+    const start = isNumbered ? positions.get(log)?.get(records[0] ?? "")?.[0] : acknowledgedAt;
     if (start === undefined) return [];
     const before = last.get(`${writer} ${log}`) ?? -1;
     last.set(`${writer} ${log}`, start);

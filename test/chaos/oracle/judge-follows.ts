@@ -2,7 +2,7 @@ import type { FinalLogs, Follow } from "../history.ts";
 import { brief } from "./brief.ts";
 
 /**
- * Judges what live readers got: each record from their first one to the end of the log, once and in order,
+ * Checks what live readers got: each record from their first one to the end of the log, once and in order,
  * whatever happened to their connections, and the end of a closed log.
  */
 export function judgeFollows(

@@ -1,7 +1,7 @@
 import type { Move } from "../history.ts";
 
 /**
- * Judges the moves of consumers under leases: each accepted one begins where the one before it ended, so no
+ * Checks the moves of consumers under leases: each accepted one begins where the one before it ended, so no
  * record is skipped, and no worker moves under the lease of another. Moves without an answer may have
  * happened in between.
  */

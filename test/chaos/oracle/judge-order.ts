@@ -6,7 +6,7 @@ import {
 import type { Append, FinalLogs, Read } from "../history.ts";
 
 /**
- * Judges whether each log is linearizable: all its appends and reads of its end took effect one after the
+ * Checks whether each log is linearizable: all its appends and reads of its end took effect one after the
  * other, in the order of the log, each between its request and its answer.
  */
 export function judgeOrder(

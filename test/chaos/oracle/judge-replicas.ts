@@ -20,7 +20,7 @@ export interface Replica {
 }
 
 /**
- * Judges the databases of a cluster that came to rest: beyond what a node has tidied up, all have the same
+ * Checks the databases of a cluster that came to rest: beyond what a node has tidied up, all have the same
  * rows.
  */
 export function judgeReplicas(replicas: readonly Replica[]): readonly string[] {

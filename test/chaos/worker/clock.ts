@@ -4,7 +4,7 @@ const machineNow = Date.now;
 let aheadMs = 0;
 Date.now = () => machineNow() + aheadMs;
 
-/** Sets how far this clock is ahead of that of the machine, ms. */
+/** Sets how far this clock is ahead of that of the machine, in milliseconds. */
 export function setClock(ms: number): void {
   aheadMs = ms;
 }

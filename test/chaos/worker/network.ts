@@ -5,29 +5,29 @@ export const WORKER = 0;
 export const OTHER_SHARDS = -1;
 
 /** A one-way link. */
-export interface Way {
+export interface Link {
   readonly from: number;
   readonly to: number;
 }
 
-export const bothWays = (one: number, other: number): readonly Way[] => [
+export const bothWays = (one: number, other: number): readonly Link[] => [
   { from: one, to: other },
   { from: other, to: one },
 ];
 
 /** What happens to calls between nodes, and between the Worker and nodes, and to the clock. */
 export interface Network {
-  /** Nothing arrives on them. */
-  readonly cuts: readonly Way[];
+  /** The links that drop every call. */
+  readonly cuts: readonly Link[];
   /** The id of the shard whose links are cut; by default the first. */
   readonly shard?: string;
   /** Probability, for each call, that it is late, and that it is sent twice. A tenth as often it is lost. */
-  readonly trouble: number;
+  readonly faultRate: number;
   /** Calls to the archive fail, but half of them take effect. */
   readonly losesArchive?: boolean;
-  /** How far the clock of the whole process is ahead, ms. */
+  /** How far the clock of the whole process is ahead. */
   readonly aheadMs?: number;
 }
 
-/** How often each trouble struck. */
-export type Troubles = Record<"lost" | "late" | "doubled", number>;
+/** How often each kind of fault has hit a call. */
+export type CallFaultCounts = Record<"lost" | "late" | "doubled", number>;

@@ -7,9 +7,9 @@ import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
 import { fireByThisClock, setClock } from "./clock.ts";
 import { type Damage, damageRow, hasDamagedRow } from "./damage.ts";
+import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./faulty-links.ts";
 import { declareHandlers, type RunnerBindings } from "./handlers.ts";
 import { type Network, WORKER } from "./network.ts";
-import { reachedBucket, reachedFrom, reachedFromObject, setNetwork } from "./ways.ts";
 
 declareHandlers();
 

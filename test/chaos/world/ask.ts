@@ -1,6 +1,6 @@
 import type { Scene } from "./scene.ts";
 
-/** How long a request for a fault may take, ms. */
+/** How long a request for a fault may take. */
 const requestMs = 10_000;
 
 /** The request may fail, because another fault may have been faster. */

@@ -19,7 +19,7 @@ const vars = {
 /** Old records leave the nodes soon, in small objects. */
 const archiveVars = { TIMBERLINE_ARCHIVE_AFTER_BYTES: "20000", TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "50000" };
 
-/** A shard of a cluster with `splits` splits by itself after this long under load, ms. */
+/** A shard of a cluster with `splits` splits by itself after this long under load. */
 export const SPLIT_AFTER_MS = 2_400;
 
 const splitVars = {

@@ -4,10 +4,13 @@ import { DatabaseSync } from "node:sqlite";
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { shardName } from "./shards.ts";
 
-/** How long to wait for a database that a starting node has locked, ms. */
+/** How long to wait for a database that a starting node has locked. */
 const lockedMs = 10_000;
 
-/** Runs `use` on the database of each node that this shard ever had, and closes it. Null: of all shards. */
+/**
+ * Runs `use` on the database of each node that this shard ever had, and closes it. A null shard stands for
+ * all shards.
+ */
 export function useDatabases<T>(
   directory: string,
   shard: string | null,

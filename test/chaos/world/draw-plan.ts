@@ -1,3 +1,8 @@
+/**
+ * Turns a seed into a chaos plan: its logs, clients and faults. Keep the order of the random draws, or
+ * existing seeds will get different plans.
+ */
+
 import { Random } from "../../simulation/world/random.ts";
 import type {
   ConsumerPlan,

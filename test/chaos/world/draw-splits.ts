@@ -34,11 +34,11 @@ const ofOldShard: readonly FaultKind[] = [
   "back up",
 ];
 
-/** An undisturbed split takes about this long, ms. */
+/** An undisturbed split takes about this long. */
 const splitMs = 400;
-/** The command line takes about this long to start, ms. */
+/** The command line takes about this long to start. */
 const startMs = 1_000;
-/** The longest pause of a writer, ms. It is long, so that their batches last through a split. */
+/** The longest pause of a writer. It is long, so that their batches last through a split. */
 const thinkMsMax = 100;
 /**
  * The same for the keeper. If it wrote much more, one half would have most of the load, and no split by load

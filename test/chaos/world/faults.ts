@@ -1,27 +1,32 @@
+/**
+ * Injects the faults of a plan. Each is due after a number of answered batches, not at a fixed time, so the
+ * faults keep pace with the writers on both fast and slow machines.
+ */
+
 import { setTimeout } from "node:timers/promises";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader } from "../../../src/tools/local/requests.ts";
 import type { Conditions } from "../../../src/tools/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { chain } from "../worker/chain.ts";
-import { bothWays, type Network, OTHER_SHARDS, type Troubles, WORKER } from "../worker/network.ts";
+import { bothWays, type CallFaultCounts, type Network, OTHER_SHARDS, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
 import { backUp } from "./backup.ts";
 import { fillStorage } from "./fill-storage.ts";
 import { damageRow, loseStorage } from "./healing.ts";
 import type { FaultPlan } from "./plan.ts";
-import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { type Scene, WAIT_TIMEOUT_MS } from "./scene.ts";
 import { shardName, shardQuery, shardWith } from "./shards.ts";
 import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 
 /** How often the runners of a shard are aborted in a row, each time in the middle of something else. */
 const runnersLost = 5;
-/** How long the network is disturbed, ms: some election timeouts. */
+/** How long the network is disturbed: some election timeouts. */
 const disturbedMs = 2_000;
-/** How far the clock may jump, ms, before it jumps back. */
+/** How far the clock may jump, before it jumps back. */
 const shiftsMs = [-5_000, 3_000, 7_000];
-/** How long the cluster may take to fall asleep, ms. */
+/** How long the cluster may take to fall asleep. */
 const asleepMs = 3_000;
 
 /** Lets each fault strike once its number of batches is answered. */
@@ -32,7 +37,7 @@ export async function runFaults(scene: Scene): Promise<void> {
   };
   holdFrom(0);
   for (const [nth, fault] of faults.entries()) {
-    if (!(await until(() => scene.settled >= fault.at || scene.over.aborted, PATIENCE_MS))) return;
+    if (!(await until(() => scene.settled >= fault.at || scene.over.aborted, WAIT_TIMEOUT_MS))) return;
     if (scene.over.aborted) return;
     const shard = fault.slot === undefined ? null : await shardWith(scene.cluster.url, fault.slot);
     const release = (): void => holdFrom(nth + 1);
@@ -59,7 +64,7 @@ async function cause(
 ): Promise<void> {
   const { members } = await statusIn(scene, shard);
   const leader = async () => (await currentLeader(scene.cluster.url, {}, shardQuery(shard))).leader;
-  const cut = (cuts: Network["cuts"]) => disturb(scene, { shard, cuts, trouble: 0 });
+  const cut = (cuts: Network["cuts"]) => disturb(scene, { shard, cuts, faultRate: 0 });
   const nodes = members.map(({ id }) => id);
   const node = nodes[place % nodes.length] ?? 0;
   const others = nodes.filter((one) => one !== node);
@@ -111,7 +116,7 @@ async function cause(
     case "hang-out":
       return hang(scene, members.find(({ id }) => id === node)?.region ?? "", kind);
     case "rough network":
-      return disturb(scene, { cuts: [], trouble: 0.1 });
+      return disturb(scene, { cuts: [], faultRate: 0.1 });
     case "late alarms":
       return impose(scene, { alarmLateMs: 2 * disturbedMs });
     case "retried calls":
@@ -119,9 +124,9 @@ async function cause(
     case "two instances":
       return move(scene, shard, nodes);
     case "shift the clock":
-      return disturb(scene, { cuts: [], trouble: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
+      return disturb(scene, { cuts: [], faultRate: 0, aheadMs: shiftsMs[place % shiftsMs.length] ?? 0 });
     case "lose the archive":
-      return disturb(scene, { cuts: [], trouble: 0, losesArchive: true });
+      return disturb(scene, { cuts: [], faultRate: 0, losesArchive: true });
     case "crash new nodes":
       return into === undefined ? undefined : crashNew(scene, into, place);
     case "erase a new node":
@@ -147,11 +152,11 @@ const statusIn = ({ cluster }: Scene, shard: string) => statusOf(cluster.url, sh
 
 /** Lets a shard fall asleep, but does not insist if something keeps it awake. */
 async function whileAsleep(scene: Scene, shard: string, act: () => Promise<void>): Promise<void> {
-  scene.isLull = true;
+  scene.isQuietPeriod = true;
   const isAsleep = async () => (await statusIn(scene, shard)).asleep;
   if (await until(isAsleep, asleepMs)) scene.coverage.count("cluster asleep");
   await act();
-  scene.isLull = false;
+  scene.isQuietPeriod = false;
 }
 
 async function crash(scene: Scene, shard: string, those: readonly number[]): Promise<void> {
@@ -167,7 +172,7 @@ async function replace(scene: Scene, shard: string, node: number): Promise<void>
   const change = { add: [{ region }], remove: [node], expected_index: configuration.index };
   await ask(scene, "POST", `/v1/cluster/members${shardQuery(shard)}`, change);
   const isComplete = async () => (await statusIn(scene, shard)).configuration.state === "stable";
-  if (!(await until(isComplete, PATIENCE_MS))) throw new Error("a change of the members never ended");
+  if (!(await until(isComplete, WAIT_TIMEOUT_MS))) throw new Error("a change of the members never ended");
 }
 
 async function hang({ cluster }: Scene, region: string, fault: RegionFault): Promise<void> {
@@ -192,7 +197,7 @@ async function move(scene: Scene, shard: string, nodes: readonly number[]): Prom
 async function disturb(scene: Scene, network: Network): Promise<void> {
   await ask(scene, "PUT", "/chaos/network", network);
   await setTimeout(disturbedMs);
-  const troubles = await ask(scene, "PUT", "/chaos/network", { cuts: [], trouble: 0 });
-  for (const [trouble, count] of Object.entries((troubles ?? {}) as Partial<Troubles>))
-    if (count > 0) scene.coverage.count(`calls ${trouble}`, count);
+  const faultCounts = await ask(scene, "PUT", "/chaos/network", { cuts: [], faultRate: 0 });
+  for (const [kind, count] of Object.entries((faultCounts ?? {}) as Partial<CallFaultCounts>))
+    if (count > 0) scene.coverage.count(`calls ${kind}`, count);
 }

@@ -23,7 +23,7 @@ export async function fillStorage(scene: Scene): Promise<void> {
   await untilAnswered(scene, url, { method: "DELETE" });
 }
 
-/** One attempt. Returns the status; 0: there was no answer. */
+/** Makes one attempt. Returns the status, or 0 if there was no answer. */
 async function append(url: string): Promise<number> {
   const init = { method: "POST", headers: { "Content-Type": "text/plain" }, body: record };
   const response = await fetch(url, init).catch(() => null);

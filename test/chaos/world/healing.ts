@@ -1,13 +1,13 @@
 import { currentLeader, untilServed } from "../../../src/tools/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
 import { ask } from "./ask.ts";
-import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { type Scene, WAIT_TIMEOUT_MS } from "./scene.ts";
 import { shardQuery } from "./shards.ts";
 import { until } from "./until.ts";
 
 /** The regions of the three nodes with which each shard begins, sorted. */
 const regions = "enam,weur,wnam";
-/** Shorter than the time after which a shard falls asleep, ms. */
+/** Shorter than the time after which a shard falls asleep. */
 const pollMs = 200;
 
 /** Deletes the database of a member. `place`: see `victimIn`. Returns the member. */
@@ -44,13 +44,13 @@ async function victimIn(scene: Scene, shard: string, place: number): Promise<num
 
 /**
  * Waits until a shard has a sound voter in each of its regions, and no other member. Returns what is still
- * wrong after `patienceMs`. It sends no command. It only reads, because nodes check their rows and their
+ * wrong after `timeoutMs`. It sends no command. It only reads, because nodes check their rows and their
  * peers only while they are awake.
  */
 export async function flawsLeft(
   scene: Scene,
   shard: string,
-  patienceMs = PATIENCE_MS,
+  timeoutMs = WAIT_TIMEOUT_MS,
 ): Promise<readonly string[]> {
   const { url } = scene.cluster;
   let flaws: readonly string[] = [];
@@ -59,7 +59,7 @@ export async function flawsLeft(
     if (flaws.length > 0) await fetch(new URL("/v1/logs?limit=1", url)).then((answer) => answer.text());
     return flaws.length === 0;
   };
-  await until(isHealed, patienceMs, pollMs);
+  await until(isHealed, timeoutMs, pollMs);
   return flaws.map((flaw) => `the shard does not heal: ${flaw}`);
 }
 

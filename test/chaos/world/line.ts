@@ -31,7 +31,7 @@ export class Line {
   readonly #server = createServer((client) => void this.#serve(client));
   #isCalm = false;
 
-  /** `cluster`: its present address; null: it does not run. */
+  /** `cluster`: its present address, or null if it does not run. */
   constructor(random: Random, cluster: () => string | null, onCut: () => void) {
     this.#random = random;
     this.#cluster = cluster;

@@ -3,7 +3,7 @@ import { recordOf } from "../clients/record-of.ts";
 import type { FinalLogs } from "../history.ts";
 import { type NativeRecord, seenOf } from "../live-readers/native-queries.ts";
 import type { LogKind, LogPlan } from "./plan.ts";
-import { PATIENCE_MS, type Scene } from "./scene.ts";
+import { type Scene, WAIT_TIMEOUT_MS } from "./scene.ts";
 import { until } from "./until.ts";
 
 const json = { "Content-Type": "application/json" };
@@ -54,7 +54,7 @@ export async function deleteLogs(scene: Scene): Promise<void> {
     const { status } = await fetch(urlOf(scene, log), { method: "DELETE" });
     return status === 204 || status === 404;
   };
-  for (const log of scene.plan.logs) await until(() => isGone(log), PATIENCE_MS);
+  for (const log of scene.plan.logs) await until(() => isGone(log), WAIT_TIMEOUT_MS);
 }
 
 /** All records of the log with this address. */

@@ -28,11 +28,11 @@ export interface WriterPlan {
    * answer.
    */
   readonly newEpoch: number;
-  /** The most answers after which a session is left, with batches in flight; null: never. */
+  /** The most answers after which a session is left, with batches in flight, or null for never. */
   readonly leavesAfterMax: number | null;
   /** Probability that a batch has a condition that can't hold. */
   readonly doomed: number;
-  /** The longest pause before a batch, ms. */
+  /** The longest pause before a batch. */
   readonly thinkMsMax: number;
 }
 
@@ -45,7 +45,7 @@ export interface LiveReaderPlan {
   readonly log: LogPlan;
   /** The number of answered batches at which it begins. */
   readonly joinsAt: number;
-  /** The nearest node; null: its location is not known. */
+  /** The nearest node, or null if its location is not known. */
   readonly near: number | null;
   /** Whether it begins with `consistency=local`. */
   readonly isLocal: boolean;
@@ -53,7 +53,7 @@ export interface LiveReaderPlan {
   readonly from: "earliest" | "tail";
   /** Credit of a session's live reader, bytes. */
   readonly credit: number;
-  /** The most records after which it leaves and comes back; null: it never leaves by itself. */
+  /** The most records after which it leaves and comes back, or null if it never leaves by itself. */
   readonly leavesAfterMax: number | null;
 }
 
@@ -61,7 +61,7 @@ export interface LiveReaderPlan {
 export interface ReaderPlan {
   readonly name: string;
   readonly log: LogPlan;
-  /** The longest pause before a read, ms. */
+  /** The longest pause before a read. */
   readonly thinkMsMax: number;
 }
 
@@ -128,7 +128,7 @@ export type FaultKind =
 /** A split that happens beside a fault. */
 export interface SplitPlan {
   readonly by: "hand" | "load";
-  /** How long before the fault the split begins, ms. Negative: the fault comes first. */
+  /** How long before the fault the split begins. It is negative if the fault comes first. */
   readonly leadMs: number;
 }
 
@@ -156,6 +156,6 @@ export interface Plan {
   readonly faults: readonly FaultPlan[];
   /** Whether connections break and are slow. If not, only faults and the clients end them. */
   readonly isRough: boolean;
-  /** The longest pause before a request of the client that uses a log alone, ms; by default a short one. */
+  /** The longest pause before a request of the client that uses a log alone; by default a short one. */
   readonly keeperThinkMsMax?: number;
 }

@@ -1,3 +1,5 @@
+/** The state and the timeouts that all clients and faults of one chaos run share. */
+
 import { setTimeout } from "node:timers/promises";
 import { REFUSAL_NOTICE } from "../../../src/tools/strict/rules.ts";
 import { Random } from "../../simulation/world/random.ts";
@@ -17,17 +19,17 @@ import { Line } from "./line.ts";
 import type { Plan } from "./plan.ts";
 import { until } from "./until.ts";
 
-/** How long writers may take, and the handlers once the faults are over, ms. */
-export const PATIENCE_MS = 90_000;
+/** How long writers may take, and the handlers once the faults are over. */
+export const WAIT_TIMEOUT_MS = 90_000;
 
 /**
- * How long all writers and faults together may take, ms. On a busy machine, to start the process again takes
+ * How long all writers and faults together may take. On a busy machine, to start the process again takes
  * half a minute.
  */
-export const WORK_PATIENCE_MS = 240_000;
+export const WORK_TIMEOUT_MS = 240_000;
 
-/** How long live readers may take to come to the end, once the faults are over, ms. */
-export const LIVE_READER_PATIENCE_MS = 30_000;
+/** How long live readers may take to come to the end, once the faults are over. */
+export const LIVE_READER_TIMEOUT_MS = 30_000;
 
 /** The run of one seed: its cluster, its clients' lines, and their observations. */
 export class Scene {
@@ -39,14 +41,14 @@ export class Scene {
   readonly follows: Follow[] = [];
   readonly reads: Read[] = [];
   readonly moves: Move[] = [];
-  /** When each fault struck, ms since the beginning of the run. */
+  /** When each fault struck, in milliseconds since the beginning of the run. */
   readonly struckMs: number[] = [];
   /** Impossible answers that clients got, and rules of the platform that were broken. */
   readonly faults: string[] = [];
   /** Batches that were answered or abandoned. */
   settled = 0;
   /** Whether writers pause. */
-  isLull = false;
+  isQuietPeriod = false;
   /** Writers pause at this number of batches, so that they have some left for the next split. */
   heldAt = Number.POSITIVE_INFINITY;
   /**
@@ -81,12 +83,12 @@ export class Scene {
     return this.#over.signal;
   }
 
-  /** Abandons a request without an answer after `ms`, by default longer than the cluster takes to do so. */
-  patience(ms = 20_000): AbortSignal {
+  /** A signal that aborts a request after `ms`. The default is longer than the cluster's own timeout. */
+  requestTimeout(ms = 20_000): AbortSignal {
     return AbortSignal.any([AbortSignal.timeout(ms), this.over]);
   }
 
-  /** Since the run began, ms. */
+  /** The time since the run began, in milliseconds. */
   now(): number {
     return performance.now() - this.#beganAt;
   }
@@ -119,9 +121,15 @@ export class Scene {
     this.trace.say(this.now(), describe);
   }
 
-  /** Waits, before each batch of a writer, for the end of a lull, and for a random pause of up to `ms`. */
+  /**
+   * Waits, before each batch of a writer, for the end of a quiet period, and for a random pause of up to
+   * `ms`.
+   */
   async pause(thinkMs: number): Promise<void> {
-    await until(() => !(this.isLull || this.settled >= this.heldAt) || this.over.aborted, PATIENCE_MS);
+    await until(
+      () => !(this.isQuietPeriod || this.settled >= this.heldAt) || this.over.aborted,
+      WAIT_TIMEOUT_MS,
+    );
     await setTimeout(thinkMs);
   }
 

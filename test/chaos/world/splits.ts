@@ -8,9 +8,9 @@ import type { Scene } from "./scene.ts";
 import { type Shard, shardWith } from "./shards.ts";
 import { until } from "./until.ts";
 
-/** How long a shard may refuse a split, ms. Its last split may not be complete yet. */
+/** How long a shard may refuse a split. Its last split may not be complete yet. */
 const refusedMs = 3_000;
-/** How long a split may take, ms. One by load may first have to wait out the pause after the last split. */
+/** How long a split may take. One by load may first have to wait out the pause after the last split. */
 const splitMs = 30_000;
 /** The status asks every node of every shard, so it is not asked often. */
 const pollMs = 400;
@@ -60,7 +60,7 @@ export async function besideSplit(
   }
 }
 
-/** Asks for a split. Returns the id of the new shard; null: the shard has not agreed. */
+/** Asks for a split. Returns the id of the new shard, or null if the shard has not agreed. */
 export async function splitByHand(scene: Scene, { id }: Shard): Promise<string | null> {
   let into: string | null = null;
   const isPlanned = async (): Promise<boolean> => {
@@ -72,7 +72,10 @@ export async function splitByHand(scene: Scene, { id }: Shard): Promise<string |
   return into;
 }
 
-/** Waits until the status shows that a shard has given slots away. False: that did not happen in time. */
+/**
+ * Waits until the status shows that a shard has given slots away. Returns false if that did not happen in
+ * time.
+ */
 export const untilSplit = (scene: Scene, shard: Shard): Promise<boolean> =>
   until(async () => (await shardWith(scene.cluster.url, shard.from)).until < shard.until, splitMs, pollMs);
 

@@ -9,7 +9,7 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 import { scenarios } from "../scenarios/scenarios.ts";
 import { useRuntime } from "./in-process.ts";
 
-/** Less than that of a test, so that the output of a scenario that hangs is shown, ms. */
+/** Less than that of a test, so that the output of a scenario that hangs is shown. */
 const timeoutMs = 110_000;
 const names = Object.keys(scenarios);
 const tool = (name: string): string =>

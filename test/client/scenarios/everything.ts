@@ -18,10 +18,10 @@ export async function everythingAtOnce(setting: Setting): Promise<void> {
   const processed = new Set<unknown>();
   const workers = Array.from({ length: 3 }, () => work(clientOf(setting), processed));
   const over = new AbortController();
-  const trouble = disturb(setting, over.signal);
+  const disturbance = disturb(setting, over.signal);
   const written = await write(clientOf(setting), writingMs);
   over.abort();
-  await trouble;
+  await disturbance;
   await clientOf(setting).log(name).close();
   const expected = Array.from({ length: written }, (_, i) => i);
   for (const seen of await Promise.all(readers)) expectEqual(seen, expected, "the records of a live reader");

@@ -12,7 +12,7 @@ import { memoryStorage } from "../../node/storage/node-database.ts";
 const none: ArchiveRule = { afterBytes: null, afterAgeMs: null };
 const log = toIndex(1);
 
-/** As `fill` says. */
+/** Matches what `fill` writes. */
 const filled = (create?: Command): Storage => fill(memoryStorage(), create);
 
 describe("the next segment", () => {

@@ -9,7 +9,7 @@ import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fix
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
-const told = (parts: Partial<Settings>): Settings => ({ ...plainSettings, ...parts });
+const settingsWith = (parts: Partial<Settings>): Settings => ({ ...plainSettings, ...parts });
 const match = (parts: Partial<CreateCommand> = {}): CreateCommand =>
   createCommand("a", { existing: "match", ...parts });
 const exists = refused({ reason: "log-exists" });
@@ -24,7 +24,7 @@ describe("a log that is created", () => {
   });
 
   it("that exists already stays as it is", () => {
-    const settings = told({ contentType: "text/plain" });
+    const settings = settingsWith({ contentType: "text/plain" });
     expect(decideAfter([createCommand("a")], createCommand("a", { settings }))).toMatchObject({
       kind: "answer",
       outcome: { fresh: false, state: { contentType: null } },
@@ -34,7 +34,7 @@ describe("a log that is created", () => {
   it("that exists already gets the new retention, and nothing else", () => {
     const retention = { ...keepAll, records: 5 };
     const set = createCommand("a", {
-      settings: told({ retention, contentType: "text/plain" }),
+      settings: settingsWith({ retention, contentType: "text/plain" }),
       existing: "set",
     });
     const decision = decideAfter([createCommand("a")], set);
@@ -43,9 +43,9 @@ describe("a log that is created", () => {
   });
 
   it.each<[string, Partial<CreateCommand>]>([
-    ["media type", { settings: told({ contentType: "text/plain" }) }],
-    ["time to live", { settings: told({ ttlS: 9 }) }],
-    ["end", { settings: told({ expiresAt: 9_000 }) }],
+    ["media type", { settings: settingsWith({ contentType: "text/plain" }) }],
+    ["time to live", { settings: settingsWith({ ttlS: 9 }) }],
+    ["end", { settings: settingsWith({ expiresAt: 9_000 }) }],
     ["seal", { closed: true }],
   ])("must have the same %s, if it must match", (_, parts) => {
     expect(decideAfter([match(parts)], match(parts))).toMatchObject({ outcome: { fresh: false } });
@@ -54,7 +54,7 @@ describe("a log that is created", () => {
   });
 
   it("is a new one if the time of the old one is over, and continues where that ended", () => {
-    const settings = told({ ttlS: 1 });
+    const settings = settingsWith({ ttlS: 1 });
     const before = [createCommand("a", { settings }), appendTo("a", { count: 3 })];
     expect(decideAfter(before, createCommand("a"), 2_050)).toMatchObject({ outcome: { fresh: false } });
     expect(decideAfter(before, createCommand("a"), 2_100)).toMatchObject({ entry: { start: 3 } });
@@ -112,31 +112,31 @@ describe("a fork", () => {
     expect(decideAfter(trimmed, forkOf("a", "f", 2))).toMatchObject({
       outcome: { refusal: { reason: "trimmed", earliest: 3, tail: 6 } },
     });
-    const other = { ...forkOf("a", "f"), settings: told({ contentType: "text/plain" }) };
+    const other = { ...forkOf("a", "f"), settings: settingsWith({ contentType: "text/plain" }) };
     expect(decideAfter(source, other)).toEqual(
       refused({ reason: "content-type-mismatch", contentType: null, source: "a" }),
     );
   });
 
   it("accepts first records only of its source's media type", () => {
-    const typed = [createCommand("a", { settings: told({ contentType: "application/json" }) })];
+    const typed = [createCommand("a", { settings: settingsWith({ contentType: "application/json" }) })];
     const { count, records } = appendTo("f");
     const batch = { count, records };
     expect(decideAfter(typed, { ...forkOf("a", "f"), batch })).toEqual(
       refused({ reason: "content-type-mismatch", contentType: "application/json", source: "a" }),
     );
-    const settings = told({ contentType: "application/json" });
+    const settings = settingsWith({ contentType: "application/json" });
     expect(decideAfter(typed, { ...forkOf("a", "f"), batch, settings }).kind).toBe("propose");
     expect(decideAfter(source, { ...forkOf("a", "f"), batch }).kind).toBe("propose");
   });
 
   it("takes settings that the request leaves out from its source", () => {
-    const settings = told({ contentType: "text/plain", ttlS: 60 });
+    const settings = settingsWith({ contentType: "text/plain", ttlS: 60 });
     const typed = [createCommand("a", { settings })];
     expect(decideAfter(typed, forkOf("a", "f"))).toMatchObject({
       entry: { state: { contentType: "text/plain", ttlS: 60 } },
     });
-    const timed = { ...forkOf("a", "f"), settings: told({ expiresAt: 9_000 }) };
+    const timed = { ...forkOf("a", "f"), settings: settingsWith({ expiresAt: 9_000 }) };
     expect(decideAfter(typed, timed)).toMatchObject({
       entry: { state: { contentType: "text/plain", ttlS: null, expiresAt: 9_000 } },
     });
@@ -170,7 +170,7 @@ describe("a fork", () => {
   });
 
   it("of a source that exists is created, whenever its own name was last written", () => {
-    const settings = told({ ttlS: 60 });
+    const settings = settingsWith({ ttlS: 60 });
     const storage = begun(memoryStorage());
     run(storage, [createCommand("f"), remove("f")], { now: 100_000_000 });
     run(storage, [createCommand("a", { settings })], { now: 1_000 });

@@ -23,7 +23,7 @@ import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 
-/** How many of these names fall into each of so many equal ranges of slots. */
+/** How many of these names fall into each of the given number of equal ranges of slots. */
 function spread(names: readonly string[], ranges: number): readonly number[] {
   const found = names.map((name) => Math.floor((slotOf(name) * ranges) / SLOTS));
   return Array.from({ length: ranges }, (_, range) => found.filter((one) => one === range).length);
@@ -65,8 +65,8 @@ describe("the slot of a name", () => {
 
 describe("the slots of shards", () => {
   /**
-   * How many shards come of these slots, if each splits as long as it may. `late`: so many attempts were
-   * cancelled each time.
+   * How many shards come of these slots, if each splits as long as it may. `late` is the number of attempts
+   * that were cancelled each time.
    */
   function shardsIn(slots: Slots, max: number, late: number): number {
     if (!maySplit(slots, max)) return 1;

@@ -8,9 +8,9 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 
-const told = (parts: Partial<Settings>): Command =>
+const createWith = (parts: Partial<Settings>): Command =>
   createCommand("a", { settings: { ...plainSettings, ...parts } });
-const keeping = (part: object): Command => told({ retention: { ...keepAll, ...part } });
+const keeping = (part: object): Command => createWith({ retention: { ...keepAll, ...part } });
 
 /** The entry that a sweep at `now` writes for the log `name`, after batches of two records at these times. */
 function swept(create: Command, times: readonly number[], now: number, name = "a"): LogEntry | null {
@@ -51,14 +51,14 @@ describe("a sweep", () => {
   });
 
   it("does not count as a use of the log: its time to live continues", () => {
-    const timed = told({ ttlS: 10, retention: { ...keepAll, ageMs: 50 } });
+    const timed = createWith({ ttlS: 10, retention: { ...keepAll, ageMs: 50 } });
     expect(swept(timed, times, 9_000)).toMatchObject({ kind: "alter", trims: true, timestamp: 40 });
   });
 
   it("deletes a log whose time is over", () => {
-    expect(swept(told({ ttlS: 1 }), times, 1_139)).toBeNull();
-    expect(swept(told({ ttlS: 1 }), times, 1_140)).toMatchObject({ kind: "delete", start: 8 });
-    expect(swept(told({ expiresAt: 500 }), times, 500)).toMatchObject({ kind: "delete" });
+    expect(swept(createWith({ ttlS: 1 }), times, 1_139)).toBeNull();
+    expect(swept(createWith({ ttlS: 1 }), times, 1_140)).toMatchObject({ kind: "delete", start: 8 });
+    expect(swept(createWith({ expiresAt: 500 }), times, 500)).toMatchObject({ kind: "delete" });
   });
 
   it("does nothing to other logs", () => expect(swept(createCommand("a"), times, 1e12)).toBeNull());

@@ -7,7 +7,7 @@ import { Cluster } from "./harness/cluster.ts";
 import type { TestNode } from "./harness/node.ts";
 
 /** What a leader tells node 2 about its last entry. */
-const told = (leader: TestNode): LeaderDurable | null =>
+const durableNotice = (leader: TestNode): LeaderDurable | null =>
   delegateCommit(leader.state as State, leader.leadership, 2, leader.state.lastIndex);
 
 function reportOwnCopy(node: TestNode): void {
@@ -28,7 +28,7 @@ function proposed(size: number) {
 test("a follower commits before its leader, once both copies are durable", () => {
   const { leader, follower } = proposed(3);
   reportOwnCopy(follower);
-  follower.step(told(leader) as LeaderDurable);
+  follower.step(durableNotice(leader) as LeaderDurable);
   expect(follower.state.commitIndex).toBe(1);
   reportOwnCopy(follower);
   expect([leader.state.commitIndex, follower.state.commitIndex]).toEqual([1, 2]);
@@ -36,14 +36,14 @@ test("a follower commits before its leader, once both copies are durable", () =>
 
 test("the leader's reads cover what a follower may have committed", () => {
   const { cluster, leader } = proposed(3);
-  told(leader);
+  durableNotice(leader);
   leader.read();
   cluster.run();
   expect(leader.reads).toMatchObject([{ index: 2 }]);
 });
 
 test.each([4, 5])("two of %i voters commit nothing", (size) => {
-  expect(told(proposed(size).leader)).toBeNull();
+  expect(durableNotice(proposed(size).leader)).toBeNull();
 });
 
 test("two voters of a joint configuration commit nothing, even if they are a majority of the new ones", () => {
@@ -51,12 +51,12 @@ test("two voters of a joint configuration commit nothing, even if they are a maj
   const leader = cluster.elect(1);
   leader.change({ remove: [4, 5] });
   expect(leader.state.configuration).toMatchObject({ voters: [1, 2, 3], outgoing: [1, 2, 3, 4, 5] });
-  expect(told(leader)).toBeNull();
+  expect(durableNotice(leader)).toBeNull();
 });
 
 test("a follower commits nothing by itself once it knows of a later change of the members", () => {
   const { cluster, leader, follower } = proposed(3);
-  follower.step(told(leader) as LeaderDurable);
+  follower.step(durableNotice(leader) as LeaderDurable);
   leader.change({ remove: [2] });
   cluster.deliver(...cluster.take("AppendEntries", { to: 2 }));
   reportOwnCopy(follower);
@@ -72,7 +72,7 @@ test("a follower commits no entry of an older term, which its leader may replace
 
 test("a follower forgets the copy of an earlier leader", () => {
   const { cluster, leader, follower } = proposed(3);
-  follower.step(told(leader) as LeaderDurable);
+  follower.step(durableNotice(leader) as LeaderDurable);
   leader.transfer(3);
   cluster.heartbeat();
   expect(follower.state).toMatchObject({ currentTerm: 2, leaderDurableIndex: 0 });

@@ -446,8 +446,8 @@ describe("a node that was removed", () => {
     expect(cluster.inFlight("PreVote", { from: 3 })).toHaveLength(2);
     const sent = cluster.sent.length;
     cluster.run();
-    const told = cluster.sent.slice(sent).filter(({ to }) => to === 3);
-    expect(told.map(({ type, term }) => [type, term])).toEqual([
+    const sentSince = cluster.sent.slice(sent).filter(({ to }) => to === 3);
+    expect(sentSince.map(({ type, term }) => [type, term])).toEqual([
       ["Removed", 0],
       ["Removed", 0],
     ]);

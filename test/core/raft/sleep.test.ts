@@ -18,7 +18,7 @@ function atWork(setup: Partial<ClusterSetup> = {}): Cluster {
   return cluster;
 }
 
-/** As `atWork`, and then there were no requests. */
+/** Like `atWork`, followed by a period without requests. */
 function asleep(setup: Partial<ClusterSetup> = {}): Cluster {
   const cluster = atWork(setup);
   cluster.pass(2 * sleepAfterMs);
@@ -299,8 +299,8 @@ describe("a sleeping cluster wakes", () => {
     work(cluster.leader);
     cluster.run();
     expect(whoSleeps(cluster)).toEqual([1, 2, 3]);
-    const told = cluster.sent.slice(sent).filter(({ type }) => type === "AppendEntries");
-    expect(told).toMatchObject([
+    const sentSince = cluster.sent.slice(sent).filter(({ type }) => type === "AppendEntries");
+    expect(sentSince).toMatchObject([
       { to: 2, entries: [{ index: 3 }], sleep: false },
       { to: 3, entries: [{ index: 3 }], sleep: false },
       { to: 2, entries: [], commitIndex: 3, sleep: true },

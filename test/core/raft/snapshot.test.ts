@@ -26,7 +26,7 @@ function behind(options: Partial<Cluster["options"]> = {}): {
   return { cluster, leader, peer: cluster.node(2) };
 }
 
-/** As `behind`, with the first chunks in flight. */
+/** Like `behind`, with the first chunks in flight. */
 function sending(options: Partial<Cluster["options"]> = {}): ReturnType<typeof behind> {
   const all = behind(options);
   all.cluster.clock.now += all.cluster.options.heartbeatMs;
@@ -206,10 +206,10 @@ describe("a conflicting suffix is dropped, a matching one kept", () => {
   test("a kept entry after the chunk is not acknowledged as part of it", () => {
     const { cluster } = sending();
     cluster.run();
-    const told = cluster.sent.flatMap((sent) =>
+    const announced = cluster.sent.flatMap((sent) =>
       sent.type === "InstallSnapshotResponse" ? sent.commitIndex : [],
     );
-    expect(Math.max(...told)).toBe(9);
+    expect(Math.max(...announced)).toBe(9);
   });
 });
 

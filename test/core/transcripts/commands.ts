@@ -2,7 +2,7 @@ import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId, Term } from "../../../src/core/raft/types.ts";
 import { Cluster, defaults } from "../raft/harness/cluster.ts";
 import type { TestNode } from "../raft/harness/node.ts";
-import { tellMessage, tellNode } from "./telling.ts";
+import { formatMessage, formatNode } from "./format.ts";
 
 /** The cluster that the first commands of a transcript describe, and messages that it keeps for later. */
 export class Stage {
@@ -128,7 +128,7 @@ const networkCommands: Readonly<Record<string, Command>> = {
   heal: withWords(0, ({ cluster }) => cluster.heal()),
   state: withWords(0, (stage) => {
     const { nodes, pool } = stage.cluster;
-    stage.said = [...nodes.map(tellNode), ...pool.map((message) => `in flight: ${tellMessage(message)}`)];
+    stage.said = [...nodes.map(formatNode), ...pool.map((message) => `in flight: ${formatMessage(message)}`)];
   }),
 };
 

@@ -1,5 +1,5 @@
 import { isSetup, Stage } from "./commands.ts";
-import { tellChanges, tellMessage, viewOf } from "./telling.ts";
+import { formatChanges, formatMessage, viewOf } from "./format.ts";
 
 /**
  * Plays a transcript's commands. Returns the transcript with the actual outcome below each command. An
@@ -32,9 +32,9 @@ function outcome(stage: Stage, words: readonly string[]): readonly string[] {
   const sentBefore = cluster.sent.length;
   const before = cluster.nodes.map(viewOf);
   stage.run(words);
-  const changes = cluster.nodes.flatMap((node, i) => tellChanges(node, before[i] ?? viewOf(node)));
+  const changes = cluster.nodes.flatMap((node, i) => formatChanges(node, before[i] ?? viewOf(node)));
   const sent = cluster.sent.slice(sentBefore);
   const messages =
-    name === "run" ? [`${sent.length} more messages until all is quiet`] : sent.map(tellMessage);
+    name === "run" ? [`${sent.length} more messages until all is quiet`] : sent.map(formatMessage);
   return [...stage.said, ...changes, ...messages];
 }

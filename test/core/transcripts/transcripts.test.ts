@@ -39,7 +39,7 @@ test("existing outcomes are replaced, not repeated", () => {
 });
 
 test("without a selection all messages in flight are lost", () => {
-  const told = play("x.txt", "# A candidate's questions.\nnodes 3\ncampaign 1\nlose\nstate\n");
-  expect(told).toContain("1->3 PreVote");
-  expect(told).not.toContain("in flight");
+  const transcript = play("x.txt", "# A candidate's questions.\nnodes 3\ncampaign 1\nlose\nstate\n");
+  expect(transcript).toContain("1->3 PreVote");
+  expect(transcript).not.toContain("in flight");
 });

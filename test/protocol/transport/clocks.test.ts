@@ -5,7 +5,7 @@ import { Clocks } from "../../../src/protocol/transport/time.ts";
 const way = fc.integer({ min: 0, max: 3_000 });
 const calls = fc.array(fc.record({ pause: fc.nat(100_000), there: way, back: way }), { minLength: 1 });
 
-/** What calls tell of a clock that is ahead of ours by `aheadMs`. Returns when the last answer came. */
+/** Records calls to a clock that is ahead of ours by `aheadMs`. Returns when the last answer came. */
 function listen(
   clocks: Clocks,
   aheadMs: number,

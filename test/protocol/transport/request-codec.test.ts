@@ -23,8 +23,8 @@ describe("a call and its reply", () => {
     expect(decodeCall(encodeCall({ ...call, knownIndex }))).toEqual({ ...call, knownIndex });
   });
 
-  test.each([[members], [null]])("decode to the encoded ones: members %j", (told) => {
-    const reply = { answer, members: told, arrivedAt: 5 };
+  test.each([[members], [null]])("decode to the encoded ones: members %j", (sentMembers) => {
+    const reply = { answer, members: sentMembers, arrivedAt: 5 };
     expect(decodeReply(request, encodeReply(reply))).toEqual(reply);
   });
 

@@ -12,8 +12,8 @@ export interface ConsumerWrite {
   readonly written: ConsumerOffset;
 }
 
-/** What a node showed of a consumer as of an index; null: there was none. */
-export interface ConsumerSighting {
+/** What a node showed of a consumer as of an index, or null if there was none. */
+export interface ConsumerObservation {
   readonly consumer: string;
   readonly index: number;
   readonly seen: ConsumerOffset | null;
@@ -49,9 +49,9 @@ export function judgeWrite(incarnation: ReplayedIncarnation, write: ConsumerWrit
     `${holder} wrote entry ${version}, and the lease was that of ${lease?.holder ?? "no one"}`);
 }
 
-export function judgeSighting(
+export function judgeObservation(
   incarnation: ReplayedIncarnation,
-  { consumer, index, seen }: ConsumerSighting,
+  { consumer, index, seen }: ConsumerObservation,
 ): void {
   const was = consumerAt(incarnation, consumerKey(consumer), index);
   require(isSame(was, seen), "as of an index", () =>

@@ -1,3 +1,10 @@
+/**
+ * Checks that a node persists before it sends, and that its messages claim only what is true.
+ *
+ * Suppose that a follower acknowledges an entry that is not yet on disk, and then crashes. The leader has
+ * counted a copy that no longer exists. These checks report the early message even if no crash follows.
+ */
+
 import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
 import type { Coverage } from "../world/trace.ts";
@@ -30,13 +37,13 @@ export interface Sender {
   readonly hasUnwritten: boolean;
 }
 
-/** Judges the messages that leave nodes: persist before send, and true claims. */
+/** Checks each message at the moment when it leaves its node. */
 export class Departures {
   readonly #registers: Registers;
   readonly #nodes: ObservedNodes;
   readonly #options: Pick<Options, "appendBytesMax">;
   readonly #coverage: Coverage;
-  /** For (term, index): the chain up to `index` that the leader of `term` said to have. */
+  /** For (term, index): the chain up to `index` that the leader of `term` claimed to have. */
   readonly #claims = new Map<number, Chain>();
 
   constructor(
@@ -90,7 +97,7 @@ export class Departures {
 
   /**
    * A leader's entries leave before it has them on disk. From then on they are what this index and term mean,
-   * also if the leader loses them.
+   * even if the leader loses them.
    */
   #appendLeft(message: AppendEntries, { isStale, hasUnwritten }: Sender): void {
     const { term, from, prevIndex, prevTerm, entries, commitIndex } = message;
@@ -120,7 +127,7 @@ export class Departures {
 
   /**
    * A replaced object may still lead, and learn that a majority has an entry of its own term. It must find
-   * out that it was replaced before it tells of that commit. There are two exceptions: it still reads its
+   * out that it was replaced before it announces that commit. There are two exceptions: it still reads its
    * storage, or it brings entries to some peer, which it writes just behind its messages. The commit is then
    * a true one: the object's next instance has the entry too, and votes for no candidate without it.
    */

@@ -8,7 +8,7 @@ const indexLimit = 2 ** 21;
 export const entryKey = (term: Term, index: number): number => term * indexLimit + index;
 
 /**
- * Log matching (paper figure 3): an entry's term and index fix it and all before it, on every node, for ever.
+ * Log matching (paper figure 3): an entry's term and index fix it and all before it, on every node, forever.
  */
 export class EntryRegister {
   readonly #chains = new Map<number, Chain>([[entryKey(0, 0), emptyChain]]);

@@ -12,7 +12,7 @@ import { Replay } from "./replay.ts";
 import { compareLogs } from "./stored-logs.ts";
 import { judgeBatches, judgeHistory, judgeLateness } from "./verdicts.ts";
 
-/** Judges all answers to clients, and the logs of the members in the end, by the committed entries. */
+/** Checks all answers to clients, and the logs of the members in the end, by the committed entries. */
 export function judge(
   oracle: Oracle,
   coverage: Coverage,

@@ -3,7 +3,7 @@ import type { Replay } from "./replay.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 interface Rows {
-  /** False: only without its records. */
+  /** The rows that are still needed. The value is false if a row is needed, but its records are not. */
   readonly live: ReadonlyMap<number, boolean>;
   /** They were the last batches of their producers when they were archived, and may be left. */
   readonly spare: ReadonlySet<number>;

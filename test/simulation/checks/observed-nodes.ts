@@ -9,7 +9,7 @@ import { require } from "./finding.ts";
 export interface ObservedNode {
   readonly id: NodeId;
   disk: Disk | null;
-  /** What its clock shows, ms since the epoch. */
+  /** What its clock shows, in milliseconds since the epoch. */
   wallNow: () => number;
   /** By the node's last status. Volatile: a restart begins anew. */
   term: number;

@@ -1,3 +1,10 @@
+/**
+ * The safety checks that run after every step of a simulated node.
+ *
+ * Checking each step catches a violation when it happens. An entry that is committed before a majority has it
+ * on disk, for example, would otherwise show only if the right nodes crashed right afterwards.
+ */
+
 import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
@@ -64,7 +71,7 @@ export class Oracle {
     return { entry, madeAt: this.#decisions.madeAt(entry) };
   };
 
-  /** `wallNow`: what the node's clock shows, ms since the epoch. */
+  /** `wallNow`: what the node's clock shows, in milliseconds since the epoch. */
   attach(id: NodeId, disk: Disk, wallNow: () => number): void {
     Object.assign(this.#nodes.of(id), { disk, wallNow });
   }
@@ -112,8 +119,8 @@ export class Oracle {
   }
 
   /**
-   * A write has ended this node. What a leader sent before the write may tell of a commit that its status did
-   * not show yet.
+   * A write has ended this node. What a leader sent before the write may announce a commit that its status
+   * did not show yet.
    */
   failed(id: NodeId, { role, commitIndex, configuration }: Status): void {
     const node = this.#nodes.of(id);

@@ -1,3 +1,8 @@
+/**
+ * The reference model of the logs. It is built from committed entries without the production storage, so a
+ * bug in that storage shows as a difference between the two.
+ */
+
 import { isDeepStrictEqual } from "node:util";
 import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
@@ -19,7 +24,10 @@ import { Finding, require } from "./finding.ts";
 import { ReplayedIncarnation } from "./replayed-incarnation.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
-/** A committed entry, and when its leader decided on it, ms since the epoch on that leader's clock. */
+/**
+ * A committed entry, and when its leader decided on it, in milliseconds since the epoch on that leader's
+ * clock.
+ */
 export interface Committed {
   readonly entry: Entry;
   readonly madeAt: number;

@@ -10,7 +10,7 @@ import { entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { isQuorum } from "./quorums.ts";
 
-/** Judges which nodes sleep, and which leaders resume their term afterwards. */
+/** Checks which nodes sleep, and which leaders resume their term afterwards. */
 export class SleepRegister {
   /** The sleep state that each node has written. */
   readonly #sleeps = new Map<NodeId, SleepState>();

@@ -25,7 +25,7 @@ function reducedForms({ index, term, kind, data }: Entry): readonly Entry[] {
   return [plain, emptied].map((form) => createEntry(index, term, kind, encodeLogEntry(form)));
 }
 
-/** Judges snapshots by the committed entries: the chunks that are sent, and what a node installs. */
+/** Checks snapshots by the committed entries: the chunks that are sent, and what a node installs. */
 export class SnapshotRegister {
   readonly #entries: EntryRegister;
   readonly #commits: CommitRegister;

@@ -5,8 +5,8 @@ import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { PageResult, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
+import { checkObservation } from "./observations.ts";
 import type { Replay } from "./replay.ts";
-import { checkSighting } from "./sightings.ts";
 
 const everything = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER };
 
@@ -61,7 +61,7 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
     const from = { at: "earliest" } as const;
     const query = { kind: "page", name, from, until: null, waitMs: 0, ...everything } as const;
     const result = readWhole(query, storage, upTo, find);
-    checkSighting(replay, { name, from, index: upTo, result });
+    checkObservation(replay, { name, from, index: upTo, result });
     require(view.tail(incarnation.id).seq === (incarnation.at(upTo)?.tail ?? null), "storage", () =>
       `${name} ends elsewhere`);
     if (!incarnation.isPresentAt(upTo)) continue;

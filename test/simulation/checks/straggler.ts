@@ -8,7 +8,7 @@ import type { Machine } from "../world/machine.ts";
 /** No client uses these numbers. */
 const [watched, recreated, filler] = [logName("forked", 100), logName("forked", 101), logName("forked", 102)];
 
-/** Longer than any run, ms. */
+/** Longer than any run. */
 const endlessMs = 1e9;
 
 interface Steps {

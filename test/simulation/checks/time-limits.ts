@@ -1,12 +1,12 @@
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /**
- * How long a log lives without use, ms. A read in the first tenth of its time to live leaves no entry, but
+ * How long a log lives without use. A read in the first tenth of its time to live leaves no entry, but
  * counts.
  */
 const lifetimeMs = (ttlS: number): number => ttlS * 1_100;
 
-/** When the log's time is over, ms since the epoch; infinite for one that stays. */
+/** When the log's time is over, in milliseconds since the epoch; infinite for one that stays. */
 export function endOfTime({ state: { ttlS, expiresAt }, timestamp }: ReplayedIncarnation): number {
   const slides = ttlS === null ? Number.POSITIVE_INFINITY : timestamp + lifetimeMs(ttlS);
   return Math.min(slides, expiresAt ?? Number.POSITIVE_INFINITY);

@@ -1,13 +1,13 @@
 import type { Histories, LogHistory } from "../clients/history.ts";
 import { isDeletable, isLinear } from "../clients/log-names.ts";
 import type { Coverage } from "../world/trace.ts";
-import { judgeSighting, judgeWrite } from "./consumers.ts";
+import { judgeObservation, judgeWrite } from "./consumers.ts";
 import { Finding, require } from "./finding.ts";
 import { checkHistory } from "./linearizability.ts";
+import { checkObservation } from "./observations.ts";
 import type { Replay } from "./replay.ts";
-import { checkSighting } from "./sightings.ts";
 
-/** Judges all answers that were given about one log. */
+/** Checks all answers that were given about one log. */
 export function judgeHistory(replay: Replay, history: LogHistory): void {
   const { name } = history;
   for (const { record, appended } of history.acknowledgements) {
@@ -23,7 +23,7 @@ export function judgeHistory(replay: Replay, history: LogHistory): void {
     require(was === tail, "reads are prefixes", () =>
       `${name} had tail ${was} at entry ${index}, not ${tail}`);
   }
-  for (const sighting of history.sightings) checkSighting(replay, sighting);
+  for (const observation of history.logObservations) checkObservation(replay, observation);
   judgeConsumers(replay, history);
   const incarnations = replay.names.get(name)?.length ?? 0;
   if (isLinear(name)) {
@@ -35,11 +35,11 @@ export function judgeHistory(replay: Replay, history: LogHistory): void {
   }
 }
 
-function judgeConsumers(replay: Replay, { name, consumerWrites, consumerSightings }: LogHistory): void {
+function judgeConsumers(replay: Replay, { name, consumerWrites, consumerObservations }: LogHistory): void {
   const incarnation = replay.incarnation(name);
   if (incarnation === null) return;
   for (const write of consumerWrites) judgeWrite(incarnation, write);
-  for (const sighting of consumerSightings) judgeSighting(incarnation, sighting);
+  for (const observation of consumerObservations) judgeObservation(incarnation, observation);
 }
 
 /**

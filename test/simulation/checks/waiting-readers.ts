@@ -14,7 +14,7 @@ interface Bound {
 }
 
 /** A follower that is probed has to answer first, at worst. */
-const toldBound: Bound = { trips: 3, syncs: 4 };
+const notifiedBound: Bound = { trips: 3, syncs: 4 };
 
 /** The follower asks its leader, which may have another read round in progress. */
 const askedBound: Bound = { trips: 6, syncs: 6 };
@@ -27,9 +27,9 @@ const roundsJudged = 2;
 const roundsMax = 20;
 
 /** Longer than any bound, in election timeouts. */
-const patienceTimeouts = 10;
+const waitTimeouts = 10;
 
-/** An answer, and when it came, ms. */
+/** An answer, and when it came, in milliseconds. */
 interface Heard {
   answer: Answer | null;
   at: number;
@@ -100,7 +100,7 @@ export class WaitingReaders {
     until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
     const { network, disk, options } = this.#ground.world.plan;
-    const { trips, syncs } = isEarly ? toldBound : askedBound;
+    const { trips, syncs } = isEarly ? notifiedBound : askedBound;
     // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader
     // briefly (decision 31).
     const ignoredMs = isSuspected && options.pingMs < 2 * network.latencyMsMax ? 2 * options.pingMs : 0;
@@ -112,7 +112,7 @@ export class WaitingReaders {
   /** Waits for the record at `from`. */
   #read(machine: Machine, from: PageStart): Heard {
     const { electionTimeoutMs } = this.#ground.world.plan.options;
-    const waitMs = patienceTimeouts * electionTimeoutMs;
+    const waitMs = waitTimeouts * electionTimeoutMs;
     const limits = { until: null, recordsMax: 1, bytesMax: 10_000, waitMs };
     const query = { kind: "page", name: this.#log.name, from, ...limits } as const;
     return this.#ask(machine, { kind: "query", query, consistency: "local", minIndex: toIndex(0) });
@@ -133,7 +133,7 @@ export class WaitingReaders {
   #ask(machine: Machine, request: Parameters<Machine["request"]>[0], hear = (_: Answer): void => {}): Heard {
     const { scheduler, plan } = this.#ground.world;
     const heard: Heard = { answer: null, at: 0 };
-    const timeoutMs = 2 * patienceTimeouts * plan.options.electionTimeoutMs;
+    const timeoutMs = 2 * waitTimeouts * plan.options.electionTimeoutMs;
     machine.request(request, timeoutMs, false, (answer) => {
       Object.assign(heard, { answer, at: scheduler.now });
       hear(answer);

@@ -12,7 +12,7 @@ interface Stillness {
   readonly persisted: number;
 }
 
-/** Judges each step of a machine's node, and reports the rarer events. */
+/** Checks each step of a machine's node, and reports the rarer events. */
 export class Watch {
   /** Called when the node has just become the leader. */
   onElected: () => void = () => {};
@@ -47,7 +47,7 @@ export class Watch {
       `node ${this.#id} sends, writes or sets its alarm in its sleep`);
   }
 
-  /** The node's status after a step; null: it is no member yet. */
+  /** The node's status after a step, or null if it is no member yet. */
   stepped(status: Status | null): void {
     if (status === null) return;
     const { trace, oracle, scheduler } = this.#world;

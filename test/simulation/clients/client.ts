@@ -1,3 +1,8 @@
+/**
+ * The base of the simulated clients. Each subclass uses logs in one way, and records the answers for the
+ * checks at the end of the run.
+ */
+
 import type { Outcome, Refusal } from "../../../src/core/log/outcome.ts";
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
@@ -26,7 +31,7 @@ export abstract class Client {
   protected readonly ground: Ground;
   #favourite: NodeId = 0;
   readonly #clocks = new Clocks();
-  /** The node that is nearest; null: not known. */
+  /** The node that is nearest, or null if it is unknown. */
   readonly #home: NodeId | null;
 
   constructor(ground: Ground) {
@@ -78,7 +83,7 @@ export abstract class Client {
     const timeoutMs = timeoutMsMin + random.float() * (timeoutMsMax - timeoutMsMin);
     const machine = this.#chooseMachine();
     // Mostly shorter than the client's own, so that the node's failure arrives in time.
-    const patienceMs = timeoutMs * (0.2 + random.float());
+    const nodeTimeoutMs = timeoutMs * (0.2 + random.float());
     let isOver = false;
     const finish = (answer: Answer | null, readable: number): void => {
       if (isOver) return;
@@ -94,7 +99,7 @@ export abstract class Client {
     const sent = request.kind === "command" ? this.#placed(request, machine, sentAt) : request;
     const arrive = (): void => {
       const arrivedAt = machine.now();
-      machine.request(sent, patienceMs, true, (answer, readable) =>
+      machine.request(sent, nodeTimeoutMs, true, (answer, readable) =>
         this.ground.network.travel(machine.id, outside, () => {
           this.#clocks.heard(String(machine.id), {
             sentAt,

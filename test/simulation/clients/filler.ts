@@ -6,7 +6,7 @@ import type { LogHistory } from "./history.ts";
 import { LogUser } from "./log-user.ts";
 import { encodeBatch } from "./payload.ts";
 
-/** Large batches of which so many fill a storage. */
+/** How many large batches it takes to fill a node's storage. */
 const batchesMin = 12;
 
 /** Fills the storage with one log, until records are refused. Then it makes room, and begins again. */

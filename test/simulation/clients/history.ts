@@ -1,8 +1,8 @@
 import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
-import type { ConsumerSighting, ConsumerWrite } from "../checks/consumers.ts";
+import type { ConsumerObservation, ConsumerWrite } from "../checks/consumers.ts";
 import type { AppendOperation, Observation } from "../checks/linearizability.ts";
-import type { Sighting } from "../checks/sightings.ts";
+import type { LogObservation } from "../checks/observations.ts";
 import { LATE_LOG } from "./log-names.ts";
 import { decodeBatch } from "./payload.ts";
 
@@ -14,16 +14,16 @@ export interface LogHistory {
   readonly name: string;
   readonly appends: OpenAppend[];
   readonly observations: Observation[];
-  /** Raft indexes at which the log had a tail, by answers; null: there was no such log. */
+  /** Raft indexes at which the log had a tail, by answers, or null if there was no such log. */
   readonly tails: { readonly index: number; readonly tail: number | null }[];
   /** Answers that name the Raft entry of an append. */
   readonly acknowledgements: { readonly record: number; readonly appended: AppendOutcome }[];
   /** What nodes showed of it. Each is judged by its index alone. */
-  readonly sightings: Sighting[];
+  readonly logObservations: LogObservation[];
   /** Acknowledged writes of its consumers. */
   readonly consumerWrites: ConsumerWrite[];
   /** What nodes showed of its consumers. */
-  readonly consumerSightings: ConsumerSighting[];
+  readonly consumerObservations: ConsumerObservation[];
   /** The largest tail that any client saw, to aim at. */
   knownTail: number;
   /** Whether it seems to be there. */
@@ -61,8 +61,8 @@ export class Histories {
   log(name: string): LogHistory {
     const known = this.#logs.get(name);
     if (known !== undefined) return known;
-    const none = { appends: [], observations: [], tails: [], acknowledgements: [], sightings: [] };
-    const ofConsumers = { consumerWrites: [], consumerSightings: [] };
+    const none = { appends: [], observations: [], tails: [], acknowledgements: [], logObservations: [] };
+    const ofConsumers = { consumerWrites: [], consumerObservations: [] };
     const made = { name, ...none, ...ofConsumers, knownTail: 0, isThere: false };
     this.#logs.set(name, made);
     return made;

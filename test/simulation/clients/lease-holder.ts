@@ -135,7 +135,7 @@ export class LeaseHolder extends Client {
     require(metadata === undefined || metadata.key === consumerKey(consumer), "answers", () =>
       `${metadata?.key} is no consumer of ${this.#log.name}`);
     const seen = metadata === undefined ? null : consumerIn(metadata);
-    this.#log.consumerSightings.push({ consumer, index, seen });
+    this.#log.consumerObservations.push({ consumer, index, seen });
     if (seen !== null && seen.version > (this.#known?.version ?? 0)) this.#known = seen;
   }
 }

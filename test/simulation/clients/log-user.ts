@@ -4,7 +4,7 @@ import type { AppendCommand, Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Answer, Failure, QueryAnswer } from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
-import type { Sighting } from "../checks/sightings.ts";
+import type { LogObservation } from "../checks/observations.ts";
 import { Client, isDefinite, outcomeOf } from "./client.ts";
 import type { LogHistory, OpenAppend } from "./history.ts";
 import { encodeBatch } from "./payload.ts";
@@ -64,16 +64,16 @@ export abstract class LogUser extends Client {
     });
   }
 
-  #drawStart({ knownTail }: LogHistory): Sighting["from"] {
+  #drawStart({ knownTail }: LogHistory): LogObservation["from"] {
     const { random } = this.ground.world;
     const seq = random.below(knownTail + 2);
     const count = random.between(1, 5);
     return random.pick([{ at: "earliest" }, { at: "earliest" }, { at: "seq", seq }, { at: "last", count }]);
   }
 
-  #saw(log: LogHistory, from: Sighting["from"], least: number, { result, index }: QueryAnswer): void {
+  #saw(log: LogHistory, from: LogObservation["from"], least: number, { result, index }: QueryAnswer): void {
     require(index >= least, "read covers what was acknowledged", () => `index ${index} is below ${least}`);
-    log.sightings.push({ name: log.name, from, index, result });
+    log.logObservations.push({ name: log.name, from, index, result });
     log.isThere = result.kind === "page";
     if (result.kind === "page") log.knownTail = result.tail;
   }

@@ -31,7 +31,7 @@ interface Write extends Omit<Intent<never>, "matches"> {
 }
 
 /**
- * Judges what the application sees: what the client's calls returned or threw, against the versions of each
+ * Checks what the application sees: what the client's calls returned or threw, against the versions of each
  * log that were committed. A result must match a version between the call and its return, which makes the
  * calls linearizable. Refusals are judged at the very end, because a late copy may come at any time.
  */
@@ -45,7 +45,7 @@ export class Checker {
     this.#oracle = oracle;
   }
 
-  /** Runs a write. Null: it was refused, or its outcome is unknown. */
+  /** Runs a write. Returns null if it was refused, or its outcome is unknown. */
   async write<T>(intent: Intent<T>, call: () => Promise<T>): Promise<T | null> {
     const { log, effects, matches } = intent;
     const write: Write = { ...intent, began: this.#oracle.history(log).length, refusal: null, deleted: [] };
@@ -65,7 +65,7 @@ export class Checker {
     return null;
   }
 
-  /** Runs a linearizable read. Null: it failed. */
+  /** Runs a linearizable read. Returns null if it failed. */
   async read<T>(log: string, call: () => Promise<T>, matches: Intent<T>["matches"]): Promise<T | null> {
     const { result, versions } = await this.#run(log, "read", call);
     if (result instanceof TimberlineError) return null;
@@ -108,7 +108,10 @@ export class Checker {
     }
   }
 
-  /** The result or problem of a call, and the versions of the log meanwhile. Null: there was no log yet. */
+  /**
+   * The result or problem of a call, and the versions of the log meanwhile. Returns null if there was no log
+   * yet.
+   */
   async #run<T>(log: string, what: string, call: () => Promise<T>, since?: number) {
     const world = this.#world;
     const first = since ?? this.#oracle.history(log).length;

@@ -89,7 +89,7 @@ export class Edge {
     };
     const exchange = async (): Promise<void> => {
       const isLate = world.strikes(plan.network.slow, "request late");
-      await world.sleep(random.float() * (isLate ? plan.network.slowMsMax : 10));
+      await world.sleep(random.float() * (isLate ? plan.network.extraDelayMsMax : 10));
       const response = await this.#serve(url, init);
       this.#inFlight.delete(fail);
       if (!isBroken && !init.signal?.aborted) return resolve(response);

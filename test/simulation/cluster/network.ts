@@ -16,12 +16,12 @@ import type { SplitWorld } from "../splits/world.ts";
 import type { Frame } from "./socket.ts";
 import { SocketHost } from "./socket-host.ts";
 
-/** The longest that a call hangs at a cut before it is dropped, ms. */
+/** The longest that a call hangs at a cut before it is dropped. */
 const hangMsMax = 15_000;
 
 /** The network of splits, with the distances of regions, dated commands, calls that hang, and WebSockets. */
 export class ClusterNetwork extends Network {
-  /** What runs the handlers of each machine, and watches its steps. Null: the Worker declares none. */
+  /** What runs the handlers of each machine, and watches its steps. Null if the Worker declares none. */
   handlers: {
     hostOf(machine: Machine): HandlerHost;
     stepped(machine: Machine, before: Status | null): void;
@@ -125,6 +125,8 @@ export class ClusterNetwork extends Network {
     const there = to?.status?.identity.region;
     const usualMs = here && there ? roundTripMs(here, there) / 2 : 30;
     const isLate = this.#world.strikes(plan.network.slow, "message late");
-    return (1 + usualMs) * (0.5 + random.float()) + (isLate ? random.float() * plan.network.slowMsMax : 0);
+    return (
+      (1 + usualMs) * (0.5 + random.float()) + (isLate ? random.float() * plan.network.extraDelayMsMax : 0)
+    );
   }
 }

@@ -22,7 +22,7 @@ async function loop({ world }: Turn, until: Promise<void>, run: (signal: AbortSi
   await run(stop.signal).catch((error: unknown) => error === stop.signal.reason || asProblem(error));
 }
 
-/** How long a live reader may take to catch up once the faults are over, ms: two long polls. */
+/** How long a live reader may take to catch up once the faults are over: two long polls. */
 const catchUpMs = 90_000;
 
 /** Everything that a client can read. */

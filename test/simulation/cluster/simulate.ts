@@ -1,13 +1,18 @@
+/**
+ * Runs one seed of `npm run sim -- --cluster`. This simulation includes the client library and the Worker, so
+ * it also covers their retries and their handling of errors.
+ */
+
 import { Timberline } from "../../../src/client/timberline.ts";
 import { require } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
-import { endFaults, Finale } from "../splits/finale.ts";
+import { endFaults, FinalPhase } from "../splits/final-phase.ts";
 import { Nemesis } from "../splits/nemesis.ts";
 import { Operator } from "../splits/operator.ts";
 import { bootstrap, judged } from "../splits/simulate.ts";
 import { SplitWorld } from "../splits/world.ts";
 import type { Run } from "../summary.ts";
-import { startLulls } from "../world/lulls.ts";
+import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { runApplication, type Scene } from "./application.ts";
 import { Checker } from "./checker.ts";
 import { Edge } from "./edge.ts";
@@ -18,9 +23,9 @@ import { drawClusterPlan, hasHandlers, regions, streamOf } from "./plan.ts";
 import { isPageOf, readers } from "./readers.ts";
 import { writers } from "./writers.ts";
 
-/** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader, ms. */
+/** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader. */
 const drainMs = 45_000;
-/** How long the end of a run may take, ms. */
+/** How long the end of a run may take. */
 const endMsMax = 1_800_000;
 
 /**
@@ -55,7 +60,7 @@ async function play(
   world.spawn(applications);
   const operator = new Operator(world, network);
   operator.start();
-  startLulls(world);
+  startQuietPeriods(world);
   new Nemesis(world, network, operator).start();
   world.repeat(plan.nemesis.supersedeEveryMs, () => {
     world.coverage.count("fault: a Worker restarts");
@@ -70,7 +75,7 @@ async function play(
     await applications;
     await world.sleep(drainMs);
     await pipeline?.settle(newClient());
-    await new Finale({ world, network, histories: new Histories() }, operator).run();
+    await new FinalPhase({ world, network, histories: new Histories() }, operator).run();
     await readBack(scene, newClient());
     await pipeline?.abandon(scene, newClient());
     scene.checker.finish();

@@ -62,7 +62,7 @@ export class SimulatedSocket {
   }
 }
 
-/** The socket of an upgrade. Null: the response is not one. */
+/** The socket of an upgrade. Returns null if the response is not one. */
 export function socketIn({ webSocket }: { readonly webSocket: unknown }): SimulatedSocket | null {
   return webSocket instanceof SimulatedSocket ? webSocket : null;
 }

@@ -1,3 +1,7 @@
+/**
+ * The applications that write through the real client library. `checker.ts` verifies the result of each call.
+ */
+
 import { isDeepStrictEqual } from "node:util";
 import type { Appended, AppendOptions } from "../../../src/client/appending.ts";
 import type { RecordPosition } from "../../../src/client/backlog.ts";

@@ -1,3 +1,8 @@
+/**
+ * The command `npm run sim:mutants`, which tests the simulator itself. It injects known faults into a copy of
+ * the source, one at a time. A fault that survives shows a blind spot in the checks.
+ */
+
 import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -22,11 +27,11 @@ const seedsMax = 5_000;
 const USAGE = `Usage: npm run sim:mutants -- [options]
 
 Puts known faults into a copy of the core, one at a time, and prints after how many seeds the simulator finds each.
-Exits with 1 if a fault survives ${seedsMax} seeds, or if the seed that finds it also finds something without it.
+Exits with 1 if a fault survives ${seedsMax} seeds, or if the seed that finds it also fails without the fault.
 Faults that the simulator does not reach must fail their tests instead.
 
   --only REGEX   Only the faults whose names match
-  --help         Show this`;
+  --help         Shows this help`;
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 

@@ -51,7 +51,7 @@ export class ScriptedCluster {
     if (!manual && regions.length > 0) this.until(() => this.node(1).status()?.commitIndex === 1);
   }
 
-  /** The simulated time, ms since the epoch. */
+  /** The simulated time, in milliseconds since the epoch. */
   get now(): number {
     return epochMs + this.#jumpedMs + Math.floor(this.world.scheduler.now);
   }
@@ -226,7 +226,7 @@ export class ScriptedCluster {
     this.deliver();
   }
 
-  /** Runs the next event. False: there is none until `end`. */
+  /** Runs the next event. Returns false if there is none until `end`. */
   #step(end: number): boolean {
     const { scheduler } = this.world;
     return this.#setup.archive?.settle() || (scheduler.nextAt <= end && scheduler.step());

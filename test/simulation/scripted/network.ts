@@ -12,7 +12,7 @@ import type { ScriptedWorld } from "./world.ts";
 /** Whether a call or its answer gets from one node to another. A forwarded request has no messages. */
 export type Filter = (from: string, to: string, messages: readonly Message[]) => boolean;
 
-/** How much longer than its time limit a caller waits, so that the node's own timeout comes first, ms. */
+/** How much longer than its time limit a caller waits, so that the node's own timeout comes first. */
 const graceMs = 10;
 
 /** A network that only fails where a test says so. Null stands for a Worker, or for the test itself. */

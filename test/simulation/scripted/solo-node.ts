@@ -61,7 +61,7 @@ export class SoloNode {
     return answers;
   }
 
-  /** Sends a request, and lets the disk finish. Undefined: the answer needs more than that. */
+  /** Sends a request, and lets the disk finish. Returns undefined if the answer needs more than that. */
   ask(request: Request): Answer | undefined {
     const answers = this.send(request);
     this.flush();

@@ -1,3 +1,8 @@
+/**
+ * The clients of the simulation of splits. They use the production routing, sometimes with an outdated shard
+ * map, so their requests also reach shards that no longer own the log.
+ */
+
 import type { AppendOutcome } from "../../../src/core/log/outcome.ts";
 import { appendCommand, createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Batch, Command } from "../../../src/core/log/types.ts";
@@ -63,7 +68,7 @@ abstract class Client {
     return this.ground.histories.log(`log-steady-${this.ground.world.random.below(steadyLogs)}`);
   }
 
-  /** A steady log that exists. Null: it may not exist yet. */
+  /** A steady log that exists. Returns null if it may not exist yet. */
   protected async steady(): Promise<LogHistory | null> {
     const log = this.anySteady();
     if (log.isThere) return log;

@@ -68,7 +68,9 @@ export class Disk extends BaseDisk {
     return rows.toArray().map(({ log }) => Number(log));
   }
 
-  /** Flips a bit in a row, and returns where. Null: there is none, or not all writes are on disk. */
+  /**
+   * Flips a bit in a row, and returns where. Returns null if there is none, or not all writes are on disk.
+   */
   damage(random: Random): string | null {
     if (this.unsyncedUnits > 0) return null;
     const where = damageRow(this.database.sql, random);

@@ -90,7 +90,7 @@ export class Ledger {
     return this.#versions.get(this.#names.get(log) ?? "")?.findLast((one) => one.log === log) ?? null;
   }
 
-  /** The index of a step of the split at a slot; null: there is none up to `index`. */
+  /** The index of a step of the split at a slot, or null if there is none up to `index`. */
   step(at: number, step: SplitStep, index = this.last): number | null {
     return this.version(SHARDS_LOG, index)?.metadata.get(stepKey(at, step))?.version ?? null;
   }

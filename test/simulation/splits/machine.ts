@@ -47,7 +47,7 @@ export class Machine extends BaseMachine<Disk> {
    * instance, right after the event. `ended` runs when that instance is lost or superseded.
    */
   listener: { stepped(node: Node): void; ended(): void } | null = null;
-  /** The status after its last step. Null: it has no identity. */
+  /** The status after its last step. Null if it has no identity. */
   status: Status | null = null;
   /**
    * Whether it has ever lost its storage, or had a row damaged. The damage may be unnoticed, or gone with its
@@ -71,7 +71,7 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   get storage(): Storage {
-    return this.#world.plan.decay === null ? this.disk.storage : this.haunting.guarding(this.disk.storage);
+    return this.#world.plan.decay === null ? this.disk.storage : this.oldInstance.guarding(this.disk.storage);
   }
 
   get isStarted(): boolean {
@@ -149,7 +149,7 @@ export class Machine extends BaseMachine<Disk> {
       node.request(request, timeoutMs, mayForward, (answer) => {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
-        if (this.haunting.isActive) this.#wire.oracle.committed(this, readable ?? 0);
+        if (this.oldInstance.isActive) this.#wire.oracle.committed(this, readable ?? 0);
         const isSalvage = request.kind === "salvage" || request.kind === "salvage-block";
         if (!isSalvage && !["failure", "bootstrap", "joined"].includes(answer.kind))
           this.#checkStarted("gives an answer");
@@ -247,7 +247,7 @@ export class Machine extends BaseMachine<Disk> {
 
   /** Each instance is judged by its own state: an old one can't know of damage that the new one has found. */
   #checkStarted(deed: string): void {
-    const isOld = this.haunting.isActive;
+    const isOld = this.oldInstance.isActive;
     this.#checks.push(() =>
       require(isOld ? this.#oldInstanceIsStarted : this.isStarted, "uninitialized", () =>
         `${this.name} ${deed}`),

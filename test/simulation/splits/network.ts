@@ -106,8 +106,8 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
 
   protected drawLatencyMs(): number {
     const { random, plan } = this.#world;
-    const { latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
-    const lateMs = this.#world.strikes(slow, "message late") ? random.float() * slowMsMax : 0;
+    const { latencyMsMin, latencyMsMax, slow, extraDelayMsMax } = plan.network;
+    const lateMs = this.#world.strikes(slow, "message late") ? random.float() * extraDelayMsMax : 0;
     return latencyMsMin + random.float() * latencyMsMax + lateMs;
   }
 

@@ -1,3 +1,8 @@
+/**
+ * The safety checks of the simulation of splits. They rely on a model of each shard (`ledger.ts`) that is
+ * independent of the storage under test.
+ */
+
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";

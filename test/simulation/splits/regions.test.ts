@@ -33,8 +33,8 @@ class Client {
   }
 
   /**
-   * The longest time until one of `count` requests is served, ms. After a problem the client tries again at
-   * once.
+   * The longest time until one of `count` requests is served, in milliseconds. After a problem the client
+   * tries again at once.
    */
   async longestOf(count: number): Promise<number> {
     const { scheduler } = this.#network.world;

@@ -1,12 +1,17 @@
+/**
+ * Runs one seed of `npm run sim -- --splits`. See "How splits are simulated" in
+ * docs/development/internals.md.
+ */
+
 import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
 import { inIdentity, shardOf, shardsOf } from "../../../src/routing/shard.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
 import type { Run } from "../summary.ts";
-import { startLulls } from "../world/lulls.ts";
+import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { startClients } from "./clients.ts";
-import { endFaults, Finale } from "./finale.ts";
+import { endFaults, FinalPhase } from "./final-phase.ts";
 import { Nemesis } from "./nemesis.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
@@ -69,7 +74,7 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   const ground = { world, network, histories: new Histories() };
   const operator = new Operator(world, network);
   startClients(ground);
-  startLulls(world);
+  startQuietPeriods(world);
   operator.start();
   new Nemesis(world, network, operator).start();
   if (world.plan.hasTurnover) new Turnover(world, network, operator).start();
@@ -77,7 +82,7 @@ async function play(world: SplitWorld, network: Network, events: number): Promis
   await world.runUntil(() => world.scheduler.events >= events);
   let isOver = false;
   endFaults(world, network);
-  const finale = new Finale(ground, operator).run().then(() => {
+  const finale = new FinalPhase(ground, operator).run().then(() => {
     isOver = true;
   });
   world.spawn(finale);

@@ -34,7 +34,7 @@ function dateCalls(network: Regions, client: Region): void {
   };
 }
 
-/** The longest append during a split, ms. One isolate serves a producer for each log. */
+/** The longest append during a split, in milliseconds. One isolate serves a producer for each log. */
 async function longestAppends(network: Regions) {
   const { world } = network;
   const isolate = network.isolate();

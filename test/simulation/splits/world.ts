@@ -74,7 +74,7 @@ export class SplitWorld implements Surroundings {
     work.catch((error: unknown) => this.#errors.push(error));
   }
 
-  /** Does something again and again until the faults are over, about once in `everyMs`; 0: never. */
+  /** Repeats an action until the faults are over, about once in `everyMs`, or 0 for never. */
   repeat(everyMs: number, act: () => void): void {
     repeat(this, everyMs, act);
   }

@@ -1,3 +1,8 @@
+/**
+ * Injects targeted faults. The adversary watches messages, elections and the moment when all nodes fall
+ * asleep, and reacts to them. For faults at random times, see `nemesis.ts`.
+ */
+
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Machine } from "./machine.ts";

@@ -29,7 +29,7 @@ export class Alarm {
     this.#fire = fire;
   }
 
-  /** When it will fire, by the wall clock; null: it is not set. */
+  /** When it will fire, by the wall clock, or null if it is not set. */
   get at(): number | null {
     return this.#set?.at ?? null;
   }

@@ -1,3 +1,8 @@
+/**
+ * The simulator's stand-in for the Durable Object runtime. It hosts a production `Node`, and is shared by all
+ * the simulations.
+ */
+
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
@@ -12,8 +17,8 @@ import { Alarm } from "./alarm.ts";
 import type { BaseDisk } from "./base-disk.ts";
 import type { Bucket } from "./bucket.ts";
 import { DiskFaults } from "./disk-faults.ts";
-import { Haunting } from "./haunting.ts";
 import { OutputGate } from "./output-gate.ts";
+import { SupersededInstance } from "./superseded-instance.ts";
 import { WallClock } from "./wall-clock.ts";
 import type { Surroundings } from "./world.ts";
 
@@ -40,7 +45,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** Whether the node is handling an event. */
   isInStep = false;
   protected node: Node | null = null;
-  protected readonly haunting: Haunting;
+  protected readonly oldInstance: SupersededInstance;
   readonly #world: Surroundings;
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
@@ -52,7 +57,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.clock = new WallClock(world);
     this.faults = new DiskFaults(world);
     this.disk = createDisk(this.faults);
-    this.haunting = new Haunting(world);
+    this.oldInstance = new SupersededInstance(world);
     this.gate = new OutputGate(this.disk, world, (done) => this.step(done));
     this.alarm = new Alarm(world, this.clock, () => this.#fire());
     this.#nodeAlarm = this.#loadAlarm();
@@ -74,7 +79,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /** The instance that is at work now. It may be a superseded one. */
   get workingInstance(): number {
-    return (this.haunting.isActive ? this.haunting.instance : null) ?? this.instance;
+    return (this.oldInstance.isActive ? this.oldInstance.instance : null) ?? this.instance;
   }
 
   get isInMemory(): boolean {
@@ -98,7 +103,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /** Holds an effect until the writes before it are on disk. An old instance has no writes to wait for. */
   leave(effect: () => void): void {
-    if (this.haunting.isActive) effect();
+    if (this.oldInstance.isActive) effect();
     else this.gate.leave(effect);
   }
 
@@ -120,7 +125,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** Loses its memory, all unsynced writes but the next `kept` units, and all that waited for them. */
   crash(downMs: number, kept = this.#world.random.below(this.disk.unsyncedUnits + 1)): void {
     this.say(() => `crashes for ${downMs.toFixed(1)} ms`);
-    this.haunting.end();
+    this.oldInstance.end();
     this.forget();
     this.disk.crash(Math.min(kept, this.disk.unsyncedUnits));
     this.#downUntil = this.#world.scheduler.now + downMs;
@@ -135,7 +140,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   supersede(overlapMs: number, copyStorage?: () => Storage): void {
     if (this.node === null || this.disk.unsyncedUnits > 0) return;
     this.say(() => "begins another instance");
-    this.haunting.begin(this.node, this.instance, overlapMs, copyStorage?.() ?? null);
+    this.oldInstance.begin(this.node, this.instance, overlapMs, copyStorage?.() ?? null);
     this.superseded();
     this.forget();
   }
@@ -152,7 +157,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   heal(): void {
     this.revive();
     this.faults.heal();
-    this.haunting.end();
+    this.oldInstance.end();
     this.clock.heal();
     this.alarm.heal();
   }
@@ -171,7 +176,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance,
     // where it could write.
-    if (this.haunting.isActive) this.after(0, done);
+    if (this.oldInstance.isActive) this.after(0, done);
     else this.gate.sync(done);
   }
 
@@ -182,7 +187,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   wakeAt(at: number): void {
-    if (!this.haunting.isActive) this.#nodeAlarm.ensure(at, this.now());
+    if (!this.oldInstance.isActive) this.#nodeAlarm.ensure(at, this.now());
   }
 
   /** The node in memory, which is made from storage if there is none. */
@@ -203,18 +208,18 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /** An event from outside may go to the old instance, if there is one. */
   protected arrive(input: Input, chanceOfOld = 0.5): void {
-    const old = this.haunting.instance;
+    const old = this.oldInstance.instance;
     this.stepOf(old !== null && this.#world.random.chance(chanceOfOld) ? old : this.instance, input);
   }
 
   /** Continues the work of an instance, unless it is gone. */
   protected stepOf(instance: number, input: Input): void {
     if (instance === this.instance) this.step(input);
-    else if (instance === this.haunting.instance) this.stepOfOld(input);
+    else if (instance === this.oldInstance.instance) this.stepOfOld(input);
   }
 
   protected stepOfOld(input: Input): void {
-    this.haunting.step(input);
+    this.oldInstance.step(input);
   }
 
   /** The finding for an exception that no injected fault explains. */

@@ -15,7 +15,7 @@ export abstract class BaseNemesis<Machine extends BaseMachine> {
     this.#machines = machines;
   }
 
-  /** Repeats a fault until the faults are over. `everyMs` is its interval in the plan; 0: never. */
+  /** Repeats a fault until the faults are over. `everyMs` is its interval in the plan, or 0 for never. */
   protected abstract every(everyMs: number, fault: string, strike: () => void): void;
 
   protected abstract crash(machine: Machine): void;

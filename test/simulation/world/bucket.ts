@@ -97,7 +97,7 @@ export class Bucket {
     leave(() => {
       if (strikes(loss, "call to the archive lost")) return;
       const isAnswered = !strikes(lostAnswer, "answer of the archive lost");
-      // Slow calls outlast leaders, and some of them the patience of their caller.
+      // Slow calls outlast leaders, and some of them outlast their caller's timeout.
       const delayMsMax = strikes(slow, "archive slow") ? 2 * timeoutMs : 0.1 * plan.options.electionTimeoutMs;
       const delayMs = random.float() * delayMsMax;
       scheduler.after(delayMs, () => {

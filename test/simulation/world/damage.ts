@@ -44,7 +44,7 @@ const nodeColumns = ["current_term", "voted_for", "readable_index", "step_sum"];
 
 /**
  * Flips a bit in a row of a database, committed or not. It is often a new row or a step of a split. Returns
- * where; null: nowhere.
+ * where, or null if nothing was damaged.
  */
 export function damageRow(sql: Sql, random: Random): string | null {
   const isOfNode = random.chance(0.1);

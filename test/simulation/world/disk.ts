@@ -1,3 +1,10 @@
+/**
+ * A simulated node's disk: the production storage, with injected faults.
+ *
+ * Beside it, the simulator keeps two images of its own: what the node has written, and what is already
+ * durable. The oracle relies on these images, so it does not have to trust the storage under test.
+ */
+
 import type { LogId } from "../../../src/core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry } from "../../../src/core/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
@@ -222,8 +229,8 @@ export class Disk extends BaseDisk implements Storage {
   }
 
   /**
-   * Whether it reported that no obsolete rows are left; null: a half-received snapshot can't tell which rows
-   * are obsolete.
+   * Whether it reported that no obsolete rows are left, or null if a half-received snapshot can't tell which
+   * rows are obsolete.
    */
   get isClean(): boolean | null {
     const { index, readableIndex } = this.written.snapshot;

@@ -1,3 +1,10 @@
+/**
+ * Turns a seed into a plan.
+ *
+ * The order of the random draws matters. A draw inserted in the middle shifts all later ones, and the seeds
+ * in `regressions.txt` no longer reproduce their scenarios. Add new draws at the end.
+ */
+
 import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
@@ -55,8 +62,8 @@ const endless = { storageBytesMax: Number.MAX_SAFE_INTEGER };
 const noArchive = { isThere: false, loss: 0, lostAnswer: 0, doubling: 0, slow: 0, damage: 0, timeoutMs: 0 };
 
 const drawnLater = {
-  lullEveryMs: 0,
-  lullMsMax: 0,
+  quietEveryMs: 0,
+  quietMsMax: 0,
   forkers: 0,
   expirers: 0,
   leaseHolders: 0,
@@ -81,8 +88,8 @@ function withSleep(plan: Plan, random: Random): Plan {
     },
     clients: {
       ...plan.clients,
-      lullEveryMs: electionTimeoutMs * (5 + random.float() * 20),
-      lullMsMax: electionTimeoutMs * random.pick([5, 15]),
+      quietEveryMs: electionTimeoutMs * (5 + random.float() * 20),
+      quietMsMax: electionTimeoutMs * random.pick([5, 15]),
     },
     sleepsAtEnd: random.chance(0.5),
   };
@@ -98,26 +105,26 @@ function withForks(plan: Plan, random: Random): Plan {
   };
 }
 
-/** Drawn after all the others, for the same reason. */
+/** Drawn late, so that the earlier draws stay the same. */
 function withNonMember(plan: Plan, nonMemberEveryMs: number): Plan {
   return { ...plan, nemesis: { ...plan.nemesis, nonMemberEveryMs } };
 }
 
-/** Drawn after all the others, for the same reason. */
+/** Drawn late, so that the earlier draws stay the same. */
 function withLeases(plan: Plan, random: Random): Plan {
   if (!random.chance(on)) return plan;
   return { ...plan, clients: { ...plan.clients, leaseHolders: random.between(2, 3) } };
 }
 
-/** Drawn after all the others, for the same reason. Of many appends at once, some share an entry. */
+/** Drawn late, so that the earlier draws stay the same. Of many appends at once, some share an entry. */
 function withCrowd(plan: Plan, random: Random): Plan {
   if (!random.chance(0.2)) return plan;
   return { ...plan, clients: { ...plan.clients, appenders: random.between(6, 12) } };
 }
 
 /**
- * Drawn after all the others, for the same reason. The schema and the logs of the other clients can take 200
- * kB, and must leave room.
+ * Drawn late, so that the earlier draws stay the same. The schema and the logs of the other clients can take
+ * 200 kB, and must leave room.
  */
 function withSmallDisks(plan: Plan, random: Random): Plan {
   if (!random.chance(0.3)) return plan;
@@ -132,7 +139,7 @@ function withSmallDisks(plan: Plan, random: Random): Plan {
   };
 }
 
-/** Drawn after all the others, for the same reason. A segment has a few records, or a few dozen. */
+/** Drawn late, so that the earlier draws stay the same. A segment has a few records, or a few dozen. */
 function withArchive(plan: Plan, random: Random): Plan {
   if (!random.chance(on)) return plan;
   const { electionTimeoutMs } = plan.options;
@@ -158,7 +165,7 @@ function withArchive(plan: Plan, random: Random): Plan {
   };
 }
 
-/** Drawn after all the others, for the same reason. */
+/** Drawn late, so that the earlier draws stay the same. */
 function withExactClocks(plan: Plan, random: Random): Plan {
   if (!random.chance(0.3)) return plan;
   return { ...plan, clock: { ...plan.clock, isExact: true, drift: 0, jumpEveryMs: 0, jumpMsMax: 0 } };
@@ -227,7 +234,7 @@ function drawNetwork(random: Random, timeoutMs: number, rate: (max: number) => n
     latencyMsMin: 0.1,
     latencyMsMax: timeoutMs * random.pick([0.02, 0.1, 0.3]),
     slow: rate(0.1),
-    slowMsMax: timeoutMs * random.pick([1, 4]),
+    extraDelayMsMax: timeoutMs * random.pick([1, 4]),
     loss: rate(0.3),
     doubling: rate(0.2),
     replay: rate(0.2),

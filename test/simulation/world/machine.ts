@@ -30,7 +30,7 @@ export class Machine extends BaseMachine<Disk> {
   readonly storage: Disk;
   /** The clocks of the other machines, as far as it knows them. */
   readonly clocks = new Clocks();
-  /** Judges its steps. */
+  /** Checks its steps. */
   readonly watch: Watch;
   readonly #world: World;
   readonly #wire: Wire;
@@ -45,7 +45,7 @@ export class Machine extends BaseMachine<Disk> {
     this.id = id;
     this.#world = world;
     this.#wire = wire;
-    this.storage = this.haunting.guarding(this.disk);
+    this.storage = this.oldInstance.guarding(this.disk);
     oracle.attach(id, this.disk, () => this.now());
     this.watch = new Watch(id, this.disk, world);
   }
@@ -62,12 +62,12 @@ export class Machine extends BaseMachine<Disk> {
 
   /** Whether the present step is that of an old instance that still reads its storage. */
   get isStale(): boolean {
-    return this.haunting.isActive && this.haunting.staleTerm !== null;
+    return this.oldInstance.isActive && this.oldInstance.staleTerm !== null;
   }
 
   /** Whether the present step is that of an old instance that is about to write new entries. */
   get hasUnwritten(): boolean {
-    return this.haunting.hasUnwritten;
+    return this.oldInstance.hasUnwritten;
   }
 
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
@@ -97,7 +97,7 @@ export class Machine extends BaseMachine<Disk> {
   /** Half of a snapshot can't be read. */
   #readableIn(node: Node): number {
     const commitIndex = node.status()?.commitIndex ?? 0;
-    const { snapshot } = (this.haunting.isActive ? this.storage.load() : null) ?? this.storage.written;
+    const { snapshot } = (this.oldInstance.isActive ? this.storage.load() : null) ?? this.storage.written;
     return commitIndex < snapshot.readableIndex ? 0 : commitIndex;
   }
 
@@ -146,7 +146,7 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   override wakeAt(at: number): void {
-    if (this.haunting.isActive) return;
+    if (this.oldInstance.isActive) return;
     if (this.#sleepsWithout.length === 0) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
     super.wakeAt(at);
@@ -154,7 +154,7 @@ export class Machine extends BaseMachine<Disk> {
 
   /** The members that this node may probe in its sleep. */
   get #sleepsWithout(): readonly NodeId[] {
-    return this.haunting.isActive ? [] : (this.storage.written.sleepState?.absent ?? []);
+    return this.oldInstance.isActive ? [] : (this.storage.written.sleepState?.absent ?? []);
   }
 
   protected override forget(): void {
@@ -165,7 +165,7 @@ export class Machine extends BaseMachine<Disk> {
 
   /** An old instance that still reads gets mostly the events that keep it unaware: they do the most harm. */
   #arrive(input: Input, keepsUnaware: (staleTerm: number) => boolean): void {
-    const { staleTerm } = this.haunting;
+    const { staleTerm } = this.oldInstance;
     if (staleTerm === null) this.arrive(input);
     else this.arrive(input, keepsUnaware(staleTerm) ? 0.95 : 0.02);
   }

@@ -1,3 +1,8 @@
+/**
+ * Injects faults at the random intervals that the plan sets. For faults that are timed to a step of the
+ * protocol, see `adversary.ts`.
+ */
+
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { BaseNemesis } from "./base-nemesis.ts";
@@ -12,8 +17,8 @@ export class Nemesis extends BaseNemesis<Machine> {
   readonly #machines: readonly Machine[];
   readonly #network: Network;
   /**
-   * The node that last stayed in its term with an old instance of another node; that term; and until when,
-   * ms.
+   * The node that last stayed in its term with an old instance of another node; that term; and until when, in
+   * milliseconds.
    */
   #split = { partner: 0, term: 0, until: Number.NEGATIVE_INFINITY };
 
@@ -101,8 +106,8 @@ export class Nemesis extends BaseNemesis<Machine> {
   }
 
   /**
-   * For how long a message is held back, ms: the partner of an old instance hears nothing of later terms, and
-   * that instance reaches only it.
+   * For how long a message is held back, in milliseconds: the partner of an old instance hears nothing of
+   * later terms, and that instance reaches only it.
    */
   delayOf(sender: Machine, { from, to, term }: Message): number {
     const { partner, term: oldTerm, until } = this.#split;

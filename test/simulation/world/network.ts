@@ -1,3 +1,8 @@
+/**
+ * The simulated network of one shard. A call can be delayed, lost or damaged, and its sender can see a
+ * failure although the call was delivered. The plan sets the probabilities.
+ */
+
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -13,7 +18,7 @@ export const outside: NodeId = 0;
 /** How many calls are remembered. */
 const pastMax = 16;
 
-/** Sees messages before they travel. Returns a delay to add, ms. */
+/** Sees messages before they travel. Returns a delay to add, in milliseconds. */
 export type Eavesdropper = (from: Machine, messages: readonly Message[]) => number;
 
 /** Calls between the machines of one shard. The oracle and the adversary see every message. */
@@ -118,9 +123,9 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
 
   protected drawLatencyMs(): number {
     const { random, plan, healed } = this.#world;
-    const { latencyMsMin, latencyMsMax, slow, slowMsMax } = plan.network;
+    const { latencyMsMin, latencyMsMax, slow, extraDelayMsMax } = plan.network;
     const usual = latencyMsMin + random.float() * (latencyMsMax - latencyMsMin);
-    return !healed && random.chance(slow) ? usual + random.float() * slowMsMax : usual;
+    return !healed && random.chance(slow) ? usual + random.float() * extraDelayMsMax : usual;
   }
 }
 

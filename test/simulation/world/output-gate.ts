@@ -48,7 +48,7 @@ export class OutputGate {
     if (this.#flush === null && !isIdle) this.#startFlush();
   }
 
-  /** The disk finishes all writes so far at once. False: it had nothing to do. */
+  /** The disk finishes all writes so far at once. Returns false if it had nothing to do. */
   flush(): boolean {
     this.open();
     if (this.#flush === null) return false;

@@ -1,6 +1,11 @@
+/**
+ * The parameters of one run: its cluster, its clients and the rate of each fault. `draw-plan.ts` derives them
+ * from a seed.
+ */
+
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 
-/** Probabilities are of one call, one write or one alarm; `…EveryMs` are means, 0 for never. */
+/** Probabilities apply to one call, one write or one alarm; `…EveryMs` are means, 0 for never. */
 export interface Plan {
   readonly nodes: number;
   /** The region of each node. */
@@ -20,7 +25,7 @@ export interface NetworkPlan {
   readonly latencyMsMin: number;
   readonly latencyMsMax: number;
   readonly slow: number;
-  readonly slowMsMax: number;
+  readonly extraDelayMsMax: number;
   readonly loss: number;
   readonly doubling: number;
   readonly replay: number;
@@ -45,15 +50,15 @@ export interface DiskPlan {
   readonly bytesMax: number;
 }
 
-/** Probabilities are of one call. */
+/** Probabilities apply to one call. */
 export interface ArchivePlan {
-  /** Whether the cluster has one. */
+  /** Whether the cluster has an archive. */
   readonly isThere: boolean;
   /** The call has no effect. */
   readonly loss: number;
-  /** It has, but no answer comes. */
+  /** The call takes effect, but no answer arrives. */
   readonly lostAnswer: number;
-  /** It has its effect once more, much later. */
+  /** The call takes effect a second time, much later. */
   readonly doubling: number;
   /** Its effect may come after the caller has given up. */
   readonly slow: number;
@@ -73,9 +78,9 @@ export interface ClockPlan {
   readonly alarmLateMsMax: number;
   readonly alarmEarly: number;
   readonly alarmDoubled: number;
-  /** It never fires. */
+  /** The alarm never fires. */
   readonly alarmMissing: number;
-  /** How late it may be before the node takes it for lost. */
+  /** How late an alarm may be before the node considers it lost. */
   readonly alarmLostAfterMs: number;
 }
 
@@ -133,6 +138,6 @@ export interface ClientsPlan {
   readonly fillers: number;
   readonly summarizers: number;
   /** Times in which no client asks for anything. */
-  readonly lullEveryMs: number;
-  readonly lullMsMax: number;
+  readonly quietEveryMs: number;
+  readonly quietMsMax: number;
 }

@@ -14,7 +14,7 @@ export interface World {
   readonly oracle: Oracle;
   /** Set when the faults are over: from then on nothing fails. */
   healed: boolean;
-  /** Until then no client asks for anything, ms. */
+  /** Until then no client asks for anything, in milliseconds. */
   quietUntil: number;
 }
 
@@ -28,7 +28,7 @@ export function strikes(world: Surroundings, chance: number, fault: string): boo
   return doesStrike;
 }
 
-/** Does something again and again until the faults are over, about once in `everyMs`; 0: never. */
+/** Repeats an action until the faults are over, about once in `everyMs`, or 0 for never. */
 export function repeat(world: Surroundings, everyMs: number, act: () => void): void {
   if (everyMs === 0) return;
   world.scheduler.after(2 * everyMs * world.random.float(), () => {

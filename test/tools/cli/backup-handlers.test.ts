@@ -16,7 +16,7 @@ import { Program } from "./program.ts";
 const directory = mkdtempSync(join(tmpdir(), "timberline-backup-handlers-"));
 const [first, second] = [join(directory, "first"), join(directory, "second")];
 const worker = join(import.meta.dirname, "../../library/worker/worker-restored.ts");
-const patience = { timeout: 30_000 };
+const polling = { timeout: 30_000 };
 const names = Array.from({ length: 20 }, (_, at) => `in/${at}`);
 const [low = "", high = ""] = [0, 1].map((half) => names.find((name) => slotOf(name) >> 15 === half));
 
@@ -32,7 +32,7 @@ async function start(vars: Readonly<Record<string, string>>) {
     program,
     texts: async (log: string) => (await client.log(log).page()).records.map(({ data }) => data).sort(),
     reaches: (state: object) =>
-      vi.waitFor(async () => expect(await handler.get()).toMatchObject(state), patience),
+      vi.waitFor(async () => expect(await handler.get()).toMatchObject(state), polling),
     async run(...args: string[]) {
       const { code, stderr } = await program.run(...args);
       expect(code, stderr).toBe(0);
@@ -94,7 +94,7 @@ test("a handler keeps its start, pause, cursors, letters, outputs and ids in few
   const calls = await copy.texts("calls");
   const { records } = await copy.handler.replay();
   expect(records).toBe(6);
-  await expect.poll(() => copy.texts("calls"), patience).toHaveLength(calls.length + records);
+  await expect.poll(() => copy.texts("calls"), polling).toHaveLength(calls.length + records);
   expect(new Set(await copy.texts("calls"))).toEqual(new Set(calls));
 });
 

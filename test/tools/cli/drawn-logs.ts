@@ -27,7 +27,7 @@ export const namesAfter = (start: string) =>
     .tuple(segments, fc.constantFrom(0, LOG_NAME_LENGTH_MAX))
     .map(([parts, length]) => `${start}${parts.join("/")}`.padEnd(length, "~"));
 
-/** Times that a record can have, ms since the epoch. */
+/** Times that a record can have, in milliseconds since the epoch. */
 export const times = fc.oneof(
   fc.constantFrom(0, 1, 2 ** 31, 2 ** 32, EXPIRES_AT_MAX),
   fc.integer({ min: 0, max: EXPIRES_AT_MAX }),

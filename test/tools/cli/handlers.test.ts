@@ -8,7 +8,7 @@ import { Program } from "./program.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-handlers-"));
 const worker = join(import.meta.dirname, "../../library/worker/worker-shop.ts");
-const patience = { timeout: 30_000 };
+const polling = { timeout: 30_000 };
 
 /** Starts the shop's Worker, or with `{}` one without handlers, on the same data. */
 async function startShop(code: { readonly worker?: string; readonly path?: string }) {
@@ -31,7 +31,7 @@ async function startShop(code: { readonly worker?: string; readonly path?: strin
       return stderr;
     },
     caughtUp: () =>
-      expect.poll(() => client.handlers(), patience).toMatchObject([{ logs: [], complete: true }]),
+      expect.poll(() => client.handlers(), polling).toMatchObject([{ logs: [], complete: true }]),
   };
 }
 

@@ -4,7 +4,7 @@ import { connect } from "../../../src/tools/cli/connect.ts";
 import { sentenceOf } from "../../../src/tools/cli/failure.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 
-const patience = { timeout: 60_000, interval: 50 };
+const polling = { timeout: 60_000, interval: 50 };
 const cluster = useCluster({ onLog: () => undefined });
 const connected = () => connect({ url: cluster.url });
 
@@ -21,7 +21,7 @@ test.each([
   const { timberline } = connected();
   const log = timberline.log(what.replace(" ", "-"));
   await log.append({ data: "before" });
-  await vi.waitUntil(async () => (await timberline.cluster().status()).asleep, patience);
+  await vi.waitUntil(async () => (await timberline.cluster().status()).asleep, polling);
   await cluster.platform.set({ budget });
   const named = `daily limit of ${what}. That ends at 00:00 UTC`;
   const error = await log.append({ data: "once" }, { id: "once" }).catch((error: unknown) => error);
@@ -30,5 +30,5 @@ test.each([
   expect(await doctor()).toContain(named);
   await cluster.platform.set({});
   expect(await log.append({ data: "once" }, { id: "once" })).toMatchObject({ start: 1, end: 2 });
-  await expect.poll(doctor, patience).toContain("All is well");
+  await expect.poll(doctor, polling).toContain("All is well");
 });

@@ -12,7 +12,7 @@ const cluster = useCluster({
   vars: { TIMBERLINE_ELECTION_TIMEOUT_MS: "1500", TIMBERLINE_HEARTBEAT_MS: "500" },
 });
 
-const patience = { interval: 200, timeout: 60_000 };
+const polling = { interval: 200, timeout: 60_000 };
 const status = () => new Timberline({ url: cluster.url }).cluster().status();
 const health = async () => healthOf(await status()).text;
 const append = (log: string, body = "x") => send(cluster.url, "POST", `/v1/logs/${log}/records`, { body });
@@ -31,7 +31,7 @@ function usageAtRest(): Promise<BilledUsage> {
     before = usage.activeS;
     expect(isAtRest).toBe(true);
     return usage;
-  }, patience);
+  }, polling);
 }
 
 /**
@@ -64,7 +64,7 @@ describe("after many commits of positions", size.options, () => {
           // An append that comes sooner after the last attempt's is not alone: the leader then stays awake
           // for more.
           if (name === "append") await setTimeout(optionsFrom({}).sleepAfterMs);
-          await expect.poll(async () => (await status()).asleep, patience).toBe(true);
+          await expect.poll(async () => (await status()).asleep, polling).toBe(true);
           await cluster.platform.beginDay();
           if (isEvicted) await evict();
           // To crash one node starts the others again.
@@ -79,7 +79,7 @@ describe("after many commits of positions", size.options, () => {
           expect(cost.rowsWritten).toBeLessThanOrEqual(12);
           expect(cost.requests).toBeLessThanOrEqual(5);
           await annotate(`${name}, evicted: ${isEvicted}: ${JSON.stringify(cost)}`);
-        }, patience);
+        }, polling);
   });
 });
 
@@ -99,14 +99,14 @@ test.each([false, true])(
     const texts = paths.map(async (path) => (await get(`/v1/${path}`)).text());
     const waiting = async () =>
       (await status()).members.reduce((sum, one) => sum + (one.waitingReaders ?? 0), 0);
-    await expect.poll(waiting, patience).toBe(3);
+    await expect.poll(waiting, polling).toBe(3);
     await usageAtRest();
     expect(await waiting()).toBe(3);
     if (crashes) await evict();
     await appendText(cluster.url, log, "hello", { id: "p", seq: 0 });
     await send(cluster.url, "POST", `/v1/logs/${log}/close`);
     for (const text of await Promise.all(texts)) expect(text).toContain("hello");
-    await expect.poll(waiting, patience).toBe(0);
+    await expect.poll(waiting, polling).toBe(0);
   },
 );
 
@@ -119,22 +119,22 @@ test.each([
     const { url } = cluster;
     const log = Object.keys(conditions).join();
     const untilStatus = (request: () => Promise<{ status: number }>, wanted: number) =>
-      expect.poll(async () => (await request()).status, patience).toBe(wanted);
+      expect.poll(async () => (await request()).status, polling).toBe(wanted);
     await createLog(url, log);
     await cluster.platform.set(conditions);
     const grow = () => append(log, "x".repeat(bytes));
     let acknowledged = 0;
     while ((await grow()).status === 200) acknowledged += 1;
     await untilStatus(grow, 507);
-    await expect.poll(health, patience).toMatch(/^Cloudflare has no more storage for .* Delete or trim logs/);
+    await expect.poll(health, polling).toMatch(/^Cloudflare has no more storage for .* Delete or trim logs/);
     await vi.waitFor(async () => {
       const { body } = await send(url, "GET", `/v1/logs/${log}/records?from=${acknowledged - 1}&limit=1`);
       expect(body).toMatchObject({ records: [{ seq: acknowledged - 1 }] });
-    }, patience);
+    }, polling);
     const trim = { headers: { "Content-Type": "application/json" }, body: '{"before":1}' };
     await untilStatus(() => send(url, "POST", `/v1/logs/${log}/trim`, trim), 200);
     await new Timberline({ url }).log(log).delete();
-    await expect.poll(health, patience).toMatch(/^All is well/);
+    await expect.poll(health, polling).toMatch(/^All is well/);
     await createLog(url, "after");
     await untilStatus(() => append("after"), 200);
   },
@@ -144,7 +144,7 @@ test("the status says why if the storage takes no write at all, and the cluster 
   await createLog(cluster.url, "after");
   await cluster.platform.set({ accountBytes: 1 });
   await send(cluster.url, "POST", "/v1/logs/after/records?timeout_ms=1000", { body: "x" });
-  await expect.poll(health, patience).toMatch(/^Cloudflare has no more storage/);
+  await expect.poll(health, polling).toMatch(/^Cloudflare has no more storage/);
   await cluster.platform.set({});
-  await expect.poll(async () => (await get("/v1/logs/after/records")).status, patience).toBe(200);
+  await expect.poll(async () => (await get("/v1/logs/after/records")).status, polling).toBe(200);
 });

@@ -5,8 +5,8 @@ import { emptyRoom, roomAfter } from "../room.ts";
 const form = document.querySelector("form");
 
 /**
- * Sends the message that is noted until it is there. It keeps its id, so it is there once, however often it is sent, and also if
- * the page is loaded again meanwhile.
+ * Sends the message that is noted until it is there. It keeps its id, so it is there once, however often it
+ * is sent, and even if the page is loaded again meanwhile.
  */
 async function send() {
   const { id, text } = sessionStorage;

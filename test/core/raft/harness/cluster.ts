@@ -68,8 +68,8 @@ export class Cluster {
     const shared = { configuration, options: this.options, clock: this.clock, send };
     this.nodes = ids.map((id) => {
       const image = imageOf(logs[id], currentTerms[id], votes[id]);
-      const told = trace === undefined ? null : (event: RaftEvent): void => trace(id, event);
-      return new TestNode({ ...shared, id, random: random(id), image, trace: told });
+      const traceNode = trace === undefined ? null : (event: RaftEvent): void => trace(id, event);
+      return new TestNode({ ...shared, id, random: random(id), image, trace: traceNode });
     });
   }
 
@@ -171,7 +171,7 @@ export class Cluster {
     this.node(id).wake();
   }
 
-  /** As `campaign`, and delivers until the node leads. */
+  /** Like `campaign`, but also delivers messages until the node leads. */
   elect(id: NodeId): TestNode {
     this.campaign(id);
     this.run();

@@ -18,7 +18,7 @@ const covering = (letters: readonly Letter[], log: string, seq: number): readonl
   letters.filter((letter) => letter.log === log && letter.seq <= seq && seq < letter.seq + letter.count);
 
 /**
- * Judges a handler at one moment. It compares the committed logs and letters with what the function did and
+ * Checks a handler at one moment. It compares the committed logs and letters with what the function did and
  * what operators asked for. It looks at no cursor, and uses none of the engine's rules.
  */
 export class Audit {
@@ -41,7 +41,7 @@ export class Audit {
     for (const input of this.#inputs()) this.#checkAtMostOnce(input);
   }
 
-  /** Some work that is not done. Null: there is none. */
+  /** Describes some unfinished work, or returns null if everything is done. */
   get unfinished(): string | null {
     for (const [{ log, seq, outputs }, count] of this.#stored)
       if (count < outputs.length) return `${log} ${seq} has ${count} of its ${outputs.length} outputs`;
@@ -118,7 +118,7 @@ export class Audit {
     require(!isDismissed || open.length === 0, "a dismissed letter stays closed", where);
   }
 
-  /** Null: the handler still owes the record something. */
+  /** Returns null if the handler still owes the record something. */
   #fateOf(input: Input): string | null {
     const { log, seq, version } = input;
     if (this.#setsOf(input) > 0)

@@ -28,7 +28,10 @@ export async function operate(
   return operation.isAcknowledged;
 }
 
-/** Mostly one open letter, else those of its log, or all. Null: none is open. */
+/**
+ * Usually selects one open dead letter, and sometimes all those of its log or of every log. Returns null if
+ * none is open.
+ */
 function drawLetters({ world: { random }, oracle }: Turn, { name }: Stage): Selection | null {
   const letters = openLetters(oracle, name);
   if (letters.length === 0) return null;

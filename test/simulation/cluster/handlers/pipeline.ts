@@ -16,10 +16,10 @@ import { operate, operators } from "./operators.ts";
 import { drawChain, type Stage } from "./stage.ts";
 import { openLetters, valuesIn } from "./stored.ts";
 
-/** How long the remaining work may take without faults, ms. It is more than the longest backoff. */
-const patienceMs = 400_000;
+/** How long the remaining work may take without faults. It is more than the longest backoff. */
+const timeoutMs = 400_000;
 
-/** Longer than any run, ms. */
+/** Longer than any run. */
 const foreverMs = 1e9;
 
 /** The handlers of a run. Create it before the first machine. */
@@ -47,7 +47,7 @@ export class Pipeline {
     return chosen.map((operator) => (turn) => operator(turn, random.pick(this.#stages)));
   }
 
-  /** Judges the handlers after the faults. No request helps them, unless an operator has left one paused. */
+  /** Checks the handlers after the faults. No request helps them, unless an operator has left one paused. */
   async settle(client: Timberline): Promise<void> {
     const { oracle } = this.#network;
     for (const { name } of this.#stages) {
@@ -101,7 +101,7 @@ export class Pipeline {
   /** Waits until all work is done, and the shards sleep with nothing due. Returns the fates of the inputs. */
   async #finish() {
     const world = this.#world;
-    const deadline = world.scheduler.now + patienceMs;
+    const deadline = world.scheduler.now + timeoutMs;
     for (let waitMs = 2_000; ; waitMs *= 1.5) {
       const audits = this.#stages.map((stage) => new Audit(stage, this.#network.oracle));
       const [work] = audits.flatMap(({ unfinished }) => unfinished ?? []);

@@ -17,7 +17,7 @@ import type { Operator } from "./operator.ts";
 import type { SplitWorld } from "./world.ts";
 
 /** How long each part of the end may take, in election timeouts. */
-const patience = 200;
+const timeoutsMax = 200;
 
 export function endFaults(world: SplitWorld, network: Network): void {
   world.healed = true;
@@ -32,7 +32,7 @@ export function endFaults(world: SplitWorld, network: Network): void {
  * After the faults, every slot must be served, every split must end, every faulty member must be replaced,
  * and the histories must be linearizable.
  */
-export class Finale {
+export class FinalPhase {
   readonly #ground: Ground;
   readonly #operator: Operator;
   readonly #isolate: Isolate;
@@ -56,7 +56,7 @@ export class Finale {
   /** Waits until `obstacle` names none. */
   async #until(aim: string, obstacle: () => Promise<string | null> | string | null): Promise<void> {
     const { world } = this.#ground;
-    const end = world.scheduler.now + patience * world.timeoutMs;
+    const end = world.scheduler.now + timeoutsMax * world.timeoutMs;
     for (let left = await obstacle(); left !== null; left = await obstacle()) {
       require(world.scheduler.now < end, aim, () => String(left));
       if (!world.plan.options.checkQuorum && world.healed) this.#restartFormerLeaders();

@@ -5,18 +5,18 @@ import { endOf, type Image } from "../raft/harness/disk.ts";
 import type { TestNode } from "../raft/harness/node.ts";
 
 /** A log as the paper draws it: the terms, and between brackets the members from there on. */
-export function tellLog(entries: readonly Entry[]): string {
+export function formatLog(entries: readonly Entry[]): string {
   return entries.length === 0 ? "empty" : entries.map(tellEntry).join(" ");
 }
 
 /** A part of a log from which entries may be missing: a dot stands for each missing one. */
-export function tellRows(rows: readonly Entry[], after: number, upTo: number): string {
+export function formatRows(rows: readonly Entry[], after: number, upTo: number): string {
   const byIndex = new Map(rows.map((row): [number, Entry] => [row.index, row]));
-  const told = Array.from({ length: upTo - after }, (_, i) => {
+  const cells = Array.from({ length: upTo - after }, (_, i) => {
     const row = byIndex.get(after + 1 + i);
     return row === undefined ? "·" : tellEntry(row);
   });
-  return told.length === 0 ? "empty" : told.join(" ");
+  return cells.length === 0 ? "empty" : cells.join(" ");
 }
 
 function tellEntry({ term, kind, data }: Entry): string {
@@ -27,7 +27,7 @@ function tellEntry({ term, kind, data }: Entry): string {
   return `${term}{${old}${voters}${more}}`;
 }
 
-export function tellMessage(message: Message): string {
+export function formatMessage(message: Message): string {
   return `${message.from}->${message.to} ${message.type} term ${message.term}${detailsOf(message)}`;
 }
 
@@ -40,7 +40,7 @@ function detailsOf(message: Message): string {
     case "RequestVoteResponse":
       return message.granted ? ": yes" : ": no";
     case "AppendEntries": {
-      const entries = message.entries.length === 0 ? "" : `, entries ${tellLog(message.entries)}`;
+      const entries = message.entries.length === 0 ? "" : `, entries ${formatLog(message.entries)}`;
       const round = message.round === 0 ? "" : `, round ${message.round}`;
       return `, after ${message.prevIndex} of term ${message.prevTerm}${entries}, commit ${message.commitIndex}${round}`;
     }
@@ -49,7 +49,7 @@ function detailsOf(message: Message): string {
     case "AppendEntriesRejected":
       return `: not after ${message.prevIndex}; try after ${message.hintIndex} of term ${message.hintTerm}`;
     case "InstallSnapshot":
-      return `, after ${message.prevIndex} up to ${message.lastIndex} of term ${message.lastTerm}, rows ${tellRows(message.entries, message.prevIndex, message.lastIndex)}, of a snapshot to ${message.snapshotIndex}`;
+      return `, after ${message.prevIndex} up to ${message.lastIndex} of term ${message.lastTerm}, rows ${formatRows(message.entries, message.prevIndex, message.lastIndex)}, of a snapshot to ${message.snapshotIndex}`;
     case "InstallSnapshotResponse":
       return `: after ${message.prevIndex}; commit ${message.commitIndex}`;
     case "LeaderDurable":
@@ -63,11 +63,11 @@ function detailsOf(message: Message): string {
   }
 }
 
-const tellImage = (image: Image): string => tellRows(image.log, 0, endOf(image).lastIndex);
+const tellImage = (image: Image): string => formatRows(image.log, 0, endOf(image).lastIndex);
 
 /** The written log, durable or not. */
 const tellWritten = (node: TestNode): string =>
-  node.isUp ? tellRows(node.log, 0, node.state.lastIndex) : tellImage(node.durable);
+  node.isUp ? formatRows(node.log, 0, node.state.lastIndex) : tellImage(node.durable);
 
 function tellSnapshot({ state }: TestNode): string {
   const { index, readableIndex } = state.snapshot;
@@ -77,7 +77,7 @@ function tellSnapshot({ state }: TestNode): string {
 }
 
 /** One line of `state`. */
-export function tellNode(node: TestNode): string {
+export function formatNode(node: TestNode): string {
   const onDisk = tellImage(node.durable);
   if (!node.isUp) return `${node.id} is down, log ${onDisk}`;
   const { currentTerm, votedFor, commitIndex } = node.state;
@@ -106,7 +106,7 @@ export function viewOf(node: TestNode): View {
   };
 }
 
-export function tellChanges(node: TestNode, before: View): readonly string[] {
+export function formatChanges(node: TestNode, before: View): readonly string[] {
   const after = viewOf(node);
   const lines: string[] = [];
   if (after.standing !== before.standing) lines.push(`node ${node.id} is ${after.standing}`);

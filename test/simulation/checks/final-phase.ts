@@ -1,3 +1,10 @@
+/**
+ * The last phase of a run, which checks liveness.
+ *
+ * While faults are active, a cluster is allowed to make no progress. Once they stop, it must commit again,
+ * bring every member up to date and finish its background work, each within a time limit.
+ */
+
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
@@ -8,25 +15,25 @@ import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";
 import type { ChainedLog } from "./chain.ts";
+import { CleanupCheck } from "./cleanup.ts";
 import { require } from "./finding.ts";
 import { judge } from "./judgement.ts";
 import { isQuorum } from "./quorums.ts";
 import { Replay } from "./replay.ts";
 import { straggle } from "./straggler.ts";
-import { Tidiness } from "./tidiness.ts";
 import { WaitingReaders } from "./waiting-readers.ts";
 
 /** Within this many election timeouts the cluster must work again. */
 const timeoutsMax = 30;
 
-/** Longer than any log lives, and more than any clock is wrong, ms. */
+/** Longer than any log lives, and more than any clock is wrong. */
 const longMs = 3_600_000;
 
-/** How often a leader sweeps, maybe one log only, ms. */
+/** How often a leader sweeps, maybe one log only. */
 const sweepEveryMs = 1_000;
 
 /** Ends the faults, waits until the cluster works again, and judges all requests and answers. */
-export class Finale {
+export class FinalPhase {
   readonly #ground: Ground;
   readonly #replay: Replay;
 
@@ -81,14 +88,14 @@ export class Finale {
   #fallAsleep(away: Machine | null = null): void {
     const { scheduler, plan, oracle } = this.#ground.world;
     const { electionTimeoutMs, sleepAfterMs } = plan.options;
-    const patienceMs =
+    const allowedMs =
       2 * timeoutsMax * electionTimeoutMs + 4 * sleepAfterMs + this.#catchUpMs() + this.#archivingMs();
     const isAsleep = (): boolean =>
       this.#members().every(
         (machine) => machine === away || machine.storage.onDisk.sleepState?.index === oracle.commits.last,
       );
     const ask = (): void => this.#askAll(this.#ground.machines, "local");
-    this.#untilAsked(scheduler.now + patienceMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);
+    this.#untilAsked(scheduler.now + allowedMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);
   }
 
   /**
@@ -192,8 +199,9 @@ export class Finale {
   }
 
   /**
-   * What makes room: a full storage takes no new log, and the clients that filled it have gone. One log is
-   * left, trimmed up to its committed tail. Its filler may know of fewer records, because answers get lost.
+   * Frees space, because a full storage accepts no new log, and the clients that filled it have gone. One log
+   * is left, trimmed up to its committed tail. Its filler may know of fewer records, because answers get
+   * lost.
    */
   #roomMakers(): readonly Command[] {
     const { plan, oracle } = this.#ground.world;
@@ -281,13 +289,13 @@ export class Finale {
     const { world, histories } = this.#ground;
     const { scheduler, plan } = world;
     // Until all old records are archived, there is always something in progress.
-    const patienceMs = timeoutsMax * plan.options.electionTimeoutMs + this.#archivingMs();
+    const allowedMs = timeoutsMax * plan.options.electionTimeoutMs + this.#archivingMs();
     let isCalm = false;
     scheduler.after(plan.network.timeoutMs + 2 * plan.options.heartbeatMs, () => {
       isCalm = true;
     });
     const until = (isDone: () => boolean): void =>
-      this.#until(scheduler.now + patienceMs, "answers to readers that wait", isDone);
+      this.#until(scheduler.now + allowedMs, "answers to readers that wait", isDone);
     until(() => isCalm);
     const isReady = (): boolean => this.#isSettled() && this.#members().some(({ leads }) => leads);
     new WaitingReaders(this.#ground, histories.log("probe"), until).run(() => {
@@ -297,21 +305,21 @@ export class Finale {
   }
 
   /**
-   * Logs that are over end, and obsolete rows go. All nodes are asked meanwhile, because a sleeping node does
-   * not sweep.
+   * Expired logs must be deleted, and obsolete rows collected. All nodes are asked meanwhile, because a
+   * sleeping node does not sweep.
    */
   #tidyUp(): void {
     const { scheduler, plan, oracle } = this.#ground.world;
     const { electionTimeoutMs } = plan.options;
-    const tidiness = new Tidiness(oracle, this.#ground.bucket);
+    const cleanup = new CleanupCheck(oracle, this.#ground.bucket);
     const sweepMs = timeoutsMax * sweepEveryMs + this.#archivingMs();
-    const patienceMs = (timeoutsMax + oracle.commits.last) * electionTimeoutMs + sweepMs;
+    const allowedMs = (timeoutsMax + oracle.commits.last) * electionTimeoutMs + sweepMs;
     const ask = (): void => this.#askAll(this.#members(), "linearizable");
-    const isDone = (): boolean => tidiness.holds(this.#members(), this.#ground.machines);
-    this.#untilAsked(scheduler.now + patienceMs, electionTimeoutMs / 2, ask, "end of what is over", isDone);
+    const isDone = (): boolean => cleanup.holds(this.#members(), this.#ground.machines);
+    this.#untilAsked(scheduler.now + allowedMs, electionTimeoutMs / 2, ask, "end of what is over", isDone);
   }
 
-  /** As `#until`; asks now and then. */
+  /** Like `#until`, but sends a request at regular intervals. */
   #untilAsked(deadline: number, everyMs: number, ask: () => void, what: string, isDone: () => boolean): void {
     const { scheduler } = this.#ground.world;
     let isOver = false;

@@ -5,7 +5,7 @@ import type { Replay } from "./replay.ts";
 import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 
 /** What a node showed of a log. */
-export interface Sighting {
+export interface LogObservation {
   readonly name: string;
   readonly from: PageStart;
   /** Up to which Raft index it showed it. */
@@ -17,7 +17,7 @@ export interface Sighting {
  * A node that shows a log as of an index shows the result of the entries up to there. Of a fork it shows the
  * records of its source first, and then its own.
  */
-export function checkSighting(replay: Replay, { name, from, index, result }: Sighting): void {
+export function checkObservation(replay: Replay, { name, from, index, result }: LogObservation): void {
   const incarnation = replay.incarnation(name, index);
   const wrong = (what: string): Finding =>
     new Finding("as of an index", `${name} at entry ${index}: ${what}`);

@@ -1,10 +1,18 @@
+/**
+ * Simulates two instances of one Durable Object that overlap.
+ *
+ * The platform may start a new instance while the old one is still running. The old one can send messages for
+ * a while, but can never write. Usually its next use of storage throws. Behind a partition, it may still read
+ * a stale copy.
+ */
+
 import { InvariantError } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import type { Surroundings } from "./world.ts";
 
 /** The platform has started another instance of this object: the storage belongs to that one now. */
-class Superseded extends Error {}
+class SupersededError extends Error {}
 
 const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
   "prepare",
@@ -16,7 +24,7 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
 ]);
 
 /** An instance of an object that was superseded and still finishes its work. */
-interface Ghost {
+interface OldInstance {
   readonly node: Node;
   readonly instance: number;
   /** The end of its log when it was superseded. */
@@ -24,17 +32,17 @@ interface Ghost {
   /** When all its work is over, in virtual ms. */
   readonly until: number;
   /**
-   * What it still reads, because a partition hides the change from it. Null: each use of the storage shows
-   * that it is superseded.
+   * The storage that it can still read, because a partition hides the change from it. Null if each use of the
+   * storage shows that it is superseded.
    */
   readonly stale: Storage | null;
 }
 
-/** The remains of a machine's previous instance. */
-export class Haunting {
+/** Runs a machine's previous instance until it finishes or notices that it was superseded. */
+export class SupersededInstance {
   readonly #world: Surroundings;
-  #ghost: Ghost | null = null;
-  /** The step at hand is the ghost's. */
+  #old: OldInstance | null = null;
+  /** Whether the current step runs in the old instance. */
   isActive = false;
 
   constructor(world: Surroundings) {
@@ -43,15 +51,15 @@ export class Haunting {
 
   begin(node: Node, instance: number, forMs: number, stale: Storage | null): void {
     const lastIndex = node.status()?.lastIndex ?? 0;
-    this.#ghost = { node, instance, lastIndex, until: this.#world.scheduler.now + forMs, stale };
+    this.#old = { node, instance, lastIndex, until: this.#world.scheduler.now + forMs, stale };
   }
 
-  /** `storage`, except in a step of the ghost, which can never write. */
+  /** Wraps `storage` so that the old instance can never write to it. */
   guarding<T extends Storage>(storage: T): T {
     const bound = new Map<PropertyKey, unknown>();
     return new Proxy(storage, {
       get: (_, key) => {
-        if (this.isActive) return this.#ofGhost(key);
+        if (this.isActive) return this.#staleMethod(key);
         const known = bound.get(key);
         if (known !== undefined) return known;
         const value: unknown = Reflect.get(storage, key, storage);
@@ -63,42 +71,42 @@ export class Haunting {
     });
   }
 
-  #ofGhost(key: PropertyKey): unknown {
-    const stale = this.#ghost?.stale ?? null;
+  #staleMethod(key: PropertyKey): unknown {
+    const stale = this.#old?.stale ?? null;
     if (stale === null || writes.has(key))
-      throw new Superseded(`${String(key)} of the storage of a superseded object`);
+      throw new SupersededError(`${String(key)} of the storage of a superseded object`);
     return stale[key as keyof Storage].bind(stale);
   }
 
-  /** The term of a ghost that still reads its storage. Null: there is no such ghost. */
+  /** The term of an old instance that still reads its storage, or null if there is none. */
   get staleTerm(): number | null {
-    const ghost = this.#ghost;
-    if (ghost === null || ghost.stale === null || this.#world.scheduler.now > ghost.until) return null;
-    return ghost.node.status()?.currentTerm ?? null;
+    const old = this.#old;
+    if (old === null || old.stale === null || this.#world.scheduler.now > old.until) return null;
+    return old.node.status()?.currentTerm ?? null;
   }
 
   /**
-   * Whether the ghost has made new entries in the present step. It writes them behind its messages, and finds
-   * out then.
+   * Whether the old instance has created entries in the current step. It writes them after sending its
+   * messages, and only then learns that it was superseded.
    */
   get hasUnwritten(): boolean {
-    const ghost = this.isActive ? this.#ghost : null;
-    return ghost !== null && (ghost.node.status()?.lastIndex ?? 0) > ghost.lastIndex;
+    const old = this.isActive ? this.#old : null;
+    return old !== null && (old.node.status()?.lastIndex ?? 0) > old.lastIndex;
   }
 
   end(): void {
-    this.#ghost = null;
+    this.#old = null;
   }
 
-  /** The previous instance that still runs; null: none does. */
+  /** The previous instance that still runs, or null if none does. */
   get instance(): number | null {
-    return this.#ghost?.instance ?? null;
+    return this.#old?.instance ?? null;
   }
 
-  /** One event in the ghost, which may notice that it was superseded. */
+  /** Runs one event in the old instance, which may notice that it was superseded. */
   step(input: (node: Node) => void): void {
-    if (this.#ghost === null) return;
-    const { node, until, stale } = this.#ghost;
+    if (this.#old === null) return;
+    const { node, until, stale } = this.#old;
     if (this.#world.scheduler.now > until) {
       this.end();
       return;
@@ -110,7 +118,7 @@ export class Haunting {
     try {
       input(node);
     } catch (error) {
-      if (!(error instanceof Superseded || (mayBeContradicted && error instanceof InvariantError)))
+      if (!(error instanceof SupersededError || (mayBeContradicted && error instanceof InvariantError)))
         throw error;
       this.#world.coverage.count("reached: a superseded object found out");
       this.end();

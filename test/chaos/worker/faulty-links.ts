@@ -1,6 +1,11 @@
+/**
+ * Injects network faults inside workerd, by wrapping the bindings through which nodes and the archive are
+ * called. Calls can be delayed or lost, and Raft messages can also be duplicated.
+ */
+
 import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import { pathOf, paths } from "../../../src/protocol/transport/calls.ts";
-import { type Network, OTHER_SHARDS, type Troubles } from "./network.ts";
+import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 
 /** One end of a call. The shard of a Worker is null. */
 interface End {
@@ -8,21 +13,21 @@ interface End {
   readonly shard: string | null;
 }
 
-const calm: Network = { cuts: [], trouble: 0 };
-/** A late call or answer waits up to this long, ms: longer than an election timeout of these clusters. */
+const calm: Network = { cuts: [], faultRate: 0 };
+/** A late call or answer waits up to this long: longer than an election timeout of these clusters. */
 const lateMsMax = 800;
-/** A sender without a time limit learns after this long that a call is lost, ms. */
+/** A sender without a time limit learns after this long that a call is lost. */
 const lostMs = 5_000;
 
 // The Worker and all objects of a local process share this module.
 let network = calm;
-let troubles: Troubles = { lost: 0, late: 0, doubled: 0 };
+let faultCounts: CallFaultCounts = { lost: 0, late: 0, doubled: 0 };
 
-/** Sets the network, and returns the troubles since the last time. */
-export function setNetwork(next: Network): Troubles {
-  const before = troubles;
+/** Sets the network, and returns the counts of faults since the previous call. */
+export function setNetwork(next: Network): CallFaultCounts {
+  const before = faultCounts;
   network = next;
-  troubles = { lost: 0, late: 0, doubled: 0 };
+  faultCounts = { lost: 0, late: 0, doubled: 0 };
   return before;
 }
 
@@ -102,16 +107,16 @@ function placeOf({ place, shard }: End): number {
 async function pass(from: End, to: End, signal: AbortSignal | null | undefined): Promise<void> {
   const isCut = network.cuts.some((cut) => cut.from === placeOf(from) && cut.to === placeOf(to));
   if (isCut || strikes("lost", 0.1)) {
-    if (isCut) troubles.lost += 1;
+    if (isCut) faultCounts.lost += 1;
     await sleep(lostMs, signal);
     throw new Error("the network has lost a call");
   }
   if (strikes("late")) await sleep(Math.random() * lateMsMax, signal);
 }
 
-function strikes(trouble: keyof Troubles, share = 1): boolean {
-  if (Math.random() >= network.trouble * share) return false;
-  troubles[trouble] += 1;
+function strikes(fault: keyof CallFaultCounts, share = 1): boolean {
+  if (Math.random() >= network.faultRate * share) return false;
+  faultCounts[fault] += 1;
   return true;
 }
 

@@ -7,7 +7,7 @@ import { Replay } from "./replay.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
 /** Whether a cluster has done all its background work: to end and trim logs, and to remove obsolete rows. */
-export class Tidiness {
+export class CleanupCheck {
   readonly #oracle: Oracle;
   readonly #bucket: Bucket;
   readonly #replay: Replay;

@@ -8,7 +8,7 @@ export interface Run {
 }
 
 /** The result of one scenario, with the steps to the wrong state if there is one. */
-export function tellRun({ name, start, bounds }: Scenario, { report, seconds }: Run): string {
+export function formatRun({ name, start, bounds }: Scenario, { report, seconds }: Run): string {
   const bounded = Object.entries(bounds).map(([bound, value]) => `${bound} ${value}`);
   const { states, transitions, depth, isExhausted, nodeStates, finding } = report;
   const counts = `${states} distinct states, ${nodeStates} of a node, ${transitions} transitions, depth ${depth}`;
@@ -25,7 +25,7 @@ export function tellRun({ name, start, bounds }: Scenario, { report, seconds }: 
 }
 
 /** The totals of all scenarios. */
-export function tellTotal(runs: readonly Run[]): string {
+export function formatTotal(runs: readonly Run[]): string {
   const sum = (value: (run: Run) => number): number => runs.reduce((total, run) => total + value(run), 0);
   const transitions = sum(({ report }) => report.transitions);
   const depth = Math.max(...runs.map(({ report }) => report.depth));
