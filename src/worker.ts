@@ -1,3 +1,5 @@
+// The Worker that gets deployed: both HTTP APIs, scheduled backups, and the classes that its bindings need.
+
 import type { Env } from "./protocol/platform/env.ts";
 import { scheduled } from "./worker/scheduled.ts";
 import { wholeApp } from "./worker/timberline.ts";

@@ -114,64 +114,67 @@ export interface ClusterMember {
   readonly state: "started" | "prepared" | "absent" | "damaged" | "unreachable";
   /** The platform's error message, if the member is `unreachable`. */
   readonly error?: string | undefined;
-  /** The member's role in Raft. */
+  /** The member's Raft role. */
   readonly role?: "follower" | "pre-candidate" | "candidate" | "leader" | undefined;
-  /** Whether the member is asleep until it is needed. */
+  /** Whether the member is asleep. */
   readonly asleep?: boolean | undefined;
-  /** The member's current term. */
+  /** Its term. */
   readonly term?: number | undefined;
-  /** The index of the last entry that the member knows to be committed. */
+  /** The last entry that the member knows to be committed. */
   readonly commitIndex?: number | undefined;
   /** The index of the member's last entry. */
   readonly lastIndex?: number | undefined;
-  /** The term of the member's last entry. Raft compares logs by this term first, and then by last index. */
+  /**
+   * The term of the member's last entry. The newest log has the highest last term, and then the highest last
+   * index.
+   */
   readonly lastTerm?: number | undefined;
-  /** The member's Raft log is compacted up to this index. */
+  /** The member's log is compacted up to this entry. */
   readonly snapshotIndex?: number | undefined;
   /** The newest entry format that the member understands. Older versions report a lower number. */
   readonly format?: number | undefined;
   /**
-   * The member's clock when it answered, in milliseconds since the epoch. Timestamps, leases and expiry
-   * follow the leader's clock.
+   * The member's clock when it answered, in ms since the epoch. Timestamps, leases and times to live follow
+   * the leader's clock.
    */
   readonly clock?: number | undefined;
-  /** The alarms fired, calls made to peers, and rows written since the Durable Object started. */
+  /** The number of alarms, calls to peers and written rows since the member's object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
   /** The number of requests in flight at the member. */
   readonly requests?: number | undefined;
   /** The number of reads that are waiting for a majority, a commit, or the next record. */
   readonly waitingReaders?: number | undefined;
-  /** The total size of the commands that the member has not answered yet. */
+  /** The size of the member's unanswered commands, in bytes. */
   readonly queuedBytes?: number | undefined;
-  /** The total size of the entries that the member has proposed as the leader, but not yet committed. */
+  /** Bytes that the member has proposed as the leader, but not yet committed. */
   readonly uncommittedBytes?: number | undefined;
   /** The size of the member's database. */
   readonly storageBytes?: number | undefined;
-  /** The database size at which the leader stops accepting new records and logs. */
+  /** The database size at which the leader stops accepting records and new logs. */
   readonly storageLimitBytes?: number | undefined;
-  /** The approximate size of trimmed or deleted data that is waiting for garbage collection. */
+  /** The estimated size of trimmed or deleted data that will be removed soon. */
   readonly storageObsoleteBytes?: number | undefined;
-  /** Whether the platform has run out of room for the member, which can happen below its limit. */
+  /** Whether Cloudflare has no more storage for the member, even if it is below its limit. */
   readonly storageExhausted?: boolean | undefined;
-  /** What is wrong, if the member is `damaged`. */
+  /** Why the member is `damaged`. */
   readonly damage?: string | undefined;
-  /** The number of entries that arrived damaged and were dropped since the Durable Object started. */
+  /** Entries that arrived damaged and were dropped, since its object started. */
   readonly corruptEntries?: number | undefined;
-  /** Whether one of the member's calls to the archive failed within the last minute. */
+  /** Whether a call to the archive failed within the last minute. */
   readonly archiveFailing?: boolean | undefined;
-  /** The member's log matches the leader's up to this index. */
+  /** The member's log matches the leader's up to this entry. */
   readonly matchIndex?: number | undefined;
   /** How many entries the member is behind, according to the leader. */
   readonly lag?: number | undefined;
-  /** Whether a learner keeps up with new entries. Absent for voters. */
+  /** Whether a learner is keeping up with new entries. Absent for other members. */
   readonly caughtUp?: boolean | undefined;
-  /** Whether the leader is sending the member probes, entries or a snapshot. Null for the leader itself. */
+  /** What the leader is sending to the member: probes, entries, or a snapshot. Null for the leader. */
   readonly mode?: "probe" | "replicate" | "snapshot" | null | undefined;
-  /** Milliseconds since the member last answered the leader. Null for the leader itself. */
+  /** The time since the member's last answer to the leader. Null for the leader. */
   readonly silentMs?: number | null | undefined;
-  /** The fastest of the leader's last 16 calls to the member. Absent if the last call got no answer. */
+  /** The shortest of the leader's last 16 calls to the member. Missing if the last call got no answer. */
   readonly roundTripMs?: number | undefined;
-  /** The fraction of recent appends that arrived near this member. */
+  /** The fraction of recent appends that reached Cloudflare near this member. */
   readonly appendShare?: number | undefined;
 }
 

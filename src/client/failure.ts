@@ -49,7 +49,7 @@ export function failureIn(answer: BufferedResponse): AttemptFailure {
 export function workerLimitIn({ status, text }: Pick<BufferedResponse, "status" | "text">): Problem | null {
   if (status !== 429 || !/error\D*1027\b/i.test(text)) return null;
   const detail =
-    "The Cloudflare account has reached the free plan's daily limit of requests. That ends at 00:00 UTC.";
+    "The Cloudflare account has reached the free plan's daily limit of requests. It resets at 00:00 UTC.";
   const until = new Date().setUTCHours(24, 0, 0, 0);
   return { kind: "account-limit", status, detail, accountLimit: { name: "requests", until, detail } };
 }

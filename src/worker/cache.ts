@@ -3,9 +3,10 @@ import type { Env } from "../protocol/platform/env.ts";
 import { api } from "./isolate-api.ts";
 
 /**
- * The entrypoint whose answers Cloudflare's cache keeps and joins: pages of logs. The Worker calls it after
- * it has checked the reader's token. Like the objects, it trusts each Worker of the account that binds to it.
- * Export it under this name, and turn the cache on for it alone.
+ * The entrypoint that serves pages of logs to Cloudflare's cache, which stores them and collapses identical
+ * requests. The Worker calls it after it has checked the reader's token. Like the Durable Objects, it trusts
+ * every Worker of the account that binds to it. Export it under this name, and turn the cache on for it
+ * alone.
  *
  * @example
  * ```toml

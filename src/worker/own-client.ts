@@ -11,8 +11,8 @@ import { api } from "./isolate-api.ts";
 const clientApp = createApp(api);
 
 /**
- * A client of the cluster that this Worker contains, for its own code:
- * `client.log("orders").append({ json: order })`. It needs no token, and may do everything.
+ * A client for the cluster in this Worker, for use in your own code:
+ * `client.log("orders").append({ json: order })`. It needs no token, and has all permissions.
  */
 export const client: Timberline = new Timberline({
   url: "https://timberline",
@@ -20,7 +20,7 @@ export const client: Timberline = new Timberline({
   onAttempt: countOutage,
 });
 
-/** Answers a request, and gives it all permissions. */
+/** Serves a request from the Worker's own code, with all permissions. */
 export async function serveOwn(request: Request, env: Env, app: LazyApp = clientApp): Promise<Response> {
   const mount = { prefix: "", authorize: async () => everything };
   return app.fetch(request, { ...env, mount }, { exports, waitUntil } as ExecutionContext);

@@ -1,3 +1,5 @@
+// Scheduled backups to R2. Old backups are only removed after the new one is complete.
+
 import { Connection } from "../client/connection.ts";
 import { download } from "../client/download-backup.ts";
 import { ByteQueue, frame } from "../core/backup/frames.ts";
@@ -10,7 +12,7 @@ import { serveOwn } from "./own-client.ts";
 /**
  * Backs up the cluster into the bucket `TIMBERLINE_BACKUPS`, and then removes all but its newest
  * `TIMBERLINE_BACKUPS_KEEP` backups.
- * @param at the time of the schedule, ms since the epoch
+ * @param at the time of the schedule, in ms since the epoch
  */
 export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   const { TIMBERLINE_BACKUPS: bucket } = env;
@@ -26,7 +28,7 @@ export async function backUpOnSchedule(env: Env, at: number): Promise<void> {
   await removeOld(bucket, cluster, kept);
 }
 
-/** All pieces of an upload but the last must have the same size, and at least 5 MiB. */
+/** R2 requires all parts of an upload except the last to have the same size, of at least 5 MiB. */
 const PIECE_BYTES = 8_388_608;
 
 /** Writes a backup to a bucket. It appears there only once it is complete. */

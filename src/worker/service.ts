@@ -7,28 +7,26 @@ import type { Env } from "../protocol/platform/env.ts";
 import { client, serveOwn } from "./own-client.ts";
 import { wholeApp } from "./timberline.ts";
 
-/**
- * Any JSON value, as far as the types of Workers RPC can carry it: neither `unknown` nor a recursive type.
- */
+/** Any JSON value. The types of Workers RPC support neither `unknown` nor a recursive type. */
 export type RemoteJson = null | boolean | number | string | object;
 
 /**
- * `from`: where to begin; by default the earliest record. `waitMs`: how long `next` waits for records; by
+ * `from` is where to begin, by default the earliest record. `waitMs` is how long `next` waits for records, by
  * default 20,000.
  */
 export type FollowOptions = Pick<ReadOptions, "from"> & Pick<PageOptions, "waitMs">;
 
 /**
- * The logs for the account's other Workers, through a service binding. They need no token, and may do
- * everything. Of an error, only the message reaches the caller; it begins with the kind of the problem.
+ * Gives your other Workers access to the logs through a service binding. They need no token, and have all
+ * permissions. Only the message of an error reaches the caller, so it begins with the kind of the problem.
  */
 export class TimberlineService extends WorkerEntrypoint<Env> {
-  /** Serves the whole API. Give the binding's `fetch` to this package's client. */
+  /** Serves the whole API. Pass the binding's `fetch` to this package's client. */
   override fetch(request: Request): Response | Promise<Response> {
     return serveOwn(request, this.env, wholeApp);
   }
 
-  /** Appends a record, or a batch as a whole, exactly once. Resolves with the position of its records. */
+  /** Appends a record, or an atomic batch, exactly once. Resolves with the position of its records. */
   append(
     log: string,
     records: RecordInput | readonly RecordInput[],
@@ -37,12 +35,14 @@ export class TimberlineService extends WorkerEntrypoint<Env> {
     return this.#log(log).append(records, options);
   }
 
-  /** One page of records, from `from` up to a limit. The page's `next` is where the next page begins. */
+  /**
+   * Reads one page of records, from `from` up to a limit. The page's `next` is where the next page begins.
+   */
   read(log: string, options?: Omit<PageOptions, "signal">): Promise<Page<RemoteJson, RemoteJson>> {
     return this.#log(log).page(options);
   }
 
-  /** The records from `from` on, and then each new one. */
+  /** Follows a log: first the existing records, starting at `from`, and then each new one. */
   follow(log: string, options?: FollowOptions): FollowedLog {
     return new FollowedLog(this.#log(log), { waitMs: 20_000, ...options });
   }
@@ -52,7 +52,7 @@ export class TimberlineService extends WorkerEntrypoint<Env> {
   }
 }
 
-/** A log that is followed. It asks for records only when its caller does. */
+/** A live reader of a log. It only fetches records when you call `next`. */
 export class FollowedLog extends RpcTarget {
   readonly #log: Log<unknown, RemoteJson>;
   #options: FollowOptions;
@@ -65,11 +65,11 @@ export class FollowedLog extends RpcTarget {
   }
 
   /**
-   * The next records; none if nothing came for `waitMs`. Null: the log is closed, and all its records were
-   * returned. The wait is limited because a call goes on after its caller is gone.
+   * Returns the next records, or an empty array if none arrive within `waitMs`. Returns null at the end of a
+   * closed log. The wait is limited because an RPC call keeps running after its caller is gone.
    */
   next(): Promise<readonly LogRecord<RemoteJson>[] | null> {
-    // Two calls at once must not get the same records.
+    // Queue concurrent calls, or they would read from the same position and return the same records.
     const next = this.#last.then(() => this.#next());
     this.#last = next.catch(() => undefined);
     return next;

@@ -1,3 +1,6 @@
+// `timberline()`, which mounts the whole API in your own Worker. All mounts share one app. What differs
+// between them, such as the path and `authorize`, travels with each request in `env.mount`.
+
 import { Context, Hono } from "hono";
 import { routePath } from "hono/route";
 import type { Result } from "hono/router";
@@ -37,10 +40,12 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
   /** Web origins whose pages may use the API, or `*` for all. Like the variable `TIMBERLINE_CORS_ORIGINS`. */
   readonly origins?: readonly string[] | "*";
   /**
-   * Says what the caller of a request may do, for example by the site's own cookie. Null: the caller is
-   * unknown, and gets 401. This function replaces signed tokens. `TIMBERLINE_ADMIN_TOKEN` still works, and
-   * its requests do not come here. It gets the request as it came, but without cookies if a page of another
-   * origin sent it. It must not read the body. If it throws, nothing happens, and the answer is 500.
+   * Decides what the caller may do, for example from your site's session cookie. Return null for an unknown
+   * caller, who gets a 401. This function replaces signed tokens. Requests with `TIMBERLINE_ADMIN_TOKEN`
+   * still work, and bypass it.
+   *
+   * It receives the original request, without cookies if that came from another origin. It must not read the
+   * body. If it throws, the request has no effect, and the response is a 500.
    */
   readonly authorize?: (request: Request, env: Bindings) => Permissions | null | Promise<Permissions | null>;
 }
@@ -48,8 +53,8 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
 export const wholeApp = createWholeApp(api);
 
 /**
- * The whole API, for a route of a Worker: `app.route("/log", timberline({ … }))`. Call it while the Worker
- * starts.
+ * Creates the whole API as a Hono app, to mount in your Worker: `app.route("/log", timberline({ … }))`. Call
+ * it while the Worker starts.
  * @param options the settings in code; all other settings are variables
  * @throws TypeError if `basePath` is not a plain path that begins with a slash
  * @example
@@ -65,12 +70,12 @@ export function timberline<Bindings extends object = Cloudflare.Env>({
 }
 
 /**
- * The longest path that leads to the API, characters. A node stores it with each socket, where there is
+ * The maximum length of the mount path. A node stores it with each socket, where there is
  * little room.
  */
 const PREFIX_LENGTH_MAX = 1_000;
 
-/** Makes an app a part of another app, under any path. */
+/** Wraps an app so that it can be mounted under any path. */
 export function mounted<Bindings extends object>(
   inner: Pick<Hono<AppEnv>, "fetch">,
   { basePath = "/", origins, authorize }: Omit<ServerOptions<Bindings>, "regions">,
@@ -83,7 +88,9 @@ export function mounted<Bindings extends object>(
     const depth = patternOf(c).split("/").filter(Boolean).length - 1;
     const prefix = path.split("/", depth + 1).join("/");
     if (prefix.length > PREFIX_LENGTH_MAX)
-      return c.text("The path before that of the API is too long.", 414, { "Cache-Control": "no-store" });
+      return c.text("The path at which the API is mounted is too long.", 414, {
+        "Cache-Control": "no-store",
+      });
     const mount = {
       prefix,
       path: path.slice(prefix.length) || "/",
@@ -94,7 +101,7 @@ export function mounted<Bindings extends object>(
 }
 
 /**
- * The pattern of the route that a request took, such as `/log/*`. The Worker may have another copy of Hono
+ * The pattern of the route that matched, such as `/log/*`. The Worker may have a different copy of Hono
  * than this package.
  */
 function patternOf(c: Context): string {

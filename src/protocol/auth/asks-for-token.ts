@@ -1,4 +1,4 @@
-/** Each of these variables makes some tokens valid. */
+/** Setting any of these variables turns authorization on. */
 const admitting = [
   "TIMBERLINE_ADMIN_TOKEN",
   "TIMBERLINE_ADMIN_TOKEN_PREVIOUS",

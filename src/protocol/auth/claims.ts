@@ -5,16 +5,21 @@ const limit = (min: number, description: string) =>
   z.int().min(min).nullable().default(null).meta({ description });
 
 /**
- * The limits of a tenant, in a token and in the API. An unknown member is refused, so that a typo is noticed.
+ * The limits of a tenant, in a token and in the API. Unknown fields are refused, because a typo would
+ * otherwise leave the tenant without that limit.
  */
 export const limitsSchema = z
   .strictObject({
-    appends_per_second: limit(1, "Batches of records. The appends of one second may come at once."),
+    appends_per_second: limit(
+      1,
+      "The maximum number of appends per second. A whole second's appends may arrive in one burst.",
+    ),
     bytes: limit(
       0,
-      "Records that can still be read, snapshots, remembered producers, and 1 KiB for each log, consumer and snapshot.",
+      "The maximum storage. It counts readable records, snapshots and remembered producers, plus 1 " +
+        "KiB for each log, consumer and snapshot.",
     ),
-    logs: limit(0, "Logs that exist."),
+    logs: limit(0, "The maximum number of logs."),
   })
   .meta({
     ...z.named("Limits"),

@@ -1,23 +1,24 @@
+// What a caller may do. Every kind of credential is reduced to a `Grant`. The Worker checks it for each HTTP
+// request, and a node checks it for each request in a session.
+
 import type { TenantLimits } from "../../core/log/metadata.ts";
 import { ProblemError } from "../http/problem.ts";
 
-/** What a caller may do, as a site's own `authorize` says it. */
+/** What a caller may do. Return this from your own `authorize` function. */
 export interface Permissions {
   /**
    * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and
    * manages the cluster. No action includes another.
    */
   readonly actions: readonly ("read" | "append" | "admin")[];
-  /** The permissions are for logs whose names begin with this prefix; `""`: for all logs. */
+  /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
   /**
-   * When the permissions end, ms since the epoch; by default, or null: never. Sessions and event streams end
-   * then.
+   * When the permissions expire, in ms since the epoch. Sessions and event streams end at that time. By
+   * default, or with null, they never expire.
    */
   readonly expiresAt?: number | null;
-  /**
-   * What all logs with this prefix may use together, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md.
-   */
+  /** Limits that all logs with this prefix share, such as `{ bytes: 1e9 }`: see docs/guides/tenants.md. */
   readonly limits?: Partial<TenantLimits>;
 }
 
@@ -47,10 +48,10 @@ export function assertMayFork(grant: Grant, source: string): void {
   assertAllowed(grant, "read", source);
 }
 
-/** Which part of a grant does not cover a request. */
+/** Explains why a grant does not cover a request. */
 function whyForbidden(grant: Grant, action: Action, log: string): string {
-  if (!grant.actions.includes(action))
-    return `The token does not allow "${action}", only ${grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing"}.`;
+  const allowed = grant.actions.map((one) => `"${one}"`).join(" and ") || "nothing";
+  if (!grant.actions.includes(action)) return `The token does not allow "${action}", only ${allowed}.`;
   const only = `The token is only for logs whose names begin with "${grant.prefix}".`;
-  return log === "" ? `${only} This needs one for all logs.` : only;
+  return log === "" ? `${only} This request needs a token for all logs.` : only;
 }

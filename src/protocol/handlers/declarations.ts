@@ -1,4 +1,7 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
 
-/** The handlers of this version of the code. Nodes run the Worker's module too, so each knows them. */
+/**
+ * The handlers that this version of the code declares. Nodes load the Worker's module too, so they see the
+ * same list.
+ */
 export const declarations: Declaration[] = [];

@@ -1,8 +1,6 @@
 let count = 0;
 
-/**
- * How many attempts of the Worker's own client in this isolate have found the cluster unavailable or full.
- */
+/** How often the Worker's own client has found the cluster unavailable or full, in this isolate. */
 export const outages = (): number => count;
 
 export function countOutage({ status }: { readonly status: number | null }): void {

@@ -5,7 +5,8 @@ import { ProblemError } from "./problem.ts";
  * A cluster's name has no `~` and no `/`, so it is never the name of a shard or a node of another cluster.
  */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
-export const CLUSTER_NAME_RULE = "must be 1 to 63 of a-z, 0-9 and -, not beginning with -";
+export const CLUSTER_NAME_RULE =
+  "must be 1 to 63 lowercase letters, digits or hyphens, and must not begin with a hyphen";
 
 const nameIn = ({ TIMBERLINE_CLUSTER = "" }: Vars): string => TIMBERLINE_CLUSTER.trim() || "main";
 
@@ -19,7 +20,7 @@ export function clusterNameFrom(env: Vars): string {
 }
 
 /**
- * Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier one live on until it
- * is purged.
+ * Whether this is the cluster that `TIMBERLINE_CLUSTER` names. The objects of an earlier cluster keep
+ * existing until it is purged.
  */
 export const isInUse = (env: Vars, cluster: string): boolean => nameIn(env) === cluster;

@@ -3,8 +3,9 @@ const utf8 = new TextEncoder();
 const encoded = new Map<string, Uint8Array>();
 
 /**
- * The body of a large text that is a part of the program, after the short text `before`. Anybody may ask for
- * such a text, and nobody pays for it. So all readers share one copy, which is kept for good.
+ * A response body that consists of the short text `before` and a large constant, such as a script of the
+ * dashboard. These texts need no token, so no tenant's quota limits their readers. With one copy per
+ * response, many slow readers could exhaust the isolate's memory. So all responses share one copy.
  */
 export function constantBody(text: string, before = ""): ReadableStream<Uint8Array> {
   const bytes = encoded.get(text) ?? utf8.encode(text);

@@ -3,8 +3,8 @@ const dateTime =
   /^(\d{4}-\d{2}-\d{2})T([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$/;
 
 /**
- * The time that a text means, ms since the epoch. The text is such a number, or a date and time with its
- * offset: `2026-01-31T08:00:00+01:00`. Null: it is neither, or the time is before 1970.
+ * Parses a time into ms since the epoch. The text is either that number, or a date and time with an offset,
+ * such as `2026-01-31T08:00:00+01:00`. Returns null for any other text, and for times before 1970.
  */
 export function instantOf(text: string): number | null {
   const ms = /^(0|[1-9][0-9]*)$/.test(text) ? Number(text) : dateTimeOf(text);

@@ -1,14 +1,14 @@
+// Validates JSON (RFC 8259) and finds where its values end, without building them. This lets us store a value
+// exactly as it was sent: `JSON.parse` would round large numbers, for example.
+//
+// The input must be valid UTF-8, and a scan takes linear time. Each function named `…End` returns the
+// position just after the part that it scans, or `NONE`.
+
 import { HEADERS_MAX } from "../../core/log/limits.ts";
 
 /**
- * The scanner checks JSON (RFC 8259) in bytes of valid UTF-8, and finds where its values end, so that the
- * values can be stored as they were sent. The scanner takes linear time, and builds no values. Each function
- * named `…End` returns the position after its part, or `NONE`.
- */
-
-/**
- * The result if no valid part is found: the JSON is wrong, is nested too deep, or has half of a surrogate
- * pair, which UTF-8 can't hold.
+ * The result of a failed scan. The JSON is malformed, is nested too deeply, or contains half of a surrogate
+ * pair, which UTF-8 can't represent.
  */
 export const NONE = -1;
 
@@ -74,14 +74,14 @@ export function stringEnd(bytes: Uint8Array, start: number): number {
   }
 }
 
-/** The end of a run of bytes that need no escape in a string. It is `end` at the latest. */
+/** The end of a run of bytes that need no escape in a string, or `end` if that comes first. */
 function plainEnd(bytes: Uint8Array, start: number, end = bytes.length): number {
   let at = start;
   while (at < end && isPlain[bytes[at] ?? 0] === 1) at += 1;
   return at;
 }
 
-/** As `plainEnd`, but faster for a long run: it tests four bytes at a time. `view` is a view on `bytes`. */
+/** Like `plainEnd`, but faster for a long run: it tests four bytes at a time. `view` is a view on `bytes`. */
 export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, end = bytes.length): number {
   let at = start;
   for (; at + 4 <= end; at += 4) {
@@ -96,8 +96,8 @@ export function longPlainEnd(bytes: Uint8Array, view: DataView, start: number, e
 }
 
 /**
- * The end of an escape, or of the two escapes of a surrogate pair. It builds no string: a text may be full of
- * escapes.
+ * The end of an escape, or of the two escapes of a surrogate pair. This allocates nothing, because a text may
+ * be full of escapes.
  */
 function escapeEnd(bytes: Uint8Array, at: number): number {
   if (escapeLetters.includes(bytes[at + 1] ?? 0)) return at + 2;
@@ -164,7 +164,7 @@ function numberEnd(bytes: Uint8Array, start: number): number {
   const whole = bytes[start] === MINUS ? start + 1 : start;
   let at = bytes[whole] === ZERO ? whole + 1 : digitsEnd(bytes, whole);
   if (at !== NONE && bytes[at] === POINT) at = digitsEnd(bytes, at + 1);
-  // In ASCII, a letter's small form differs from the capital in this bit.
+  // Bit 0x20 turns an ASCII letter into lower case, so this matches both `e` and `E`.
   if (at === NONE || ((bytes[at] ?? 0) | 0x20) !== SMALL_E) return at;
   const sign = bytes[at + 1];
   return digitsEnd(bytes, sign === PLUS || sign === MINUS ? at + 2 : at + 1);
@@ -192,20 +192,20 @@ export function blanksEnd(bytes: Uint8Array, start: number): number {
 const isBlank = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x09 || byte === 0x0a || byte === 0x0d;
 
-/** Why the scanner refuses JSON that `JSON.parse` accepts, as the end of a sentence. */
-export const UNSCANNABLE = `has a string that is not well-formed Unicode, or is nested deeper than ${JSON_DEPTH_MAX}`;
+/** Why the scanner refuses JSON that `JSON.parse` accepts, worded to follow a subject such as "Record 3". */
+export const UNSCANNABLE = `has malformed Unicode in a string, or is nested deeper than ${JSON_DEPTH_MAX}`;
 
 export interface ScannedObject {
   /** Where the value of each member begins, by name. */
   readonly starts: ReadonlyMap<string, number>;
   readonly end: number;
-  /** The value of a member, as it was sent. Null: there is no such member. */
+  /** The value of a member, as it was sent. Null if there is no such member. */
   member(name: string): Uint8Array | null;
 }
 
 /**
- * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, as the end of
- * a sentence. No name may occur twice in the record or in its headers, because `JSON.parse` would drop its
+ * Scans the record at `start` in valid JSON. If the record can't be stored, returns the reason, worded like
+ * `UNSCANNABLE`. No name may occur twice in the record or in its headers, because `JSON.parse` would drop its
  * first value.
  */
 export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): ScannedObject | string {
@@ -215,7 +215,7 @@ export function scanRecord(bytes: Uint8Array, start = blanksEnd(bytes, 0)): Scan
   return typeof headers === "string" ? headers : record;
 }
 
-/** A value that is not an object has no members. */
+/** Finds the members of the value at `start`. A value that is not an object has none. */
 function scanObject(bytes: Uint8Array, start: number): ScannedObject | string {
   const starts = new Map<string, number>();
   let fault = UNSCANNABLE;
@@ -256,7 +256,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export const textOf = (bytes: Uint8Array, start: number, end: number): string =>
   decoder.decode(bytes.subarray(start, end));
 
-/** The headers of a record in JSON: texts by name. */
+/** The headers of a record, as a client sends them in JSON. */
 export type HeadersInput = Readonly<Record<string, string>>;
 
 export function isHeaders(value: unknown): value is HeadersInput {

@@ -11,7 +11,7 @@ export type ReadFormat = keyof typeof mediaTypes;
 
 export type PageFormat = Exclude<ReadFormat, "events">;
 
-/** The longest media type that a log can have, characters. */
+/** The longest media type that a log can have, in characters. */
 export const MEDIA_TYPE_LENGTH_MAX = 255;
 
 /** A media type without parameters (RFC 9110 §8.3.1): two tokens. */
@@ -22,7 +22,7 @@ export function isMediaType(essence: string): boolean {
   return essence.length <= MEDIA_TYPE_LENGTH_MAX && mediaTypePattern.test(essence);
 }
 
-/** A media type without its parameters, in lower case, and its charset, if it names one. */
+/** Splits a `Content-Type` into its essence (the lower-case type without parameters) and its charset. */
 export function parseMediaType(header: string | null): {
   readonly essence: string;
   readonly charset: string | null;

@@ -12,7 +12,10 @@ export const problemOutput = z
     detail: z.string(),
   })
   .loose()
-  .meta({ ...z.named("Problem"), description: "RFC 9457; some types have more members." });
+  .meta({
+    ...z.named("Problem"),
+    description: "An error in the format of RFC 9457. Some types have additional fields.",
+  });
 
 export type ProblemOutput = z.infer<typeof problemOutput>;
 
@@ -20,10 +23,10 @@ export const problemContent = { "application/problem+json": { schema: problemOut
 
 /** Every route may answer with a problem. */
 export const errorResponses = {
-  default: { description: "A problem (RFC 9457); GET /problems lists all.", content: problemContent },
+  default: { description: "A problem (RFC 9457). GET /problems lists all types.", content: problemContent },
 };
 
-/** The document's responses for these problems, by status. */
+/** The OpenAPI responses for these problems, grouped by status. */
 export function problemResponses(names: readonly ProblemName[]) {
   const byStatus = Map.groupBy(names, (name) => problemTable[name].status);
   return Object.fromEntries(

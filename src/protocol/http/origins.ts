@@ -4,7 +4,7 @@ import { ProblemError } from "./problem.ts";
 /** Web origins (RFC 6454) whose pages may use the API: all of them, or these. */
 export type Origins = "*" | ReadonlySet<string>;
 
-/** The variable `TIMBERLINE_CORS_ORIGINS`; null if it is not set. Throws the problem `misconfigured`. */
+/** The variable `TIMBERLINE_CORS_ORIGINS`, or null if it is not set. Throws the problem `misconfigured`. */
 export function originsOf({ TIMBERLINE_CORS_ORIGINS: text = "" }: Vars): Origins | null {
   const list = String(text).trim();
   if (list === "") return null;

@@ -1,3 +1,6 @@
+// The schemas of the path parameters, query parameters and headers that several routes share. Each schema
+// both validates requests and describes the parameter in the OpenAPI document.
+
 import {
   CONSUMER_NAME_LENGTH_MAX,
   LOG_NAME_LENGTH_MAX,
@@ -38,9 +41,10 @@ export const logName = z
   .max(LOG_NAME_LENGTH_MAX, `must have at most ${LOG_NAME_LENGTH_MAX} characters`)
   .regex(
     logNamePattern,
-    "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a letter or digit",
+    "must be segments of letters (a-z, A-Z), digits and ._~:-, joined by /, each beginning with a " +
+      "letter or digit",
   )
-  .meta({ description: "The log's name; a slash in it is written %2F.", example: "orders" });
+  .meta({ description: "The log's name. Encode slashes as %2F.", example: "orders" });
 
 /** The beginning of a log's name. */
 export const logPrefix = z
@@ -78,10 +82,10 @@ export const shardId = z
   .string()
   .regex(/^(0|[0-9a-f]{0,3}[1-9a-f])$/, "must be the id of a shard, such as 0, 8 or c");
 
-/** The shard of a request about nodes. */
+/** Selects the shard for a request about nodes. */
 export const shardQuery = {
   shard: shardId.default("0").meta({
-    description: "Only for a cluster with several shards: the shard's id. The first shard is `0`.",
+    description: "The shard's id, if the cluster has several shards. The first shard is `0`.",
     example: "8",
   }),
 };
@@ -104,7 +108,7 @@ export const TIMEOUT_MS = 10_000;
 export const deadlineQuery = {
   timeout_ms: naturalParameter(1, 60_000).default(TIMEOUT_MS).meta({
     description:
-      "How long the request may take, ms, retries on a change of leader included. A read's `wait` comes on top.",
+      "The time limit in ms, including retries after a change of leader. A read's `wait` is added to it.",
     default: TIMEOUT_MS,
   }),
 };
@@ -112,15 +116,22 @@ export const deadlineQuery = {
 /** The query parameters of every read. */
 export const consistencyQuery = {
   ...deadlineQuery,
-  consistency: z.enum(["linearizable", "local"]).default("linearizable").meta({
-    description:
-      "`linearizable`: everything acknowledged before the request is seen. `local`: the committed records that the nearest node has.",
-  }),
-  min_index: naturalParameter().default(0).meta({
-    description:
-      "An append's `index`, or a `Timberline-Index`. A node that has not committed it yet reads as with `linearizable`.",
-    default: 0,
-  }),
+  consistency: z
+    .enum(["linearizable", "local"])
+    .default("linearizable")
+    .meta({
+      description:
+        "A `linearizable` read sees everything that was acknowledged before the request. A `local` " +
+        "read sees the committed records of the nearest node.",
+    }),
+  min_index: naturalParameter()
+    .default(0)
+    .meta({
+      description:
+        "An append's `index`, or a `Timberline-Index`. A node that has not committed it yet falls back " +
+        "to a `linearizable` read.",
+      default: 0,
+    }),
 };
 
 /** The path parameters of a route for one log, and of a route for one of its consumers. */
@@ -148,7 +159,9 @@ export const producerHeaders = {
 
 type ProducerHeaders = z.infer<z.ZodObject<typeof producerHeaders>>;
 
-/** The producer's tuple; null if there is none. Throws the problem `invalid-request` if it is incomplete. */
+/**
+ * The producer's tuple, or null if there is none. Throws the problem `invalid-request` if it is incomplete.
+ */
 export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
   const { "producer-id": id, "producer-epoch": epoch, "producer-seq": seq } = headers;
   if (id === undefined && epoch === undefined && seq === undefined) return null;

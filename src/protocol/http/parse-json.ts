@@ -27,15 +27,15 @@ export function isUtf8(bytes: Uint8Array): boolean {
 }
 
 /**
- * The most characters `[`, `{`, `:` and `,` that a JSON text may have outside its strings. Each adds a value
- * or a name, which takes up to a hundred times the memory of its text. A batch within its limits has fewer
- * such characters.
+ * The maximum number of `[`, `{`, `:` and `,` outside the strings of a JSON text. Each one adds a value or a
+ * name, which can take a hundred times more memory than its text. Without this limit, a few megabytes of
+ * `[{},{},…]` could exhaust the isolate's memory. A valid batch stays below it.
  */
 const DELIMITERS_MAX = BATCH_BYTES_MAX;
 
 /**
- * Parses a body, or a part of it. `called` is what a problem calls the text. Throws the problem
- * `invalid-body`, also if the values would not fit into memory.
+ * Parses a body, or a part of it. Error messages refer to the text as `called`. Throws the problem
+ * `invalid-body` if the JSON is malformed or has too many values.
  */
 export function parseJson(
   text: string,
@@ -52,7 +52,7 @@ export function parseJson(
   }
 }
 
-/** About how many values and names a text of JSON has. */
+/** Estimates how many values and names a JSON text has. */
 export function delimitersIn(text: string): number {
   let delimiters = 0;
   let isString = false;

@@ -9,7 +9,7 @@ interface ProblemOptions {
   readonly cause?: unknown;
 }
 
-/** The longest text of a problem, characters: it may repeat what the client sent. */
+/** The maximum length of a problem's text. It needs a limit because it may quote the client's input. */
 const TEXT_LENGTH_MAX = 4_096;
 
 /** Cuts a text that is too long for a problem. */
@@ -17,7 +17,10 @@ export function shortened(text: string): string {
   return text.length <= TEXT_LENGTH_MAX ? text : `${text.slice(0, TEXT_LENGTH_MAX)}…`;
 }
 
-/** A request that ends in an RFC 9457 problem. Thrown anywhere in a handler; `app.onError` answers it. */
+/**
+ * Ends a request with an RFC 9457 problem. Throw it anywhere in a route, and `app.onError` sends the
+ * response.
+ */
 export class ProblemError extends Error {
   readonly kind: ProblemName;
   readonly options: ProblemOptions;
@@ -29,14 +32,14 @@ export class ProblemError extends Error {
   }
 }
 
-/** The problem for any other error. The cause of a defect goes to the Worker's log, not to the client. */
+/** Wraps an unexpected error. Its cause goes to the Worker's log, and is never shown to the client. */
 export function internalProblem(cause: unknown): ProblemError {
   if (cause instanceof NoSqliteError) return new ProblemError("misconfigured", cause.message);
   console.error(cause);
-  return new ProblemError("internal", "The server is at fault.", { cause });
+  return new ProblemError("internal", "An internal error occurred.", { cause });
 }
 
-/** For `catch`: null for a problem. Any other error is a defect, and is thrown again. */
+/** A `catch` callback that turns a problem into null. Any other error is a bug, and is rethrown. */
 export function nullIfProblem(error: unknown): null {
   if (error instanceof ProblemError) return null;
   throw error;
@@ -55,10 +58,13 @@ export function problemBody(
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
-/** The faults of the set-up that this isolate has logged. No request chooses their texts, so they are few. */
+/**
+ * The configuration errors that this isolate has logged. Requests can't influence their texts, so the set
+ * stays small.
+ */
 const loggedFaults = new Set<string>();
 
-/** The `application/problem+json` answer. Each fault of the set-up also goes to the Worker's log, once. */
+/** Builds the `application/problem+json` response. Each configuration error is also logged once. */
 export function problemResponse(problem: ProblemError, prefix?: string): Response {
   const { status, retryAfterS }: ProblemDefinition = problemTable[problem.kind];
   if (problem.kind === "misconfigured" && !loggedFaults.has(problem.message)) {
@@ -72,7 +78,7 @@ export function problemResponse(problem: ProblemError, prefix?: string): Respons
   return new Response(JSON.stringify(problemBody(problem, prefix)), { status, headers });
 }
 
-/** The problem in an answer of `problemResponse`, without its headers. */
+/** The inverse of `problemResponse`, except that the headers are lost. */
 export async function problemOfResponse(response: Response): Promise<ProblemError> {
   const { type, detail, title: _, status: __, ...members } = (await response.json()) as ProblemOutput;
   return new ProblemError(type.slice(type.lastIndexOf("/") + 1) as ProblemName, detail, { members });

@@ -8,8 +8,11 @@ export function isProducerId(value: unknown): boolean {
   return typeof value === "string" && value.length <= PRODUCER_ID_LENGTH_MAX && producerIdPattern.test(value);
 }
 
-/** Whether an id is one that `emit` appends with. It has spaces, so no append of a client can name it. */
+/**
+ * Whether this is a producer id of `emit`. These ids contain spaces, which a client's id can't, so no client
+ * can append as a handler.
+ */
 export const isEmitProducerId = (id: string): boolean => /^handler [\w.-]{1,64} [\d.]{1,64}$/.test(id);
 
-/** Whether a log can have this producer. Only a restore or an import takes all of these. */
+/** Whether a log can have this producer. Only a restore or an import accepts both kinds of id. */
 export const isStoredProducerId = (id: string): boolean => isProducerId(id) || isEmitProducerId(id);

@@ -1,7 +1,7 @@
-/** Each chunk counts as at least this size, bytes. Reading a smaller chunk takes just as long. */
+/** Each chunk counts as at least this many bytes, because a smaller chunk takes just as long to read. */
 export const CHUNK_BYTES_MIN = 1_024;
 
-/** The text of an answer. Null if it has more than `bytesMax`, or too many chunks; the rest is not read. */
+/** Reads a response as text. Stops and returns null if it exceeds `bytesMax` or has too many chunks. */
 export async function boundedText({ body }: Response, bytesMax: number): Promise<string | null> {
   if (body === null) return "";
   const decoder = new TextDecoder();

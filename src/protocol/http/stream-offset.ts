@@ -4,12 +4,12 @@ export interface StreamPosition {
   readonly byte: number;
 }
 
-/** Digits of each half of a token: enough for any number, so that tokens sort as text. */
+/** Both halves of an offset are padded to this many digits, so that offsets sort correctly as text. */
 const DIGITS = 16;
 const pattern = /^([0-9]{16})_([0-9]{16})$/;
 
 /**
- * The offset of a position, as Durable Streams has it (§8). `byte` is 0, unless server-sent events of text
+ * Formats a position as a Durable Streams offset (§8). `byte` is 0, unless server-sent events of text
  * stop within a record so as not to split a character.
  */
 export function formatOffset(seq: number, byte = 0): string {

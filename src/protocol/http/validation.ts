@@ -9,10 +9,10 @@ interface Issue {
   readonly message: string;
 }
 
-/** The most faults that are listed: a batch may have one in each member. */
+/** The maximum number of errors in one problem. A batch could have an error in every record. */
 const ISSUES_MAX = 20;
 
-/** The parsed form of an empty part, by schema. Most requests have no query. */
+/** Caches what each schema returns for empty input, because most requests have no query. */
 const parsedEmpty = new WeakMap<z.ZodType, unknown>();
 
 /** A part of a request, parsed by its schema. Throws the problem `invalid-request`. */

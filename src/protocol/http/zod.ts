@@ -1,10 +1,11 @@
 /**
- * Zod. Import it as a namespace. Then a bundle has only the parts of Zod that are used, and none of its
- * translations. Describe a schema for the OpenAPI document with `.meta()`, which needs no other library.
+ * Re-exports Zod. Import this file as a namespace, so that a bundle has only the parts of Zod that are used,
+ * and none of its translations. Describe a schema for the OpenAPI document with `.meta()`, which needs no
+ * other library.
  *
- * This file must import both `zod` and `zod/v4`. It is loaded late, so esbuild delays the start of Zod. If
- * another library in the Worker uses an entry point that is missing here, esbuild does not start Zod for it,
- * and the Worker crashes.
+ * This file must import both `zod` and `zod/v4`. It is loaded late, so esbuild initializes Zod lazily. If
+ * another library in the Worker uses an entry point that is missing here, esbuild does not initialize Zod for
+ * it, and the Worker crashes.
  */
 export { ZodType } from "zod";
 export * from "zod/v4";

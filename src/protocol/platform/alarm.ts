@@ -1,13 +1,15 @@
 /**
- * The one alarm of an object, as the node in memory knows it. Setting it is a billed write, so it is only
- * ever moved earlier. If it fires too soon, it finds nothing due and is set again. If it is more than
- * `lostAfterMs` late, it counts as lost, because the platform eventually gives up on an alarm. Then the next
- * event sets it again.
+ * Tracks the single alarm of a Durable Object. Setting an alarm is a billed write, so we only ever move it
+ * earlier. An alarm that fires too soon finds nothing to do, and is set again.
+ *
+ * Cloudflare eventually gives up on an alarm that keeps failing. Its time would then stay earlier than every
+ * new deadline, and we would never set another one. So an alarm that is more than `lostAfterMs` late counts
+ * as lost, and the next event sets it again.
  */
 export class Alarm {
   readonly #set: (at: number) => void;
   readonly #lostAfterMs: number;
-  /** When the alarm fires, ms since the epoch; null: it is not set. */
+  /** When the alarm fires, in ms since the epoch, or null if it is not set. */
   #at: number | null = null;
 
   constructor(set: (at: number) => void, lostAfterMs: number) {
@@ -15,7 +17,7 @@ export class Alarm {
     this.#lostAfterMs = lostAfterMs;
   }
 
-  /** Notes the alarm that an earlier instance of the object has set. Null: there is none. */
+  /** Records the alarm that an earlier instance of the object set, or null if there is none. */
   loaded(at: number | null): void {
     this.#at = at;
   }
@@ -29,7 +31,7 @@ export class Alarm {
   ensure(at: number, now: number): void {
     const isLost = this.#at !== null && now - this.#at > this.#lostAfterMs;
     if (this.#at !== null && !isLost && this.#at <= at) return;
-    // The time is rounded up: a moment earlier, nothing would be due.
+    // Round up, or the alarm could fire a fraction of a millisecond early and find nothing due.
     this.#at = Math.ceil(Math.max(at, now));
     this.#set(this.#at);
   }

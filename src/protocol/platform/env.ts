@@ -3,7 +3,7 @@ import type { Permissions } from "../auth/grant.ts";
 import type { Vars } from "./vars.ts";
 import { isLocal } from "./vars.ts";
 
-/** The bindings of the Worker; docs/reference/variables.md explains the variables, and has their defaults. */
+/** The bindings of the Worker. docs/reference/variables.md explains the variablesand lists their defaults. */
 export interface Env extends Vars {
   readonly TIMBERLINE_NODES: DurableObjectNamespace;
   /** The Durable Objects that run handlers. A Worker without handlers needs none. */
@@ -12,7 +12,7 @@ export interface Env extends Vars {
   readonly TIMBERLINE_ARCHIVE?: R2Bucket;
   /** Where scheduled backups go. */
   readonly TIMBERLINE_BACKUPS?: R2Bucket;
-  /** The mount is not a variable. It is set for each request if this app is part of another one. */
+  /** Not a variable: `timberline()` sets this on each request when the API is mounted in another app. */
   readonly mount?: Mount;
 }
 
@@ -21,17 +21,17 @@ export function isOpen(env: Env): boolean {
   return isLocal(env) && !asksForToken(env) && env.mount?.authorize === undefined;
 }
 
-/** The path that leads to this app: `""`, or `/log` if it is part of another one. */
+/** The path at which the API is mounted, such as `/log`. It is empty at the root. */
 export function prefixOf({ mount }: Env): string {
   return mount?.prefix ?? "";
 }
 
-/** How this app is part of another one. */
+/** How the API is mounted in another app. */
 interface Mount {
-  /** The path that leads to this app: `/log`; `""` for the root. */
+  /** The mount path, such as `/log`. It is empty at the root. */
   readonly prefix: string;
-  /** The rest of the request's path; by default the whole path. */
+  /** The request's path after the prefix. Defaults to the whole path. */
   readonly path?: string;
-  /** Replaces signed tokens. Null: the caller is not known. */
+  /** The site's own login, which replaces signed tokens. Returns null for an unknown caller. */
   readonly authorize?: (request: Request) => Promise<Permissions | null>;
 }

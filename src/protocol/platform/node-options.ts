@@ -1,3 +1,6 @@
+// Turns the Worker's variables into the options of a node. The Worker calls `optionsFrom` too, so that an
+// invalid variable is reported to the caller, and does not just keep the nodes from starting.
+
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { SHARDS_MAX } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
@@ -16,7 +19,7 @@ const defaults = {
 
 /**
  * Constants that a test may change, so that it need not wait for minutes or write gigabytes. A variable of
- * the same name does that, but only on a local cluster: a deployed node ignores it.
+ * the same name overrides each one, but only on a local cluster: a deployed node ignores it.
  */
 export const testKnobs = [
   "TIMBERLINE_HEARTBEAT_MS",
@@ -30,7 +33,7 @@ export const testKnobs = [
 
 type Knob = (typeof testKnobs)[number];
 
-/** The variables of the Worker that make the options of a node. */
+/** The variables of the Worker that determine the options of a node. */
 export type NodeVars = {
   readonly [Name in
     | keyof typeof defaults
@@ -43,7 +46,7 @@ export type NodeVars = {
 
 /** Options that are the same for all nodes. The rank of each node follows from its region. */
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
-  /** How long a leader has to answer a follower's ping, ms: see `FailureDetector`. */
+  /** How long a leader has to answer a follower's ping, in ms: see `FailureDetector`. */
   readonly pingMs: number;
   /**
    * Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32).
@@ -51,20 +54,25 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly writesForReads: boolean;
   /** Preferred regions of the leader, the best first. */
   readonly leaderRegions: readonly string[];
-  /** Whether leadership goes to where most appends enter. */
+  /** Whether leadership moves to the region where most appends reach Cloudflare. */
   readonly followWriters: boolean;
   readonly writers: WriterOptions;
-  /** Requests that a tenant may have in flight in one node, if it is alone: see `PermitPool`. */
+  /** How many requests a tenant may have in flight at a node that it has to itself: see `PermitPool`. */
   readonly requestsMax: number;
-  /** The most reads among these requests. */
+  /** The maximum number of reads among these requests. */
   readonly readersMax: number;
-  /** The part of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`. */
+  /**
+   * The fraction of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`.
+   */
   readonly tenantQuota: number;
-  /** How many committed entries are kept for slow followers. They grow to twice that before they are cut. */
+  /**
+   * How many committed entries are kept for slow followers. The log is compacted when there are twice as
+   * many.
+   */
   readonly trailingEntries: number;
   /** The same bound in bytes. */
   readonly trailingBytes: number;
-  /** The most obsolete rows that one cycle checks or removes. */
+  /** The maximum number of obsolete rows that one cycle checks or removes. */
   readonly obsoleteRowsMax: number;
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
@@ -84,8 +92,8 @@ export const defaultDiscovery: DiscoveryOptions = {
 const STORAGE_BYTES_MIN = 1_000_000;
 
 /**
- * Leadership moves to a member that carries this many windows. After a move it stays for twice as many
- * windows.
+ * Leadership moves to a member that had most of the appends for this many windows in a row. It then stays
+ * there for at least twice as long.
  */
 const WRITERS_WINDOWS = 6;
 
@@ -95,7 +103,7 @@ const HEARTBEATS_PER_TIMEOUT = 4;
 /** More than the longest round trip between two regions: see decision 13. */
 const PING_MS_MIN = 500;
 
-/** What Cloudflare lets one object store, and on the free plan the whole account, bytes. */
+/** Cloudflare's storage limits in bytes: for one object on each plan, and for a whole free account. */
 const platformBytes = { paid: 10_000_000_000, free: 1_000_000_000, freeAccount: 5_000_000_000 };
 
 /** Reads the options from variables. Throws if one is invalid: a node must not guess its timing. */
@@ -121,7 +129,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     electionTimeoutMs,
     heartbeatMs,
     pingMs: Math.max(heartbeatMs, PING_MS_MIN),
-    // On one machine a write saves no time. On the free plan, reads would use up the rows of the day.
+    // On one machine a write saves no time. On the free plan, reads would use up the daily allowance of
+    // written rows.
     writesForReads: isPaid && isDistant(vars),
     checkQuorum: true,
     sleepAfterMs: constant("TIMBERLINE_SLEEP_AFTER_MS", 1_000, 0),
@@ -146,7 +155,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
       constant("TIMBERLINE_ARCHIVE_SEGMENT_BYTES", 8_388_608),
     ),
     split: {
-      // The copy of a split can use up a free account's storage, and its rows for the day.
+      // A split copies data, which could use up a free account's storage and its daily allowance of rows.
       shardsMax: isPaid ? SHARDS_MAX : 1,
       writesPerSecond: constant("TIMBERLINE_SPLIT_WRITES_PER_SECOND", 300),
       afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
@@ -165,8 +174,8 @@ export function tenantQuotaOf(vars: NodeVars): number {
 }
 
 /**
- * What a node may store on the free plan, bytes. The nodes that the cluster begins with share the account's
- * storage.
+ * What a node may store on the free plan, in bytes. The nodes that the cluster begins with share the
+ * account's storage.
  */
 function freeShare({ TIMBERLINE_REGIONS = "", TIMBERLINE_SHARDS }: NodeVars): number {
   const nodes = (listOf(TIMBERLINE_REGIONS).length || 3) * Math.max(1, Number(TIMBERLINE_SHARDS) || 1);
@@ -223,42 +232,42 @@ function listOf(value: string): readonly string[] {
 export interface ArchiveOptions {
   /** The rule for logs that have none of their own. */
   readonly rule: ArchiveRule;
-  /** The approximate size of the records in one segment, bytes. */
+  /** The approximate size of the records in one segment, in bytes. */
   readonly segmentBytes: number;
-  /** The approximate size of the records in one block, bytes. */
+  /** The approximate size of the records in one block, in bytes. */
   readonly blockBytes: number;
-  /** How often a leader checks some logs for old records, ms. */
+  /** How often a leader checks some logs for old records, in ms. */
   readonly scanMs: number;
-  /** How long to wait after the archive has failed, ms. */
+  /** How long to wait after the archive has failed, in ms. */
   readonly retryMs: number;
-  /** How often a page of object names is scanned for orphans, ms. */
+  /** How often a page of object names is scanned for orphans, in ms. */
   readonly orphanScanMs: number;
 }
 
 /** When leadership should move to the writers. */
 export interface WriterOptions {
-  /** Appends are counted in windows of this length, ms. */
+  /** Appends are counted in windows of this length, in ms. */
   readonly windowMs: number;
-  /** How many windows in a row one member must carry. */
+  /** How many windows in a row one member must win. */
   readonly windows: number;
   /**
-   * A member carries a window if it has more than this share of the appends. At least 0.5, so that two
-   * members can't take turns.
+   * A member wins a window if it has more than this share of the appends. The share is at least 0.5, so only
+   * one member can win.
    */
   readonly share: number;
   /** A window with fewer appends does not count. */
   readonly appendsMin: number;
-  /** The time before the first move, ms. It keeps leadership from moving back at once. */
+  /** How long a new leader waits before it hands over, in ms. This keeps leadership from bouncing back. */
   readonly coolDownMs: number;
 }
 
 /** How a leader finds the logs that have work for a handler. */
 export interface DiscoveryOptions {
-  /** The most rows that one step reads. Meanwhile the node does nothing else. */
+  /** The maximum number of rows that one step reads. Meanwhile the node does nothing else. */
   readonly rowsMax: number;
-  /** The most logs in a queue. Further ones are found when there is room. */
+  /** The maximum number of logs in a queue. Further ones are found when there is room. */
   readonly queuedMax: number;
-  /** The most logs that a checkpoint names. */
+  /** The maximum number of logs that a checkpoint names. */
   readonly pendingMax: number;
   /** A checkpoint is stored once it saves the next leader this many rows. */
   readonly checkpointRows: number;
@@ -267,14 +276,15 @@ export interface DiscoveryOptions {
 /** When a shard splits by itself. */
 export interface SplitOptions {
   /**
-   * A shard does not split by itself if the cluster could then have more shards than this. 1: it never does.
+   * A shard does not split by itself if the cluster could then have more shards than this. A value of 1 turns
+   * automatic splits off.
    */
   readonly shardsMax: number;
   /** The load threshold. */
   readonly writesPerSecond: number;
   /**
-   * How long load or storage must be over its threshold, ms. A split that makes no progress for this long is
-   * cancelled.
+   * How long load or storage must be over its threshold, in ms. A split that makes no progress for this long
+   * is cancelled.
    */
   readonly afterMs: number;
 }

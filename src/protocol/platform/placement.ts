@@ -1,10 +1,11 @@
-/** The variables that say how many nodes a new cluster has, and where. */
+// Reads and validates the variables that decide how many nodes a new cluster has, and where they run.
+
 import { shardCounts } from "../../core/log/slot.ts";
 import { ProblemError } from "../http/problem.ts";
 import { isJurisdiction, isRegion, type Jurisdiction, regionsWithin } from "./regions.ts";
 import type { Vars } from "./vars.ts";
 
-/** The most nodes of a shard. At its bootstrap their number is odd. */
+/** The maximum number of nodes in a shard. A new shard must have an odd number. */
 export const NODES_MAX = 7;
 
 /** Whether a shard can have this many nodes. */
@@ -15,7 +16,7 @@ export function isShardSize(size: number): boolean {
 /** The regions of the cluster, if the variable `TIMBERLINE_REGIONS` is not set. */
 const REGIONS_BY_DEFAULT = "wnam,enam,weur";
 
-/** The variable `TIMBERLINE_JURISDICTION`; null if it is not set. Throws the problem `misconfigured`. */
+/** The variable `TIMBERLINE_JURISDICTION`, or null if it is not set. Throws the problem `misconfigured`. */
 export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Jurisdiction | null {
   if (text === "") return null;
   if (isJurisdiction(text)) return text;
@@ -26,7 +27,10 @@ export function jurisdictionOf({ TIMBERLINE_JURISDICTION: text = "" }: Vars): Ju
   );
 }
 
-/** Throws a problem of this kind if a region is outside the jurisdiction. `source` has named the regions. */
+/**
+ * Throws a problem of this kind if a region is outside the jurisdiction. `source` says where the regions were
+ * specified, for the message.
+ */
 export function assertInJurisdiction(
   env: Vars,
   regions: readonly string[],

@@ -1,4 +1,4 @@
-/** A point on the globe, degrees. */
+/** A point on the globe, in degrees. */
 export interface GeoLocation {
   readonly latitude: number;
   readonly longitude: number;
@@ -29,7 +29,7 @@ export function isRegion(name: string): name is Region {
   return Object.hasOwn(locations, name);
 }
 
-/** The jurisdictions that the objects of a Worker can be kept in, each with its regions. */
+/** The jurisdictions that Durable Objects can be restricted to, each with its regions. */
 export const regionsWithin = {
   eu: ["weur", "eeur"],
   us: ["wnam", "enam"],
@@ -54,11 +54,11 @@ export function distance(region: string, from: GeoLocation): number {
   return Math.asin(Math.sqrt(Math.min(1, haversine)));
 }
 
-/** As `distance`, between two regions. */
+/** Like `distance`, between two regions. */
 export const distanceBetween = (region: string, other: string): number =>
   isRegion(other) ? distance(region, locations[other]) : Number.POSITIVE_INFINITY;
 
-/** The nearest other region. For a region of a jurisdiction, it is in that jurisdiction too. */
+/** The nearest other region. If `region` is in a jurisdiction, the result is in the same one. */
 export function neighbourOf(region: string): string {
   if (!isRegion(region)) return region;
   const far = (other: Region): number => distance(other, locations[region]);

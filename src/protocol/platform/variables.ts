@@ -9,8 +9,8 @@ const switches = ["TIMBERLINE_TRACE", "TIMBERLINE_MCP", "TIMBERLINE_PUBLIC_LOGS"
 const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
 
 /**
- * Checks the variables that a request does not read itself. A bad one would stop the nodes, or do nothing,
- * without a word to the caller. Throws the problem `misconfigured`.
+ * Validates the variables that serving a request would not read. Without this check, a bad value would stop
+ * the nodes or be ignored, and the caller would never learn why. Throws the problem `misconfigured`.
  */
 export function checkVariables(env: Vars): void {
   for (const [name, value] of Object.entries(env))
@@ -27,12 +27,15 @@ function checkType(name: string, value: unknown): void {
   if (buckets.includes(name) && typeof Object(value).createMultipartUpload !== "function")
     throw new ProblemError("misconfigured", `${name} must be a bucket. Bind it in r2_buckets, or remove it.`);
   if (switches.includes(name)) oneOf(name, String(value), "on", "off");
-  // Wrangler takes any JSON as a variable. The value may be a secret, so it is not shown.
+  // Wrangler accepts any JSON as a variable. The value may be a secret, so it is not shown.
   if (value === null || typeof value === "number" || typeof value === "boolean" || Array.isArray(value))
     throw new ProblemError("misconfigured", `${name} must be a string: use quotes, and commas for a list.`);
 }
 
-/** The most backups that can be kept. One listing of the bucket must show them all, and has 1,000 objects. */
+/**
+ * The maximum number of backups that can be kept. One listing of the bucket must show them all, and a listing
+ * returns at most 1,000 objects.
+ */
 const KEPT_MAX = 900;
 
 /** The variable `TIMBERLINE_BACKUPS_KEEP`. Throws the problem `misconfigured`. */
@@ -55,16 +58,16 @@ export function keysUrlOf(env: Vars): string | null {
   );
 }
 
-/** The URL must be safe: an attacker who can change the keys in transit could make any token. */
+/** Requires HTTPS, because an attacker who can change the keys in transit could forge any token. */
 function checkedUrl(text: string, isOnOwnMachine: boolean): string {
   const url = URL.parse(text);
   const isSafe =
     url?.protocol === "https:" || (isOnOwnMachine && url?.protocol === "http:" && isLoopback(text));
   if (url !== null && isSafe && url.username === "" && url.password === "") return url.href;
-  const but = isOnOwnMachine ? ", or http: of this machine" : "";
+  const but = isOnOwnMachine ? " (or http: on this machine)" : "";
   throw new ProblemError(
     "misconfigured",
-    `TIMBERLINE_JWKS_URL must be a URL of https:${but}, without a user or password.`,
+    `TIMBERLINE_JWKS_URL must be a URL that uses https:${but}, without a user name or password.`,
   );
 }
 

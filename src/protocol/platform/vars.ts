@@ -1,14 +1,14 @@
 import type { AdmittingVars } from "../auth/asks-for-token.ts";
 
-/** The variables and secrets. They need no type of the platform, so the command line can check them too. */
+/** The variables and secrets. This file uses no Cloudflare types, so the command line can check them too. */
 export interface Vars extends AdmittingVars {
   /** The name of this Worker's cluster; `main` by default. */
   readonly TIMBERLINE_CLUSTER?: string;
-  /** Regions (location hints) of the cluster, separated by commas: node k lives in the k-th. */
+  /** A comma-separated list of location hints. The first node runs in the first region, and so on. */
   readonly TIMBERLINE_REGIONS?: string;
   /** Where all objects of this Worker must be: `eu`, `us`, or empty for anywhere. */
   readonly TIMBERLINE_JURISDICTION?: string;
-  /** How many shards share the logs. It counts only at the bootstrap. */
+  /** The initial number of shards. It only applies when the cluster is first created. */
   readonly TIMBERLINE_SHARDS?: string;
   readonly TIMBERLINE_ELECTION_TIMEOUT_MS?: string;
   /** See `isDistant`. */
@@ -21,15 +21,15 @@ export interface Vars extends AdmittingVars {
   readonly TIMBERLINE_JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
   readonly TIMBERLINE_CORS_ORIGINS?: string;
-  /** "on": `/mcp` serves the Model Context Protocol. */
+  /** Set to "on" to serve the Model Context Protocol at `/mcp`. */
   readonly TIMBERLINE_MCP?: string;
-  /** "on": a log may be public. */
+  /** Set to "on" to allow public logs. */
   readonly TIMBERLINE_PUBLIC_LOGS?: string;
   /** How many backups are kept in `TIMBERLINE_BACKUPS`. */
   readonly TIMBERLINE_BACKUPS_KEEP?: string;
-  /** The share of the requests that are written to the Worker's log: 0 to 1. */
+  /** The fraction of requests that are written to the Worker's log, from 0 to 1. */
   readonly TIMBERLINE_LOG_REQUESTS?: string;
-  /** "on" only if the local start script sets it: then, without a secret, every request is allowed. */
+  /** Set to "on" when a local cluster is started. If no secret is set either, every request is allowed. */
   readonly TIMBERLINE_LOCAL?: string;
 }
 

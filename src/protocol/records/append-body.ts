@@ -1,3 +1,9 @@
+// Turns the body of an append into a batch in its stored format. The body is JSON, NDJSON, length-prefixed
+// ("framed") records, or one raw record.
+//
+// JSON first takes the fast path in `json-batch.ts`. If that gives up, the body is parsed and validated here,
+// which also produces the error message. Both paths must store the same bytes.
+
 import { viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
 import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../core/log/records.ts";
@@ -17,13 +23,13 @@ import {
   toRecord,
 } from "./record-input.ts";
 
-/** The largest JSON or NDJSON body, bytes: room for a full batch with every character escaped. */
+/** The largest JSON or NDJSON body, in bytes: room for a full batch with every character escaped. */
 export const JSON_BODY_BYTES_MAX = 8 * 1_048_576;
 
-/** The largest framed body, bytes: room for a full batch. */
+/** The largest framed body, in bytes: room for a full batch. */
 const FRAMED_BODY_BYTES_MAX = BATCH_BYTES_MAX + 4 * BATCH_RECORDS_MAX;
 
-/** The longest value that a problem repeats, characters. */
+/** The longest value that a problem quotes, in characters. */
 const SHOWN_VALUE_LENGTH_MAX = 200;
 
 /** The body of an append as `application/json`. */
@@ -33,7 +39,7 @@ export const batchInput = z
       .array(recordInput)
       .min(1)
       .max(BATCH_RECORDS_MAX)
-      .describe("They are appended in this order, all or none."),
+      .describe("The records to append, in order. Either all of them are stored or none."),
   })
   .meta({
     ...z.named("BatchInput"),
@@ -41,27 +47,27 @@ export const batchInput = z
   });
 
 /**
- * The batch in the body of an append, within all limits. Throws the problems of `readBody`, `invalid-body`,
- * `too-large` and `unsupported-media-type`.
+ * Reads the body of an append, and checks it against all limits. Throws the problems of `readBody`,
+ * `invalid-body`, `too-large` and `unsupported-media-type`.
  */
 export async function readBatch(
   contentType: string | null,
   readBody: (bytesMax: number) => Promise<Uint8Array>,
 ): Promise<SentBatch> {
   const { essence, charset } = parseMediaType(contentType);
-  if (essence === mediaTypes.framed) return framedBatch(filled(await readBody(FRAMED_BODY_BYTES_MAX)));
+  if (essence === mediaTypes.framed) return framedBatch(nonEmpty(await readBody(FRAMED_BODY_BYTES_MAX)));
   const isNdjson = essence === mediaTypes.ndjson;
   if (!isNdjson && essence !== mediaTypes.json)
-    return packBatch([bytesRecord(filled(await readBody(RECORD_BYTES_MAX)))]);
+    return packBatch([bytesRecord(nonEmpty(await readBody(RECORD_BYTES_MAX)))]);
   if (charset !== null && charset !== "utf-8")
     throw new ProblemError("unsupported-media-type", "JSON must be UTF-8.");
-  const bytes = filled(await readBody(JSON_BODY_BYTES_MAX));
+  const bytes = nonEmpty(await readBody(JSON_BODY_BYTES_MAX));
   const text = decodeText(bytes);
   if (isNdjson) return takeLines(bytes) ?? packBatch(ndjsonBatch(text));
   return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
 }
 
-/** The batch in an object whose only member is `records`. Null: the body must be parsed. */
+/** The fast path for an object whose only member is `records`. Returns null if the body must be parsed. */
 function onlyRecords(bytes: Uint8Array): SentBatch | null {
   const lifted = liftRecords(bytes);
   return lifted?.rest.replace(/[ \t\r\n]+/g, "") === '{"records":[]}' ? lifted.batch : null;
@@ -82,7 +88,7 @@ export function packBatch(records: readonly RawRecord[]): SentBatch {
   return { count: records.length, records: encodeRecords(records), contentType };
 }
 
-function filled(body: Uint8Array): Uint8Array {
+function nonEmpty(body: Uint8Array): Uint8Array {
   if (body.length === 0) throw new ProblemError("invalid-body", "The body is empty.");
   return body;
 }
@@ -100,13 +106,16 @@ function jsonBatch(text: string): readonly RawRecord[] {
 /** A client that sends a bare value probably wants to append it, so the problem says how. */
 function noEnvelope(text: string): ProblemError {
   const value = text.length <= SHOWN_VALUE_LENGTH_MAX ? text.trim() : "…";
-  const detail = `A body of application/json is {"records":[…]}. To append one JSON value send {"records":[{"json":${value}}]}; to append the body as it is, give it another Content-Type, such as text/plain.`;
+  const detail =
+    'An application/json body must be {"records":[…]}. To append one JSON value send ' +
+    `{"records":[{"json":${value}}]}. To append the body as it is, give it another Content-Type, such ` +
+    "as text/plain.";
   return new ProblemError("invalid-body", detail);
 }
 
 function ndjsonBatch(text: string): readonly RawRecord[] {
-  const lines = filledLines(text);
-  if (lines.length === 0) throw new ProblemError("invalid-body", "The body has blank lines only.");
+  const lines = nonBlankLines(text);
+  if (lines.length === 0) throw new ProblemError("invalid-body", "The body has only blank lines.");
   const records = lines.map(({ number, text: line }, at) => {
     const parsed = recordInput.safeParse(
       parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
@@ -117,10 +126,8 @@ function ndjsonBatch(text: string): readonly RawRecord[] {
   return withinLimits(records);
 }
 
-/**
- * The lines that are not blank, with their numbers, from 1. Throws `too-large` before it has read too many.
- */
-function filledLines(text: string): readonly { readonly number: number; readonly text: string }[] {
+/** Returns the non-blank lines, numbered from 1. Throws `too-large` as soon as there are too many. */
+function nonBlankLines(text: string): readonly { readonly number: number; readonly text: string }[] {
   const lines = [];
   for (let start = 0, number = 1; start < text.length; number += 1) {
     const newline = text.indexOf("\n", start);
@@ -140,7 +147,8 @@ function withinLimits(records: readonly RawRecord[]): readonly RawRecord[] {
 
 /** A hint for a record of the wrong shape. */
 const RECORD_FORMS =
-  'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers": put a value of your own into "json".';
+  'A record is {"json":VALUE}, {"data":"TEXT"} or {"base64":"BYTES"}, and may have "headers". Put ' +
+  'your own value in "json".';
 
 /** Conditions apply to the whole request, so they belong in the query. */
 const conditions = ["close", "expected_seq", "fencing_token"];
@@ -154,7 +162,7 @@ function invalidBatch({ issues }: z.ZodError): ProblemError {
   const moved = issues.filter(({ path }) => path.length === 0).flatMap(unknownKeys);
   const condition = moved.find((key) => conditions.includes(key));
   if (condition !== undefined)
-    return hinted(problem, `Give "${condition}" in the query: …/records?${condition}=….`);
+    return hinted(problem, `Pass "${condition}" in the query: …/records?${condition}=….`);
   return hasWrongShape(issues, 2) ? hinted(problem, RECORD_FORMS) : problem;
 }
 
@@ -187,8 +195,8 @@ function hinted({ kind, message, options }: ProblemError, hint: string): Problem
 const LENGTH_BYTES = 4;
 
 /**
- * The batch in a framed body. Before each record comes its length: 4 bytes, big-endian. A record is a text if
- * it is UTF-8. Changes `body`. Throws `invalid-body` and `too-large`.
+ * Decodes a framed body, in which each record is preceded by its length (4 bytes, big-endian). Records that
+ * are valid UTF-8 are stored as text. Modifies `body`. Throws `invalid-body` and `too-large`.
  */
 function framedBatch(body: Uint8Array): SentBatch {
   const sizes = takeSizes(body);
@@ -207,8 +215,8 @@ function framedBatch(body: Uint8Array): SentBatch {
 }
 
 /**
- * The lengths of the records. Overwrites them with zeros, so that one check of the body shows whether all
- * records are UTF-8.
+ * Returns the lengths of the records, and overwrites them with zeros in `body`. Zeros are valid UTF-8, so one
+ * check of the whole body then shows whether all records are text.
  */
 function takeSizes(body: Uint8Array): readonly number[] {
   const view = viewOf(body);
@@ -228,12 +236,12 @@ function takeSizes(body: Uint8Array): readonly number[] {
 function cutOff(record: number, size: number, left: number): ProblemError {
   const detail =
     left < 0
-      ? `The length of record ${record} is cut off: it has ${LENGTH_BYTES} bytes.`
+      ? `The length of record ${record} is cut off: it needs ${LENGTH_BYTES} bytes.`
       : `Record ${record} should have ${size} bytes, but the body ends after ${left}.`;
   return new ProblemError("invalid-body", detail, { members: { record } });
 }
 
-/** Throws `too-large` unless records of these sizes, in bytes, may be one batch. */
+/** Throws `too-large` unless records of these sizes, in bytes, fit into one batch. */
 function assertSizes(sizes: readonly number[]): void {
   let sum = 0;
   for (const [record, bytes] of sizes.entries()) {
@@ -244,11 +252,11 @@ function assertSizes(sizes: readonly number[]): void {
 }
 
 function tooLarge(what: string, bytes: number, bytes_max: number, members = {}): ProblemError {
-  const detail = `${what} has ${bytes} bytes; it may have ${bytes_max}.`;
+  const detail = `${what} has ${bytes} bytes, but the limit is ${bytes_max}.`;
   return new ProblemError("too-large", detail, { members: { ...members, bytes, bytes_max } });
 }
 
 function tooMany(): ProblemError {
-  const detail = `A batch has at most ${BATCH_RECORDS_MAX} records.`;
+  const detail = `A batch can have at most ${BATCH_RECORDS_MAX} records.`;
   return new ProblemError("too-large", detail, { members: { records_max: BATCH_RECORDS_MAX } });
 }

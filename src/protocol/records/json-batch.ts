@@ -1,3 +1,9 @@
+// The fast path of appends, which copies records from JSON straight into a batch without parsing them. The
+// input must be valid UTF-8.
+//
+// This code only handles the common forms, and never reports an error. For anything invalid or unusual it
+// returns null, and the caller falls back to the schema, which says what is wrong.
+
 import { keepShape, viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
 import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../core/log/records.ts";
@@ -22,12 +28,6 @@ import {
 } from "../http/json-scanner.ts";
 import { mediaTypes } from "../http/media-type.ts";
 
-/**
- * The fast path of appends: it copies records from JSON (valid UTF-8) into a batch, without parsing them. It
- * knows only the common forms, and returns null for wrong or unusual JSON. After a null, the schema reads the
- * records, and says what is wrong.
- */
-
 /** A batch, and the media type of all its records: a log of JSON accepts only JSON values. */
 export type SentBatch = Pick<AppendCommand, "count" | "records" | "contentType">;
 
@@ -42,9 +42,9 @@ const names = {
 };
 
 /**
- * Takes the member `records` out of an object. `rest` is the object's text with `[]` in place of the records;
- * it is not checked. `onParsed` gets the number of values that still had to be parsed: headers, and texts
- * with escapes.
+ * Extracts the member `records` from an object. `rest` is the object's text with `[]` in place of the
+ * records, and the caller must still validate it. `onParsed` gets the number of values that still had to be
+ * parsed: headers, and texts with escapes.
  */
 export function liftRecords(
   bytes: Uint8Array,
@@ -52,35 +52,38 @@ export function liftRecords(
 ): { readonly batch: SentBatch; readonly rest: string } | null {
   const at = memberAt(bytes, names.records);
   if (at === NONE) return null;
-  const taker = new RecordTaker(bytes);
-  const end = taker.list(at);
-  if (taker.parsed > 0) onParsed?.(taker.parsed);
-  const batch = end === NONE ? null : taker.finish();
+  const collector = new RecordCollector(bytes);
+  const end = collector.list(at);
+  if (collector.parsed > 0) onParsed?.(collector.parsed);
+  const batch = end === NONE ? null : collector.finish();
   if (batch === null) return null;
   const rest = `${textOf(bytes, 0, at)}[]${textOf(bytes, end, bytes.length)}`;
   return mayRepeat(rest) ? null : { batch, rest };
 }
 
-/** Whether the object may have a second member `records`, whose name might be written with an escape. */
+/**
+ * Whether the object may have a second member `records`, whose name might be written with an escape. We found
+ * the first one, but `JSON.parse` would use the last.
+ */
 function mayRepeat(rest: string): boolean {
   return rest.includes("\\") || rest.indexOf('"records"') !== rest.lastIndexOf('"records"');
 }
 
 /** The records of NDJSON, one on each line. */
 export function takeLines(bytes: Uint8Array): SentBatch | null {
-  const taker = new RecordTaker(bytes);
+  const collector = new RecordCollector(bytes);
   for (let at = blanksEnd(bytes, 0); at < bytes.length; ) {
     const newline = bytes.indexOf(0x0a, at);
     const lineEnd = newline === -1 ? bytes.length : newline;
-    const end = taker.record(at);
+    const end = collector.record(at);
     if (end === NONE || end > lineEnd) return null;
     at = blanksEnd(bytes, end);
     if (at < lineEnd) return null;
   }
-  return taker.finish();
+  return collector.finish();
 }
 
-/** Where the value of a member begins, in the object that is the whole text. */
+/** Finds where the value of a member of the top-level object begins. */
 function memberAt(bytes: Uint8Array, name: Uint8Array): number {
   let at = blanksEnd(bytes, 0);
   if (bytes[at] !== OPEN_OBJECT) return NONE;
@@ -99,7 +102,7 @@ function memberAt(bytes: Uint8Array, name: Uint8Array): number {
 const CALL_VALUES = 2;
 
 /** Collects records from one text. Positions are as in `json-scanner.ts`. */
-class RecordTaker {
+class RecordCollector {
   /** The number of parsed values, with `CALL_VALUES` for each call of the parser. */
   parsed = 0;
   readonly #bytes: Uint8Array;
@@ -120,14 +123,17 @@ class RecordTaker {
     this.#batch = new BatchWriter(0, bytes.length);
   }
 
-  /** The batch; null if it is empty, or may exceed a limit. No record is longer than its JSON. */
+  /**
+   * Returns the batch, or null if it is empty or may exceed a limit. No record is longer than its JSON, so it
+   * is enough to check the length of the input.
+   */
   finish(): SentBatch | null {
     const { count } = this.#batch;
     if (count === 0 || count > BATCH_RECORDS_MAX || this.#bytes.length > BATCH_BYTES_MAX) return null;
     return { ...this.#batch.finish(), contentType: this.#isJson ? mediaTypes.json : null };
   }
 
-  /** Takes the records of an array. */
+  /** Collects the records of an array. */
   list(start: number): number {
     if (this.#bytes[start] !== OPEN_ARRAY) return NONE;
     return partsEnd(this.#bytes, start, CLOSE_ARRAY, (at) => this.record(at));
@@ -195,7 +201,7 @@ class RecordTaker {
   }
 }
 
-keepShape(new RecordTaker(new Uint8Array()));
+keepShape(new RecordCollector(new Uint8Array()));
 
 function isAt(bytes: Uint8Array, start: number, part: Uint8Array): boolean {
   for (let i = 0; i < part.length; i += 1) if (bytes[start + i] !== part[i]) return false;

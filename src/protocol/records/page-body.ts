@@ -1,3 +1,6 @@
+// Writes stored records in the formats that readers get: JSON, NDJSON and framed bytes. Values are copied as
+// bytes and never parsed, so a JSON value keeps its exact digits and escapes.
+
 import { ByteWriter, keepShape } from "../../core/log/bytes.ts";
 import type { StoredAppSnapshot } from "../../core/log/metadata.ts";
 import { BatchReader, type RawRecord } from "../../core/log/records.ts";
@@ -8,7 +11,7 @@ import type { PageResult } from "../transport/requests.ts";
 /** Formats in which many records can be read. */
 export type ManyFormat = Exclude<PageFormat, "raw">;
 
-/** About how much each format adds to the value of a record, bytes. */
+/** About how much each format adds to the value of a record, in bytes. */
 const framingBytes: Readonly<Record<ManyFormat, number>> = { json: 72, ndjson: 72, framed: 4 };
 
 const NEWLINE = 0x0a;
@@ -49,7 +52,7 @@ function writeRecords(out: ByteWriter, page: PageRecords, format: ManyFormat): v
   });
 }
 
-/** A snapshot as JSON. `isLine`: without line ends. */
+/** A snapshot as JSON. With `isLine`, the result has no line breaks. */
 export function snapshotJson({ before, timestamp, value }: StoredAppSnapshot, isLine: boolean): string {
   const out = new ByteWriter(value.length + framingBytes.json);
   const batch = new BatchReader(value);
@@ -67,7 +70,7 @@ export function snapshotMember({ snapshot }: PageResult): string {
 /** A record at its position in its log. */
 interface SequencedRecord {
   readonly seq: number;
-  /** The leader's clock when it was appended, ms since the epoch. */
+  /** The leader's clock when it was appended, in ms since the epoch. */
   readonly timestamp: number;
   readonly record: RawRecord;
 }
@@ -76,7 +79,7 @@ interface SequencedRecord {
 type PageRecords = Pick<PageResult, "batches" | "from" | "next">;
 
 /**
- * Goes through the records of a page: `batch` is at the record while `use` runs. The batches may also hold
+ * Calls `use` for each record of a page, with `batch` positioned at that record. The batches may also hold
  * records outside the page. In a fork, a batch may hold more records than its `count`.
  */
 export function eachRecord(
@@ -123,8 +126,8 @@ const noBytes = new Uint8Array();
 const SPACE = 0x20;
 
 /**
- * Writes records as JSON, from stored bytes to bytes. A JSON value is given as it was sent, so it may have
- * line ends, but only between its tokens.
+ * Writes records as JSON, from stored bytes to bytes. A JSON value is returned as it was sent, so it may
+ * contain line breaks. These can only be between tokens, where a space can safely replace them.
  */
 export class RecordJson {
   readonly #out: ByteWriter;

@@ -36,9 +36,9 @@ export const recordInput = z
     json: z
       .unknown()
       .optional()
-      .describe("Any JSON value. It is stored and returned as the text that was sent."),
+      .describe("Any JSON value. It is stored and returned exactly as you sent it."),
     base64: z.string().optional().meta({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
-    headers: headers.optional().describe("Texts by name, which come back with the record."),
+    headers: headers.optional().describe("Key-value pairs of strings, which are returned with the record."),
   })
   .meta({
     ...z.named("RecordInput"),
@@ -48,7 +48,10 @@ export const recordInput = z
 
 export type ParsedRecord = z.infer<typeof recordInput>;
 
-/** A record as it is stored. `at` is its position in the batch. Throws the problem `invalid-body`. */
+/**
+ * Converts a parsed record to its stored form. `at` is its position in the batch. Throws the problem
+ * `invalid-body`.
+ */
 export function toRecord(input: ParsedRecord, source: JsonSource, at: number): RawRecord {
   const { data, base64 } = input;
   const forms = Number(data !== undefined) + Number(source !== null) + Number(base64 !== undefined);
@@ -59,12 +62,12 @@ export function toRecord(input: ParsedRecord, source: JsonSource, at: number): R
   return { format: "binary", headers, value: bytesOf(base64 ?? "", at) };
 }
 
-/** A record of bytes, as a text if they are UTF-8. */
+/** Wraps bytes in a record, which has the format `text` if they are valid UTF-8. */
 export function bytesRecord(value: Uint8Array): RawRecord {
   return { format: isUtf8(value) ? "text" : "binary", headers: [], value };
 }
 
-/** The value of `json` in a record, as it was sent. Null: the record has none. */
+/** The value of `json` in a record, as it was sent. Null if the record has none. */
 export type JsonSource = Uint8Array | null;
 
 /**

@@ -12,7 +12,7 @@ export const appendedExample = {
   closed: false,
 };
 
-/** Where the records of an append are. */
+/** The result of an append. */
 export const appendOutput = z
   .object({
     start: z.int().min(0).describe("The first record's sequence number."),
@@ -20,13 +20,15 @@ export const appendOutput = z
     tail: z.int().min(0).describe("The next sequence number right after this append."),
     index: z.int().min(1).describe("A read with this `min_index` sees the records."),
     term: z.int().min(1).describe("The term of the leader."),
-    timestamp: z.int().describe("The time of the records, ms since the epoch."),
-    duplicate: z.boolean().describe("The batch was there already: these are its positions."),
-    closed: z.boolean().describe("The log is closed now."),
+    timestamp: z.int().describe("The time of the records, in ms since the epoch."),
+    duplicate: z
+      .boolean()
+      .describe("True if an earlier attempt already stored the batch. The positions are the original ones."),
+    closed: z.boolean().describe("Whether the log is now closed."),
     created: z
       .literal(true)
       .optional()
-      .describe("This append has created the log. A duplicate does not say so."),
+      .describe("Present if this append created the log. Absent for a duplicate."),
   })
   .meta({ ...z.named("Appended"), example: appendedExample });
 
@@ -38,11 +40,16 @@ export function appendedJson(appended: AppendOutcome): z.infer<typeof appendOutp
 /** A record in JSON, in the form in which it was sent. */
 export const recordOutput = z
   .object({
-    seq: z.int().min(0).describe("Its sequence number."),
-    timestamp: z.int().describe("The leader's clock, ms since the epoch; never decreasing within a log."),
-    headers: z.record(z.string(), z.string()).describe("Its headers, as they were sent."),
+    seq: z.int().min(0).describe("The record's sequence number."),
+    timestamp: z
+      .int()
+      .describe(
+        "When the record was appended, in ms since the epoch on the leader's clock. Timestamps never " +
+          "decrease within a log.",
+      ),
+    headers: z.record(z.string(), z.string()).describe("The record's headers, as they were sent."),
     data: z.string().optional().describe("A text."),
-    json: z.unknown().optional().describe("Any JSON value, as the text that was sent."),
+    json: z.unknown().optional().describe("Any JSON value, exactly as it was sent."),
     base64: z.string().optional().describe("Bytes."),
   })
   .meta({
@@ -54,8 +61,8 @@ export const recordOutput = z
 /** A log's snapshot in JSON. */
 export const snapshotOutput = z
   .object({
-    before: z.int().min(0).describe("The value is the state that the records before this one result in."),
-    timestamp: z.int().describe("When it was stored, ms since the epoch."),
+    before: z.int().min(0).describe("The snapshot covers all records before this sequence number."),
+    timestamp: z.int().describe("When the snapshot was stored, in ms since the epoch."),
     ...recordOutput.pick({ data: true, json: true, base64: true }).shape,
   })
   .meta({
@@ -70,5 +77,6 @@ export const snapshotOfPage = z
   .union([snapshotOutput, z.null()])
   .optional()
   .describe(
-    "Only at the start of a read from `snapshot`: the state before the records. Null: there is none.",
+    "The state before the first record, or null if the log has no snapshot. Only present at the " +
+      "start of a read from `snapshot`.",
   );

@@ -1,3 +1,6 @@
+// The messages that a client sends in a WebSocket session, and their parser. If an invalid request has a
+// usable `id` or `reader`, the parser keeps it, so that the node can refuse just that request.
+
 import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
 import { isLogName } from "../http/log-name.ts";
@@ -58,15 +61,16 @@ const follow = z
     log,
     from: start.default({ at: "tail" }).meta({
       description:
-        "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a time, ms since the epoch.",
+        "Where to begin: a sequence number, `earliest`, `tail`, `snapshot`, the last N records, or a " +
+        "time, in ms since the epoch.",
       default: "tail",
     }),
     allow_missing: z.boolean().optional().meta({
-      description: "Follows a log that does not exist yet as an empty one.",
+      description: "Treat a log that does not exist yet as empty.",
       default: false,
     }),
     credit: natural.max(sessionLimits.credit).default(READER_CREDIT).meta({
-      description: "Bytes that may be sent.",
+      description: "How many bytes the server may send before it needs more credit.",
       default: READER_CREDIT,
     }),
   })
@@ -74,7 +78,7 @@ const follow = z
 
 const credit = z
   .strictObject({ kind: z.literal("credit"), reader: readerId, bytes: natural.min(1) })
-  .meta({ ...z.named("SessionCredit"), description: "Gives credit: `bytes` more bytes may be sent." });
+  .meta({ ...z.named("SessionCredit"), description: "Allows the server to send `bytes` more bytes." });
 const unfollow = z
   .strictObject({ kind: z.literal("unfollow"), reader: readerId })
   .meta({ ...z.named("SessionUnfollow"), description: "Ends a live reader." });
@@ -82,12 +86,12 @@ const ping = z
   .strictObject({ kind: z.literal("ping") })
   .meta({ ...z.named("SessionPing"), description: "Asks for a `pong`." });
 
-/** A message of a client in a session. */
+/** A message from the client. */
 export const clientMessage = z
   .discriminatedUnion("kind", [append, follow, credit, unfollow, ping])
   .meta(z.named("SessionClientMessage"));
 
-/** An append of a client. `batch` gives its records, and throws the problems of `toBatch`. */
+/** An append from the client. `batch` packs its records, and throws the same problems as `toBatch`. */
 export type AppendMessage = Omit<z.output<typeof append>, "records"> & { readonly batch: () => SentBatch };
 export type FollowMessage = z.output<typeof follow>;
 type ClientMessage = Exclude<z.output<typeof clientMessage>, z.output<typeof append>> | AppendMessage;
@@ -98,7 +102,7 @@ type Subject = { readonly id: number } | { readonly reader: number };
 /** An invalid request whose `id` or `reader` is valid. */
 type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: ProblemError };
 
-/** The requests, which are answered in their order. */
+/** The messages that get an answer. They are answered in order. */
 export type RequestMessage = AppendMessage | FollowMessage | z.output<typeof unfollow> | InvalidMessage;
 
 /** The subject of an answer or an error. */
@@ -112,8 +116,8 @@ const request = z.union([
 ]);
 
 /**
- * Parses a client's message. Null: its subject is not known, or it is long and not an append. `onParsed` gets
- * the number of values that had to be parsed.
+ * Parses a client's message. Returns null if it is invalid and has no usable `id` or `reader`, or if it is
+ * too long for anything but an append. `onParsed` gets the number of values that had to be parsed.
  */
 export function parseMessage(
   text: string,
@@ -133,7 +137,7 @@ export function parseMessage(
 
 const liftedAppend = append.extend({ records: z.array(z.unknown()).max(0) });
 
-/** An append whose records need not be parsed; null: any other message. */
+/** The fast path for an append whose records need no parsing. Returns null for any other message. */
 function commonAppend(text: string, onParsed?: (values: number) => void): AppendMessage | null {
   const lifted = liftRecords(utf8.encode(text), onParsed);
   if (lifted === null) return null;

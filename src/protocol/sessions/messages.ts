@@ -1,3 +1,6 @@
+// Formats what a node sends over its sockets. Each kind of socket has a `ReaderFormat`: JSON messages for a
+// client, server-sent events that the Worker relays, or a single word for a watch.
+
 import { ByteWriter } from "../../core/log/bytes.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
@@ -17,7 +20,7 @@ export const WELCOME_TEXT = encodeServerMessage({
 export const PING_TEXT = JSON.stringify({ kind: "ping" });
 export const PONG_TEXT = encodeServerMessage({ kind: "pong" });
 
-/** A reader has begun. */
+/** The message that confirms a new live reader. */
 export function followingText(reader: number, { next, credit, catchUpTo = next }: ReaderPosition): string {
   return encodeServerMessage({ kind: "following", reader, next, log_tail: catchUpTo, credit });
 }
@@ -26,7 +29,7 @@ export function encodeServerMessage(message: ServerMessage): string {
   return JSON.stringify(message);
 }
 
-/** The records of a page as they are sent, and the credit that they use, bytes. */
+/** The records of a page as they are sent, and the credit that they use, in bytes. */
 interface ReaderOutput {
   readonly message: string | Uint8Array;
   readonly bytes: number;
@@ -36,11 +39,11 @@ interface ReaderOutput {
 export interface ReaderFormat {
   records(reader: number, page: PageResult): ReaderOutput;
   /**
-   * Says that the reader has sent what the log had when the reader began. Absent: the client sees that from
-   * `log_tail`.
+   * Announces that all records that the log had when the reader began are sent. A format omits this if the
+   * client can tell from `log_tail`.
    */
   readonly caughtUp?: (next: number) => Uint8Array;
-  /** The last message of a reader. Null: it ends without one. */
+  /** The last message of a reader. Null if it ends without one. */
   end(
     reader: number,
     why: ReaderEnd,
@@ -49,9 +52,9 @@ export interface ReaderFormat {
 }
 
 /**
- * The message that follows a page with which a reader reaches `catchUpTo`, the end that its log had when it
- * began. Undefined: the page ends before that, the reader has caught up earlier and has no `catchUpTo`, or
- * the format has no such message.
+ * Returns the "caught up" message if this page reaches `catchUpTo`, the log's tail when the reader began.
+ * Returns undefined if the page ends earlier, if the reader has already caught up, or if the format has no
+ * such message.
  */
 export function caughtUpAfter(
   format: ReaderFormat,
@@ -61,10 +64,10 @@ export function caughtUpAfter(
   return next >= catchUpTo ? format.caughtUp?.(next) : undefined;
 }
 
-/** Messages of a session; the credit counts the bytes of the records as they are sent. */
+/** The format of a session. The credit counts the bytes of the records as they are sent. */
 export const messageFormat: ReaderFormat = {
   records(reader, page) {
-    const kept = onceForAll(messages, page, () => ({ reader, output: recordsOutput(reader, page) }));
+    const kept = oncePerPage(messages, page, () => ({ reader, output: recordsOutput(reader, page) }));
     return kept.reader === reader ? kept.output : recordsOutput(reader, page);
   },
   end(reader, why, { next }) {
@@ -77,14 +80,15 @@ export const messageFormat: ReaderFormat = {
 /** Server-sent events; the credit counts their bytes. */
 const eventFormat: ReaderFormat = {
   records(_reader, page) {
-    const message = onceForAll(chunks, page, pageEvents);
+    const message = oncePerPage(chunks, page, pageEvents);
     return { message, bytes: message.length };
   },
   caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
   end(_reader, why, { next, awaitsSnapshot }) {
     // A stream that ends without an event makes its reader connect again.
     if (why.kind === "dropped" || why.kind === "unreadable" || why.kind === "moved") return null;
-    // An id would make the reader come back without asking for the snapshot.
+    // The reader has not received its snapshot yet. If we sent an event id, it would reconnect with that
+    // `Last-Event-ID`, and get the records without the snapshot.
     if (awaitsSnapshot) return null;
     const more = why.kind === "trimmed" ? { earliest: why.earliest } : {};
     return utf8.encode(`id: ${next}\nevent: ${why.kind}\ndata: ${JSON.stringify({ next, ...more })}\n\n`);
@@ -92,7 +96,8 @@ const eventFormat: ReaderFormat = {
 };
 
 /**
- * A watch fires once: its message uses all of its credit. Of the ends of its reader, it names only a move.
+ * A watch fires only once, because its message uses up all of its credit. When its reader ends, it reports
+ * the reason only if the log has moved to another shard.
  */
 const watchFormat: ReaderFormat = {
   records: () => ({ message: "changed", bytes: 1 }),
@@ -109,15 +114,15 @@ export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
- * The message for each page, for only one reader number, because most sessions use the same number. Messages
- * for other numbers are not kept, because there may be thousands.
+ * Caches the complete message for each page, but only for the first reader number that asks. Most sessions
+ * use the same number, and there could be thousands of others.
  */
 const messages = new WeakMap<PageResult, { readonly reader: number; readonly output: ReaderOutput }>();
 const texts = new WeakMap<PageResult, { readonly text: string; readonly bytes: number }>();
 const chunks = new WeakMap<PageResult, Uint8Array>();
 
 /** A page goes to all live readers at the same position, and is formatted only once. */
-function onceForAll<T>(made: WeakMap<PageResult, T>, page: PageResult, make: (page: PageResult) => T): T {
+function oncePerPage<T>(made: WeakMap<PageResult, T>, page: PageResult, make: (page: PageResult) => T): T {
   const before = made.get(page);
   if (before !== undefined) return before;
   const value = make(page);
@@ -126,7 +131,7 @@ function onceForAll<T>(made: WeakMap<PageResult, T>, page: PageResult, make: (pa
 }
 
 function recordsOutput(reader: number, page: PageResult): ReaderOutput {
-  const { text, bytes } = onceForAll(texts, page, pageText);
+  const { text, bytes } = oncePerPage(texts, page, pageText);
   return { message: `{"kind":"records","reader":${reader},${text}`, bytes };
 }
 

@@ -12,16 +12,18 @@ const max = z.int().min(1);
 const message = <Shape extends z.ZodRawShape>(name: string, description: string, shape: Shape) =>
   z.object(shape).meta({ ...z.named(name), description });
 
-/** A message of a node in a session. */
+/** A message from the node. */
 export const serverMessage = z
   .discriminatedUnion("kind", [
     message("SessionWelcome", "The first message: the limits for the client.", {
       kind: z.literal("welcome"),
       requests_max: max.describe("Unanswered requests."),
-      characters_max: max.describe("Characters of their messages together."),
-      message_characters_max: max.describe("Characters of one append. Other messages are short."),
+      characters_max: max.describe("The maximum total length of all unanswered requests, in characters."),
+      message_characters_max: max.describe(
+        "The maximum length of one append, in characters. Other messages must be short.",
+      ),
       readers_max: max,
-      credit_max: max.describe("Credit of all live readers together, bytes."),
+      credit_max: max.describe("The maximum total credit of all live readers, in bytes."),
     }),
 
     appendOutput.extend({ kind: z.literal("appended"), id: appendId }).meta({
@@ -37,7 +39,7 @@ export const serverMessage = z
       log_tail: natural.describe(
         "The log's next sequence number. The reader has caught up when it gets there.",
       ),
-      credit: z.int().describe("The reader's first credit, bytes."),
+      credit: z.int().describe("The reader's initial credit, in bytes."),
     }),
 
     message("SessionUnfollowed", "A live reader has ended, as its client asked.", {
@@ -61,18 +63,19 @@ export const serverMessage = z
       reader: readerId,
       snapshot: snapshotOfPage,
       records: z.array(recordOutput),
-      next: natural.describe("Where to continue after a loss."),
+      next: natural.describe("Where to resume if the connection is lost."),
       log_tail: natural.describe("The log's next sequence number."),
       bytes: natural.describe("The credit that these records used."),
     }),
 
     message(
       "SessionReaderOver",
-      "The reader is over: all of a closed log was sent, the log is deleted, this node can't read the next records, or a split has moved the log to another shard.",
+      "The reader has ended. Either it has reached the end of a closed log, the log was deleted, " +
+        "this node can't read the next records, or a split has moved the log to another shard.",
       { kind: z.enum(["closed", "deleted", "unreadable", "moved"]), reader: readerId, next },
     ),
 
-    message("SessionTrimmed", "The reader is over: its next records are trimmed.", {
+    message("SessionTrimmed", "The reader has ended because its next records were trimmed.", {
       kind: z.literal("trimmed"),
       reader: readerId,
       next,
@@ -81,7 +84,8 @@ export const serverMessage = z
 
     message(
       "SessionDropped",
-      "The reader is over: its records waited too long, because it had no credit or its tenant had no room. Or the log that it has waited for has a time to live.",
+      "The reader was dropped. Either its records waited too long for credit or for its tenant's " +
+        "quota, or the log that it was waiting for was created with a time to live.",
       { kind: z.literal("dropped"), reader: readerId, resume: next },
     ),
 

@@ -1,3 +1,6 @@
+// What the Worker and the nodes must agree on about WebSockets: limits, close codes, and the state of a
+// socket. That state is plain data, because it is stored with the socket and must survive hibernation.
+
 import type { LogId, Seq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import type { Grant } from "../auth/grant.ts";
@@ -13,22 +16,25 @@ export const SESSION_PROTOCOL = "timberline.v1";
  */
 export const sessionLimits = {
   /**
-   * The most unanswered requests. They go to the leader together, so many small ones cost little more than a
-   * few.
+   * The maximum number of unanswered requests. They go to the leader together, so many small ones cost little
+   * more than a few.
    */
   requests: 256,
-  /** Characters of their messages together. */
+  /** The maximum total length of the unanswered requests. */
   characters: 8_388_608,
-  /** Characters of one append. */
+  /** The maximum length of one append. */
   messageCharacters: 2_097_152,
-  /** Characters of any other message. */
+  /** The maximum length of any other message. */
   shortCharacters: 4_096,
   readers: 32,
-  /** Credit of all live readers together, bytes. */
+  /** The maximum total credit of all live readers, in bytes. */
   credit: 2_097_152,
 } as const;
 
-/** The credit that a live reader begins with by default, bytes. */
+/**
+ * The default initial credit of a live reader: how many bytes the node may send before the client grants
+ * more.
+ */
 export const READER_CREDIT = 65_536;
 
 /** The close codes of RFC 6455 §7.4.1. The codes from 4000 on are our own. */
@@ -51,9 +57,9 @@ export const closeCodes = {
 } as const;
 
 /**
- * The purpose of a socket. `session`: appends and live readers. `follow`: one live reader of a client.
- * `events`: one live reader that the Worker turns into server-sent events. `watch`: one live reader that only
- * tells the Worker of a change.
+ * The purpose of a socket. A `session` carries appends and many live readers. The other kinds have one live
+ * reader each: `follow` serves a client directly, `events` feeds server-sent events through the Worker, and
+ * `watch` only notifies the Worker that the log has changed.
  */
 export type SocketKind = "session" | "follow" | "events" | "watch";
 
@@ -63,14 +69,14 @@ export type SocketKind = "session" | "follow" | "events" | "watch";
  */
 export interface SocketContext extends Omit<RequestHeader, "slot"> {
   readonly kind: SocketKind;
-  /** The name of the cluster, as problems have it. */
+  /** The cluster's name, for error messages. */
   readonly cluster: string;
   /**
-   * Only for a session that an alias has led to its shard: the name that the client chose, and the alias's
+   * Set if the session found its shard through an alias: the name that the client chose, and the alias's
    * slot.
    */
   readonly alias?: { readonly log: string; readonly slot: number };
-  /** The path that leads to the API, for the types of problems. */
+  /** The API's mount path, for the `type` of problems. */
   readonly prefix?: string;
   /** The client's permissions. */
   readonly grant: Grant;
@@ -78,7 +84,7 @@ export interface SocketContext extends Omit<RequestHeader, "slot"> {
 
 /** What the Worker tells the node about a socket, after it has checked the token. */
 export interface SocketOpening extends SocketContext {
-  /** The sub-protocol to agree on; null if the client named none. */
+  /** The sub-protocol to agree on, or null if the client named none. */
   readonly protocol: string | null;
   /** Where the one live reader begins; null in a session. */
   readonly position: ReaderPosition | null;
@@ -89,7 +95,7 @@ export interface SavedReader extends ReaderPosition {
   readonly id: number;
 }
 
-/** All that a session needs after the object has lost its memory. Stored with the socket. */
+/** Everything that a session needs to resume after hibernation. It is stored with the socket. */
 export interface SessionState extends SocketContext {
   readonly readers: readonly SavedReader[];
 }
@@ -98,25 +104,26 @@ export interface SessionState extends SocketContext {
 export const ONLY_READER = 0;
 
 /**
- * The tenant that a socket's unread bytes count for. None for a watch: the Worker reads its one word at once.
+ * The tenant that is charged for a socket's unread bytes. A watch has none, because the Worker reads its
+ * single word immediately.
  */
 export const readerOf = ({ kind, tenant = "" }: SocketContext): string => (kind === "watch" ? "" : tenant);
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 
-/** Decodes what `encodeOpening` gave. The text always comes from the Worker. */
+/** The inverse of `encodeOpening`. The text always comes from the Worker, so it needs no validation. */
 export const decodeOpening = (text: string): SocketOpening => JSON.parse(text) as SocketOpening;
 
-/** How far a live reader of a log has come. Plain data, because it outlives the object's memory. */
+/** The progress of a live reader. This is plain data, because it must survive hibernation. */
 export interface ReaderPosition {
   readonly name: string;
   /** The incarnation of the log that is followed; `MISSING_LOG` until it exists. */
   readonly log: LogId;
-  /** The next record that is wanted. */
+  /** The next record to send. */
   readonly next: Seq;
   /**
-   * Bytes that may still be sent, as `LiveReader.send` counts them; below 0 if the last page exceeded the
-   * credit.
+   * Bytes that may still be sent, as `LiveReader.send` counts them. It is negative if the last page exceeded
+   * the credit.
    */
   readonly credit: number;
   /** A node can serve the live reader only once it knows that this index is committed. */
@@ -127,7 +134,7 @@ export interface ReaderPosition {
    * The log's tail when the live reader began. Absent once everything before it was sent: it has caught up.
    */
   readonly catchUpTo?: Seq;
-  /** When a record began to wait for credit, ms since the epoch; null: no record waits. */
+  /** When a record began to wait for credit, in ms since the epoch, or null if no record waits. */
   readonly stalledAt: number | null;
 }
 

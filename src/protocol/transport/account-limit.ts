@@ -22,16 +22,19 @@ export function accountLimitIn(error: unknown): AccountLimit | undefined {
 
 const DAY_MS = 86_400_000;
 
-/** A limit as the API shows it. The platform does not say when a billing period ends. */
+/**
+ * Describes a limit for the API. The spending limit has no `until`, because Cloudflare does not say when the
+ * billing period ends.
+ */
 export function describeLimit(name: AccountLimit, now: number) {
   if (name === "spending") {
     const detail =
-      "The Cloudflare account has reached its spending limit for Durable Objects. " +
-      "That ends with the billing period, or when its owner raises the limit.";
+      "The Cloudflare account has reached its spending limit for Durable Objects. Wait for the next " +
+      "billing period, or raise the limit.";
     return { name, until: null, detail };
   }
   const detail =
     `The Cloudflare account has reached the free plan's daily limit of ${name.replace("-", " ")}. ` +
-    "That ends at 00:00 UTC, or with the paid plan.";
+    "It resets at 00:00 UTC, and the paid plan removes it.";
   return { name, until: (Math.floor(now / DAY_MS) + 1) * DAY_MS, detail };
 }

@@ -1,3 +1,6 @@
+// Which answers each request to a node can get. The same tables provide the static types and the runtime
+// check of a decoded answer, so the two can't disagree.
+
 import { type OutcomeOf, outcomeKinds } from "../../core/log/outcome.ts";
 import { CodecError } from "../../core/log/packed.ts";
 import type { Command, LogId } from "../../core/log/types.ts";
@@ -18,7 +21,7 @@ import type {
   Request,
 } from "./requests.ts";
 
-/** The kinds of answers to each kind of request, failures aside. */
+/** The possible answers to each kind of request, apart from failures. */
 const answerKinds = {
   command: ["outcome"],
   commands: ["outcomes"],
@@ -135,15 +138,17 @@ export const withoutRecords = ({ snapshot: _, ...page }: PageResult): PageResult
   batches: [],
 });
 
-/** A page, and the committed index as of which it is true. */
+/** A page, and the commit index at which it was read. */
 export interface FoundPage {
   readonly page: PageResult;
   readonly index: number;
 }
 
 /**
- * Whether a leader forgets this answer to a command with an id, so that another copy can run. Nothing has
- * happened, and the caller may try again. After `overtaken` it does that if it had a wrong clock.
+ * Whether a command with an id may run again after this answer. A leader normally remembers its answer, and
+ * repeats it for every copy of the command. But after these answers nothing has happened, and a retry
+ * deserves a new decision. That includes `overtaken`, which the caller retries if it had misjudged the
+ * leader's clock.
  */
 export function mayRunAgain(answer: Answer): boolean {
   if (answer.kind === "failure") return answer.reason !== "outcome-unknown";

@@ -1,3 +1,9 @@
+// All calls to a node's Durable Object, from the Worker or from a peer. Each call is a `fetch` with a time
+// limit.
+//
+// A `TransportError` does not mean that nothing happened: the node may have executed the request, and only
+// the answer was lost. Callers must assume so, unless the error has a `refusal`.
+
 /// <reference lib="esnext.typedarrays" />
 
 import { packShared } from "../../core/log/packed.ts";
@@ -13,13 +19,13 @@ import type { Status } from "./status.ts";
 import { type After, Clocks } from "./time.ts";
 import { type CallLimits, nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
-/** How much longer than the node's own time limit the caller waits for an answer, ms. */
+/** How much longer than the node's own time limit the caller waits for an answer, in ms. */
 const GRACE_MS = 500;
 
-/** How long a node has for a call that is not a request, such as for its status, ms. */
+/** The time limit of a control call, such as one for a node's status, in ms. */
 const CONTROL_TIMEOUT_MS = 5_000;
 
-/** The paths that a node's object serves; no route from outside leads to them. */
+/** The paths that a node's object serves. They can't be reached from the internet. */
 export const paths = {
   messages: "/messages",
   call: "/call",
@@ -43,7 +49,11 @@ export interface NodeLink extends CallLimits {
   readonly stub: DurableObjectStub;
 }
 
-/** A link for messages and requests. The runtime must not repeat them: see decision 22. */
+/**
+ * A link for Raft messages and requests, with the runtime's own retries turned off (decision 22). Suppose
+ * that the first attempt arrives, its answer is lost, and the runtime's retry is refused for overload. We
+ * would only see the refusal, and wrongly report that nothing happened.
+ */
 export function linkTo(nodes: DurableObjectNamespace, address: NodeAddress, limits?: CallLimits): NodeLink {
   return Object.assign(openLink(nodes, address, { maxRetries: 0 }), limits);
 }
@@ -98,8 +108,8 @@ const clocks = new Clocks();
 
 /**
  * Asks one node, which answers within `timeoutMs`. Here the request's `beganAt` is on the caller's clock.
- * Throws `TransportError` if the request may have been executed. A limit of the account is always a
- * `Failure`, so that a node can pass it on.
+ * Throws `TransportError` if the request may have been executed. An account limit is always returned as a
+ * `Failure`, so that a follower can forward it.
  */
 export function askNode<R extends Request>(
   link: NodeLink,
@@ -112,7 +122,7 @@ export function askNode<R extends Request>(
   );
 }
 
-/** A refusal by the platform or by an HTTP status has no `arrivedAt`. */
+/** Sends a request once. The reply has no `arrivedAt` if Cloudflare or an HTTP status refused the call. */
 async function askOnce<R extends Request>(
   link: NodeLink,
   request: R,
@@ -133,13 +143,13 @@ async function askOnce<R extends Request>(
   }
 }
 
-/** Null for a node that belongs to no shard. Throws `TransportError`. */
+/** Returns a node's status, or null if it belongs to no shard. Throws `TransportError`. */
 export function nodeStatus(nodes: DurableObjectNamespace, address: NodeAddress): Promise<Status | null> {
   return control(nodes, address, paths.status);
 }
 
 /**
- * Gives a node its identity; it stays silent. False if it has another identity already. Throws
+ * Gives a node its identity without starting it. Returns false if it already has another identity. Throws
  * `TransportError`.
  */
 export async function prepareNode(
@@ -155,15 +165,15 @@ export async function startNode(nodes: DurableObjectNamespace, address: NodeAddr
   return control(nodes, address, paths.start);
 }
 
-/** What an object outside of a shard stores about its bootstrap (decision 3). */
+/** The evidence that a shard was bootstrapped, kept in an object outside the shard (decision 3). */
 export interface BootstrapRecord {
   /** How many shards the cluster had at its bootstrap. */
   readonly shards: number;
-  /** The highest number of a node that was set up for the shard. It never goes back. */
+  /** The highest node id that was set up for the shard. It never decreases. */
   readonly lastId: number;
 }
 
-/** Stores `update`, and returns the bootstrap record. Null: there is none. Throws `TransportError`. */
+/** Stores `update`, and returns the bootstrap record. Null if there is none. Throws `TransportError`. */
 export function askBootstrapRecord(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -173,9 +183,10 @@ export function askBootstrapRecord(
 }
 
 /**
- * Asks an object outside of all jurisdictions where its cluster is. Empty: here, because the object is a node
- * or holds a bootstrap record. Null: it knows of no cluster. Such an object stores `pin`, if there is one,
- * and never becomes a node. Throws `TransportError`.
+ * Asks an object outside all jurisdictions which jurisdiction its cluster is in. The answer is empty if the
+ * cluster has none, which the object knows because it is a node or holds a bootstrap record. The answer is
+ * null if the object knows of no cluster. In that case it stores `pin`, if given, and never becomes a node.
+ * Throws `TransportError`.
  */
 export function jurisdictionAt(
   nodes: DurableObjectNamespace,
@@ -195,8 +206,8 @@ export async function eraseNode(nodes: DurableObjectNamespace, address: NodeAddr
 }
 
 /**
- * Opens a WebSocket to a node; `opening` says what for. The response has status 101 if the node accepts.
- * Otherwise it gives the reason. Throws `TransportError`.
+ * Opens a WebSocket to a node, for the purpose that `opening` describes. The response has status 101 if the
+ * node accepts. Otherwise it gives the reason. Throws `TransportError`.
  */
 export async function openSocket(
   nodes: DurableObjectNamespace,
@@ -211,10 +222,7 @@ export async function openSocket(
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), { after });
 }
 
-/**
- * Local clusters only: makes the node's object lose its memory, as if it had crashed. `erase`: all its
- * storage too.
- */
+/** Simulates a crash of a node, on local clusters only. With `erase`, the node also loses its storage. */
 export async function requestAbort(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -225,7 +233,7 @@ export async function requestAbort(
   await post(openLink(nodes, address), path, { body: "" }, GRACE_MS, parse).catch(nullIfUnreachable);
 }
 
-/** A call that is not a request. Its body and its answer are JSON, or empty. */
+/** Makes a control call, which is not a `Request`. Its body and its answer are JSON, or empty. */
 async function control<T>(
   nodes: DurableObjectNamespace,
   address: NodeAddress,
@@ -267,25 +275,25 @@ export function pathOf({ url }: globalThis.Request): string {
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;
 
 /**
- * A body of up to this many bytes travels in a header: a body stream each way costs more than the rest of the
- * call.
+ * A body of up to this many bytes travels in a header, because streaming a body in each direction costs more
+ * than the rest of the call.
  */
 const BYTES_MAX = 2_048;
 
 const HEADER = "Short-Body";
 
-/** The headers that carry a body; null if it is too long for them. */
+/** The headers that carry a body, or null if it is too long for them. */
 export function inHeaders(body: Uint8Array): Readonly<Record<string, string>> | null {
   return body.length > BYTES_MAX ? null : { [HEADER]: body.toBase64() };
 }
 
-/** How a call carries its body: in the headers if it is short. `body` may be overwritten afterwards. */
+/** Puts a short body into the headers, and copies a long one. Either way, the caller may reuse `body`. */
 function initWith(body: Uint8Array): RequestInit {
   const headers = inHeaders(body);
   return headers === null ? { body: body.slice() } : { headers };
 }
 
-/** The body in a message's headers; null if it has none there. */
+/** The body in a message's headers, or null if it has none there. */
 export function bodyInHeaders({ headers }: { readonly headers: Headers }): Uint8Array | null {
   const text = headers.get(HEADER);
   return text === null ? null : Uint8Array.fromBase64(text);

@@ -1,4 +1,4 @@
-/** What the Worker and the objects say to each other about a wrong set-up. */
+// Detects mistakes in the Wrangler configuration: a binding to the wrong class, or a class without SQLite.
 
 export const NODE_CLASS = "TimberlineNode";
 export const RUNNER_CLASS = "TimberlineRunner";
@@ -14,7 +14,7 @@ export type BindingName = keyof typeof classOf;
 /** Both objects answer a request for this URL with the name of their class, and do nothing else. */
 export const CLASS_URL = "https://timberline/class";
 
-/** The line that fixes a binding. */
+/** Tells the user how to fix a binding. */
 export const howToBind = (binding: BindingName): string =>
   `In your Wrangler configuration, durable_objects.bindings needs ` +
   `{ "name": "${binding}", "class_name": "${classOf[binding]}" }.`;
@@ -25,7 +25,7 @@ export const NO_SQLITE =
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
 
-/** A call has met such a node. Unlike a `TransportError`, this is never retried. */
+/** A call has reached a node without SQLite. Unlike a `TransportError`, this is never retried. */
 export class NoSqliteError extends Error {}
 
 export function assertSqlite({ storage }: { storage: { sql: { databaseSize: number } } }): void {

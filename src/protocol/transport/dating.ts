@@ -1,3 +1,9 @@
+// Tells the leader when a write began (decision 19). Suppose that a deletion is delayed, its client sends it
+// again, and then recreates the log. When the first copy finally arrives, it must not delete the new log. So
+// the leader refuses a write that began before such a change, as `overtaken`.
+//
+// The caller's clock and the leader's need not agree, so the time is converted to the leader's clock here.
+
 import { isRefused } from "../../core/log/outcome.ts";
 import type { DatedReply } from "./request-codec.ts";
 import type { Answer, Failure, Reply, Request } from "./requests.ts";

@@ -11,8 +11,8 @@ export interface HandlerRequest<O extends HandlerOperation = HandlerOperation> {
 }
 
 /**
- * `at` is a stamp, the same for all shards: the present time, but more than each `changedAt` that `describe`
- * has just given. A `log` of null means all logs.
+ * `at` orders the changes to a handler, and is the same for all shards. It is the current time, raised if
+ * necessary above every `changedAt` that `describe` just returned. A `log` of null means all logs.
  */
 export type HandlerOperation =
   | { readonly kind: "describe" }
@@ -32,15 +32,20 @@ export type HandlerOperation =
       readonly after: string | null;
       readonly limit: number;
     }
-  /** `ids` is a page of such a list. So a late request can't close a letter that nobody has seen. */
+  /**
+   * The letters are named by `ids`, from one page of that list. If the request just said "all" and arrived
+   * late, it could close newer letters that nobody has seen.
+   */
   | { readonly kind: "redrive"; readonly ids: readonly string[] }
   | { readonly kind: "dismiss"; readonly ids: readonly string[] }
   /** Removes some state of a handler that is no longer in the code. */
   | { readonly kind: "delete" }
-  /** Takes the control from a backup, unless an earlier run of the same restore has done that. */
+  /**
+   * Restores the handler's `Control` from a backup, unless an earlier run of the same restore has done that.
+   */
   | { readonly kind: "restore"; readonly control: Control };
 
-/** The result of each operation. `next`: there may be more after this name or id. */
+/** The result of each operation. Unless `next` is null, there may be more after that name or id. */
 export interface HandlerResults {
   readonly describe: { readonly changedAt: number; readonly isDeclared: boolean };
   readonly pause: null;
@@ -60,13 +65,16 @@ export type HandlerAnswer<O extends HandlerOperation = HandlerOperation> =
   | { readonly kind: "handler-refused"; readonly reason: HandlerRefusal };
 
 export type HandlerRefusal =
-  /** The leader's code does not declare it. It has no state either, or the operation needs its function. */
+  /**
+   * The leader's code does not declare the handler, and either it has no state or the operation needs its
+   * function.
+   */
   | "handler-not-found"
-  /** The leader's code declares it, so its state can't be deleted. */
+  /** The leader's code declares the handler, so its state can't be deleted. */
   | "handler-in-use"
   /** Too many earlier requests still wait to retry letters of the same log. */
   | "too-many-redrives"
-  /** A request with a later stamp came first. */
+  /** A request with a later `at` came first. */
   | "overtaken";
 
 /** Waits at a leader until its handlers have nothing left that they can do now, or for `waitMs`. */
@@ -85,19 +93,19 @@ export type IdleAnswer = { readonly kind: "idle" } & (
 /** What the leader of a shard reports about a handler. Times are ms since the epoch, on its clock. */
 export interface HandlerStatus {
   readonly name: string;
-  /** Null: the handler is no longer in the code. */
+  /** Null if the handler is no longer in the code. */
   readonly pattern: string | null;
   readonly isPaused: boolean;
   readonly openLetters: number;
   /** Unhandled records in all logs. */
   readonly lag: number;
-  /** Since when the oldest unhandled record or undelivered output has waited. Null: nothing waits. */
+  /** Since when the oldest unhandled record or undelivered output has waited. Null if nothing waits. */
   readonly waitingSince: number | null;
   readonly failingLogs: number;
   readonly stoppedLogs: number;
   /** A few of the logs that have work, the worst first. */
   readonly logs: readonly HandlerLogStatus[];
-  /** False: more logs may have work than were counted. */
+  /** False if more logs may have work than were counted. */
   readonly isComplete: boolean;
 }
 
@@ -107,7 +115,7 @@ export interface HandlerLogStatus {
   readonly lag: number;
   readonly waitingSince: number;
   readonly status: "active" | "failing" | "stopped";
-  /** Null while it is active. `retryAt` is null once it has stopped. */
+  /** Null while the log is active. `retryAt` is null once it has stopped. */
   readonly failure: {
     readonly error: string;
     readonly at: number;

@@ -1,3 +1,6 @@
+// The wire format of Raft messages. During a deployment, nodes of two versions talk to each other, so the
+// format may only grow: a decoder ignores fields at the end that it does not know.
+
 import {
   type Codec,
   CodecError,
@@ -99,7 +102,7 @@ export const encodeMessages = (messages: readonly Message[], packer = pack): Uin
   packer(messages.map((message) => codecAt(types.indexOf(message.type)).write(message)));
 
 /**
- * Decodes what `encodeMessages` gave. A later version may add fields at the end of a message: they are
+ * The inverse of `encodeMessages`. A later version may add fields at the end of a message: they are
  * ignored. The data of entries are views on `body`. Throws `CodecError`.
  */
 export const decodeMessages = (body: Uint8Array): Message[] =>

@@ -1,3 +1,6 @@
+// Keeps one tenant from starving the others, in a node or in an isolate of the Worker. `RateLimiter` shares
+// CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
+
 import { lowered } from "../../core/soft-invariant.ts";
 import type { QueryResult } from "./requests.ts";
 import { type After, Clock } from "./time.ts";
@@ -21,17 +24,17 @@ export const costMs = {
   byteTaken: 40 / 1_048_576,
 } as const;
 
-/** How far a tenant may work ahead of its quota, ms. So a short burst does not wait. */
+/** How far a tenant may work ahead of its quota, in ms. So a short burst does not wait. */
 const BURST_MS = 500;
 
-/** How long a tenant counts as present after its last work, ms. */
+/** How long a tenant counts as present after its last work, in ms. */
 const PRESENT_MS = 10_000;
 
 /** Once there are this many accounts, accounts without debt and without waiting work are dropped. */
 const ACCOUNTS_MAX = 10_000;
 
 interface RateBalance {
-  /** When the tenant's quota has paid for all its work so far, ms. */
+  /** The time at which the tenant's quota will have paid off all its work so far, in ms. */
   paidAt: number;
   workMs: number;
   /** Work that waits, oldest first. A timer runs while there is any. */
@@ -42,10 +45,11 @@ interface RateBalance {
 /** What a `RateLimiter` needs from its object. */
 export interface RateLimiterParts {
   /**
-   * The part of the object's time that one tenant gets while others use the object too: above 0, at most 1.
+   * The fraction of the object's time that one tenant gets while others use the object too: above 0, at most
+   * 1.
    */
   readonly quota: number;
-  /** Ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   now(): number;
   readonly after: After;
   /** Whether the object sees the work of all tenants. Only then can it know that a tenant is alone. */
@@ -84,7 +88,7 @@ export class RateLimiter {
       .slice(0, count);
   }
 
-  /** Notes work that was done for a tenant: see `costMs`. */
+  /** Charges a tenant for work that was done: see `costMs`. */
   charge(tenant: string, ms: number): void {
     const now = this.#clock.now();
     if (tenant !== this.#lastTenant) this.#sharedUntil = this.#lastAt + PRESENT_MS;
@@ -97,13 +101,13 @@ export class RateLimiter {
       account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.quota);
   }
 
-  /** How long until a tenant is within its quota again, ms; 0 if it is now. */
+  /** How long until a tenant is within its quota again, in ms, or 0 if it already is. */
   waitMs(tenant: string): number {
     const account = this.#accounts.get(tenant);
     return account === undefined ? 0 : Math.max(0, Math.ceil(account.paidAt - BURST_MS - this.#clock.now()));
   }
 
-  /** How much work a tenant has had beyond its quota, ms. */
+  /** How much work a tenant has had beyond its quota, in ms. */
   debtMs(tenant: string): number {
     return this.waitMs(tenant) * this.#parts.quota;
   }
@@ -151,7 +155,7 @@ export class RateLimiter {
   }
 }
 
-/** What it costs to read and send a result, ms. */
+/** What it costs to read and send a result, in ms. */
 export function resultCostMs(result: QueryResult): number {
   switch (result.kind) {
     case "page":
@@ -201,7 +205,7 @@ export class PermitPool {
   readonly #held = new Map<string, number>();
   #total = 0;
 
-  /** `alone`: the most that a tenant can hold while the others hold nothing. */
+  /** `alone` is the most that a tenant can hold while the others hold nothing. */
   constructor(alone: number) {
     this.#size = 2 * alone;
   }

@@ -1,3 +1,6 @@
+// The wire format of requests to a node, and of their replies. During a deployment the two ends may be one
+// version apart, so unknown fields are ignored, and unknown requests are refused before they have any effect.
+
 import { CodecError, pack, toNatural, unpack } from "../../core/log/packed.ts";
 import { clipBatch, countInRange } from "../../core/log/records.ts";
 import type { StoredBatch } from "../../core/log/types.ts";
@@ -16,12 +19,13 @@ import {
 /** A request, and what the node needs to know about its caller. */
 export interface NodeCall {
   readonly request: Request;
-  /** The answer must come within this time, ms. */
+  /** The answer must come within this time, in ms. */
   readonly timeoutMs: number;
   /** The request comes from a peer, and must not be forwarded again. */
   readonly forwarded: boolean;
   /**
-   * The caller routes by the members of this configuration. Null if it does not need to know of newer ones.
+   * The index of the newest configuration that the caller knows. If the node has a newer one, its reply
+   * includes the members. Null if the caller does not need them.
    */
   readonly knownIndex: Index | null;
 }
@@ -31,7 +35,7 @@ export interface NodeCall {
  */
 export const encodeCall = (call: NodeCall, packer = pack): Uint8Array => packer([call]);
 
-/** Decodes what `encodeCall` gave. Throws `CodecError`. */
+/** The inverse of `encodeCall`. Throws `CodecError`. */
 export function decodeCall(body: Uint8Array): NodeCall {
   const call = withField<NodeCall>(unpack(body)[0], "request");
   // A node must not accept a request that it can't serve.
@@ -39,7 +43,7 @@ export function decodeCall(body: Uint8Array): NodeCall {
   return call;
 }
 
-/** A reply, and when its request arrived at the node, ms on the node's clock. */
+/** A reply, and when its request arrived at the node, in ms on the node's clock. */
 export interface DatedReply<A extends Answer = Answer> extends Reply<A> {
   readonly arrivedAt: number;
 }
@@ -50,8 +54,8 @@ export function encodeReply({ answer, members, arrivedAt, shards }: DatedReply):
 }
 
 /**
- * The answer without most records that lie outside its page: one record of a large batch should not travel
- * with all the others. This happens last, so that the tenant has paid for all that the node read.
+ * Drops most of the records that lie outside a page. A node reads whole batches, but a request for one record
+ * should not transfer a large batch. This happens last, so the tenant still pays for all that was read.
  */
 function narrowed(answer: Answer): Answer {
   if (answer.kind !== "result" || answer.result.kind !== "page") return answer;
@@ -59,13 +63,13 @@ function narrowed(answer: Answer): Answer {
   return { ...answer, result: { ...page, batches: page.batches.map((batch) => within(page, batch)) } };
 }
 
-/** A batch stays whole if the page needs more than half of it. Then a copy would save too little. */
+/** Clips a batch to the page, unless the page needs more than half of it and the copy would save little. */
 function within({ from, next }: PageResult, batch: StoredBatch): StoredBatch {
   const needed = countInRange(batch, from, next);
   return needed === 0 || 2 * needed > batch.count ? batch : clipBatch(batch, from, next);
 }
 
-/** Decodes what `encodeReply` gave, as an answer to `request`. Throws `CodecError`. */
+/** The inverse of `encodeReply`, which also checks that the answer fits `request`. Throws `CodecError`. */
 export function decodeReply<R extends Request>(request: R, body: Uint8Array): DatedReply<AnswerOf<R>> {
   const [answer, members, arrivedAt, shards] = unpack(body);
   return {
@@ -83,7 +87,10 @@ function toAnswer(answer: Answer): Answer {
   return { ...answer, answers: answer.answers.map((one) => (one.kind === "failure" ? toFailure(one) : one)) };
 }
 
-/** A newer node may have reasons that this version does not know. They mean that nothing happened. */
+/**
+ * A newer node may have reasons that this version does not know. Every new reason must mean that nothing
+ * happened, so we can safely treat it as `upgrade-in-progress`.
+ */
 function toFailure(failure: Failure): Failure {
   const isKnownReason = failureReasons.includes(failure.reason);
   return isKnownReason ? failure : { ...failure, reason: "upgrade-in-progress" };

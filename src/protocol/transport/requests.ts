@@ -1,3 +1,9 @@
+// Everything that can be asked of a node, and every answer, apart from Raft's own messages. Commands change a
+// log, and only the leader decides them. Queries read, and any node can answer them.
+//
+// These types are the wire format. Two versions run side by side during a deployment, so renaming a field
+// breaks calls between them.
+
 import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../core/log/metadata.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import type { Slots } from "../../core/log/slot.ts";
@@ -30,8 +36,8 @@ export type Request = RequestHeader &
     | CommandRequest
     | CommandsRequest
     /**
-     * Asks the leader for an index that covers everything that was acknowledged before (thesis §6.4). It has
-     * no `asker` if it only wakes the leader. `mayWrite`: see `Raft.writeForReads`.
+     * Asks the leader for a read index, which covers every write acknowledged so far (thesis §6.4). It has
+     * no `asker` if it only wakes the leader. For `mayWrite`, see `Raft.writeForReads`.
      */
     | { readonly kind: "read-index"; readonly mayWrite?: true }
     /**
@@ -53,31 +59,36 @@ export type Request = RequestHeader &
 
 /** The fields that a request of any kind can carry. They stay with it when it is forwarded. */
 export interface RequestHeader {
-  /** The header of W3C Trace Context. Set if the Worker logs the request; then the nodes log it too. */
+  /**
+   * The W3C Trace Context header. It is set if the Worker logs the request, and makes the nodes log it too.
+   */
   readonly traceparent?: string;
   /**
-   * The tenant whose quota the request uses: the prefix of the request's token. Absent: the token is for the
-   * whole cluster.
+   * The tenant whose quota the request uses: the prefix of the request's token. Absent if the token is for
+   * the whole cluster.
    */
   readonly tenant?: string;
   /** The limits in the request's token. */
   readonly limits?: TenantLimits;
   /**
-   * The slot of the request's logs, if an alias has named it. Absent: each log has the slot of its name. A
-   * request that can't create a log may name any slot of a shard, to look for its log there.
+   * The slot of the request's logs, if an alias has named it. By default, each log has the slot of its name.
+   * A request that can't create a log may name any slot of a shard, to look for its log there.
    */
   readonly slot?: number;
-  /** The members that have left the sender without an answer. */
+  /** The members that have failed to answer the sender. */
   readonly suspects?: readonly NodeId[];
-  /** The follower that has forwarded the request, with its term. It can take a `ProvisionalAnswer`. */
+  /**
+   * The follower that has forwarded the request, with its term. Such a follower accepts a
+   * `ProvisionalAnswer`.
+   */
   readonly asker?: Asker;
 }
 
 /** A request that the leader refuses if something newer has happened since it began. */
 interface Dated {
   /**
-   * When the client's request began, ms on the receiver's clock. Null: the caller does not know that clock.
-   * Absent: now.
+   * When the client's request began, in ms on the receiver's clock. Null if the caller does not know that
+   * clock. If absent, the request counts as beginning on arrival.
    */
   readonly beganAt?: number | null;
 }
@@ -91,7 +102,10 @@ export interface CommandRequest<C extends Command = Command> extends Dated {
    * `RecentRequests`.
    */
   readonly id?: string;
-  /** Only the instance of the leader that has this window may execute the command. */
+  /**
+   * Names the leader's deduplication window. Only the instance that has this window may execute the command,
+   * because no other would remember whether a copy has already run.
+   */
   readonly window?: string;
   /** The member nearest to the client; absent if that is not known. */
   readonly near?: NodeId;
@@ -108,7 +122,8 @@ export interface CommandsRequest<C extends Command = Command> extends Dated {
   /** Set by a session, so that its next call can name this one. */
   readonly id?: string;
   /**
-   * The call whose appends must be in the leader's log already. Otherwise this one fails as `out-of-order`.
+   * The id of the session's previous call. Unless its appends are already in the leader's log, this call
+   * fails as `out-of-order`.
    */
   readonly after?: string;
   readonly near?: NodeId;
@@ -129,7 +144,7 @@ export interface MembersRequest {
 /** Asks the leader to plan a split of its shard, or to cancel the split at a slot. */
 export interface SplitRequest {
   readonly kind: "split";
-  /** The first slot of the new shard, to cancel its split. Absent: plan a split. */
+  /** The first slot of the new shard, to cancel its split. If absent, the request plans a split. */
   readonly cancel?: number;
 }
 
@@ -139,18 +154,20 @@ export interface SplitRequest {
  */
 export interface BootstrapRequest {
   readonly kind: "bootstrap";
-  /** A node without an identity takes this one, but only before the step `split`. */
+  /** A node without an identity adopts this one, but only before the step `split`. */
   readonly identity: Identity;
   readonly isSplit: boolean;
-  /** The old shard's present members, and one of its committed entries. */
+  /** The old shard's current members, and one of its committed entries. */
   readonly members: Origin["members"];
   readonly index: Index;
 }
 
 /**
- * A leader prepares and starts a node, before it adds that node to its shard. An empty node first answers
- * with a `nonce` of its instance, and the leader asks again with it. So a late call can't set up a member
- * again that has voted and lost its storage.
+ * Prepares and starts a node, before the leader adds it to the shard. An empty node first answers with a
+ * `nonce` that identifies its instance, and the leader repeats the request with it.
+ *
+ * Suppose that a copy of this request is delayed. The node joins, votes, and then loses its storage. Without
+ * the nonce, the late copy would set it up again, and it could vote twice in the same term.
  */
 export interface JoinRequest {
   readonly kind: "join";
@@ -174,7 +191,7 @@ export interface QueryRequest<Q extends Query = Query> {
    * committed.
    */
   readonly consistency: "linearizable" | "local";
-  /** If the node has not committed this index, the read is `linearizable`. 0: none. */
+  /** If the node has not committed this index, the read is `linearizable`. Use 0 for no minimum. */
   readonly minIndex: Index;
 }
 
@@ -198,14 +215,14 @@ export interface PageQuery {
   readonly kind: "page";
   readonly name: string;
   readonly from: PageStart;
-  /** No records at or after this one; null: up to the tail. */
+  /** The exclusive end of the page, or null to read up to the tail. */
   readonly until: number | null;
   readonly recordsMax: number;
-  /** Encoded bytes. A page always holds at least one batch, if there is one. */
+  /** The limit on encoded bytes. A page always holds at least one batch, if there is one. */
   readonly bytesMax: number;
-  /** If there is nothing yet, wait this long, ms; 0 answers at once. */
+  /** How long to wait if there are no records yet, in ms. */
   readonly waitMs: number;
-  /** A log that is not public counts as not found, and takes no more work than that. */
+  /** Treats a private log as not found, and does no more work for it than for a missing log. */
   readonly onlyPublic?: true;
   /** A name that never had a log gives an empty page of `MISSING_LOG`. A wait ends once the log exists. */
   readonly allowMissing?: true;
@@ -213,7 +230,8 @@ export interface PageQuery {
 
 /**
  * Where to begin: at a sequence number; at the earliest record, at the tail or at the log's snapshot; at the
- * last `count` records; or at the first record that was appended at this time or later, ms since the epoch.
+ * last `count` records; or at the first record that was appended at this time or later, in ms since the
+ * epoch.
  */
 export type PageStart =
   | { readonly at: "seq"; readonly seq: number }
@@ -231,9 +249,9 @@ interface Listing {
 /** Logs with their descriptions, in the order of their names. */
 export interface LogsQuery extends Listing {
   readonly kind: "logs";
-  /** Only names that contain this text, in upper or lower case. */
+  /** Only names that contain this text, ignoring case. */
   readonly contains: string;
-  /** Only the newest forks of the log with this name; null: all logs. */
+  /** If set, lists only the newest forks of the log with this name. */
   readonly forksOf: string | null;
 }
 
@@ -257,8 +275,8 @@ export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
   readonly kind: "pull";
   readonly at: number;
   /**
-   * The new node copies another member. So a follower gives it rows only after the step `split`, when the
-   * moved logs wait.
+   * Set if the new node normally copies from another member. A follower then serves it only after the step
+   * `split`, when the moved logs are waiting for the new shard.
    */
   readonly isSpare?: boolean;
 }
@@ -282,29 +300,32 @@ export interface ExportQuery {
   readonly bytesMax: number;
 }
 
-/** What the logs with a prefix hold. One answer covers some of these logs, in the order of their names. */
+/**
+ * Counts the logs with a prefix, and their bytes. One answer covers some of these logs, in the order of their
+ * names.
+ */
 export interface UsageQuery {
   readonly kind: "usage";
   readonly prefix: string;
   readonly after: string | null;
 }
 
-/** What any answer can carry. It stays with the answer when a follower passes that on. */
+/** The fields that any answer can carry. A follower keeps them when it forwards the answer. */
 interface AnswerHeader {
-  /** The committed splits that the node knew when it answered. Absent: none. */
+  /** The committed splits that the node knew when it answered. Absent if there are none. */
   readonly splitPoints?: readonly SplitPoint[];
   /**
-   * Only for a pull: the voters that the node knows. A removed node names them too, so a puller can follow a
-   * change.
+   * The voters that the node knows, in the answer to a pull. Even a removed node reports them, so the caller
+   * can follow a membership change.
    */
   readonly voters?: Origin["members"];
-  /** Only for a command with an `id`: the leader, and the window that the caller's next commands can name. */
+  /** In the answer to a command with an `id`: the leader, and its deduplication window for later commands. */
   readonly window?: { readonly leader: NodeId; readonly id: string };
 }
 
 /**
- * The leader's answer to a follower, before the commit. `answer` holds once the entry at `index` is committed
- * with the leader's term.
+ * The leader's answer to a follower, before the commit. `answer` becomes valid once the entry at `index` is
+ * committed with the leader's term.
  */
 export interface ProvisionalAnswer {
   readonly kind: "provisional";
@@ -346,21 +367,22 @@ export type SplitRefusal =
   | "too-many-shards"
   /** The members are changing. */
   | "change-in-progress"
-  /** A member has been silent for long. A split needs all members. */
+  /** A member has been silent for a long time. A split needs all members. */
   | "members-silent"
   /** There is no split at that slot that can still be cancelled. */
   | "no-such-split";
 
-/** How far a node of a new shard is. */
+/** The progress of a new shard's node. */
 export interface BootstrapAnswer {
   readonly kind: "bootstrap";
   /**
-   * `abandoned`: it will never be initialized, because its split is over. `absent`: it has lost its storage.
+   * An `abandoned` node will never be initialized, because its split is over. An `absent` node has lost its
+   * storage.
    */
   readonly state: "pulling" | "initialized" | "abandoned" | "absent";
-  /** While it pulls: it has the rows up to this index. */
+  /** While the node is pulling, the index up to which it has the rows. */
   readonly upTo: number;
-  /** Once it is initialized: the members of its committed configuration. */
+  /** Once the node is initialized, the members of its committed configuration. */
   readonly members?: readonly NodeId[];
 }
 
@@ -419,16 +441,16 @@ export interface UsagePart extends Usage {
   readonly kind: "usage";
   /** How many logs and metadata entries were looked at. */
   readonly rows: number;
-  /** There may be more after this name; null: there are none. */
+  /** The name to continue after, or null if there are no more logs. */
   readonly next: string | null;
 }
 
-/** `log-gone`: deleted, but forks still need it. */
+/** `log-gone` means that the log is deleted, but its forks still need its records. */
 export interface NoLog {
   readonly kind: "log-not-found" | "log-gone";
 }
 
-/** The name has an alias, or a log that a split has moved: the shard that has `slot` knows more. */
+/** The name has an alias, or a split has moved its log. The caller should ask the shard that owns `slot`. */
 export interface Moved {
   readonly kind: "moved";
   readonly slot: number;
@@ -446,17 +468,17 @@ export interface PageResult {
   readonly next: Seq;
   readonly tail: Seq;
   readonly earliest: Seq;
-  /** True when the page reaches the tail, or `until`; false when a limit cut it. */
+  /** True when the page reaches the tail, or `until`, and false when a limit cut it short. */
   readonly complete: boolean;
   readonly batches: readonly StoredBatch[];
   /**
-   * Only in a page from the snapshot: the state before `from`. Null: the log has none, and `from` is the
-   * first record that it ever had. If that position is trimmed, `from` is less than `earliest`, and the page
-   * has no records.
+   * The state before `from`, present only in a read from the snapshot. It is null if the log has no snapshot,
+   * and `from` is then the first record that it ever had. If that position is trimmed, `from` is less than
+   * `earliest`, and the page has no records.
    */
   readonly snapshot?: StoredAppSnapshot | null;
   readonly state: LogState;
-  /** Timestamp of the log's last entry, ms since the epoch. */
+  /** Timestamp of the log's last entry, in ms since the epoch. */
   readonly timestamp: number;
   /** The node has so many live readers of this log that new ones should use the cache. */
   readonly isCrowded?: true;
@@ -470,7 +492,7 @@ export interface Description {
   /** Bytes of the batches that are not trimmed. For a fork, the batches of its source don't count. */
   readonly bytes: number;
   readonly state: LogState;
-  /** Timestamp of the log's last entry, ms since the epoch. */
+  /** Timestamp of the log's last entry, in ms since the epoch. */
   readonly timestamp: number;
 }
 
@@ -500,7 +522,7 @@ export interface Names {
 export interface LogsResult {
   readonly kind: "logs";
   readonly logs: readonly Description[];
-  /** There may be more after this name; null: there are none. */
+  /** The name to continue after, or null if there are no more logs. */
   readonly next: string | null;
 }
 
@@ -510,7 +532,7 @@ export interface Rows {
   readonly entries: readonly Entry[];
   /** `entries` has all rows from the query's `after` up to this index. */
   readonly upTo: Index;
-  /** Some records are in the archive, and so in no row. */
+  /** Whether some records are in the archive, and therefore not in any row. */
   readonly isArchived: boolean;
   /**
    * The slots of the shard as of the answer's index. Rows of logs with other slots are left over from a
@@ -548,13 +570,13 @@ export interface Exported {
 
 /** The first batch of an answer may begin before `from`, and the last may end after `next`. */
 export interface ExportedBatch extends StoredBatch {
-  /** Null also for a record of a fork's source. */
+  /** Null if the batch had no producer, or was inherited from a fork's source. */
   readonly producer: ProducerTuple | null;
 }
 
 /**
  * The request failed. Every reason but `outcome-unknown` means that nothing happened. A new reason must mean
- * that too.
+ * that too, because an older version assumes it of every reason that it does not know.
  */
 export interface Failure {
   readonly kind: "failure";
@@ -600,8 +622,8 @@ export const failureReasons = [
   /** The records are in the archive, which can't be read now. */
   "archive-unavailable",
   /**
-   * The caller must say when the request began, on this node's clock: the log has changed within the last
-   * minute.
+   * The log has changed within the last minute, so the caller must say when the request began: see
+   * `dating.ts`.
    */
   "undated",
   /** The command names a window that this leader does not have. */
@@ -612,7 +634,7 @@ export const failureReasons = [
   "outcome-unknown",
   /** The node is not a member, so it can't become the leader. */
   "no-such-peer",
-  /** The log has a slot of another shard. */
+  /** The log's slot belongs to another shard. */
   "moved",
   /** This node belongs to no shard. */
   "no-such-cluster",
@@ -625,7 +647,8 @@ export interface Reply<A extends Answer = Answer> {
   readonly answer: A;
   readonly members: Members | null;
   /**
-   * How many shards the node's cluster had at its bootstrap. Absent: one, or the node belongs to no shard.
+   * How many shards the node's cluster had at its bootstrap. Absent if it had one, or if the node belongs to
+   * no shard.
    */
   readonly shards?: number | undefined;
 }

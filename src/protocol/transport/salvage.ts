@@ -1,3 +1,5 @@
+// The requests of a salvage, which reads what is left on a node after its shard has lost its majority.
+
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Block } from "../../core/log/types.ts";
 import type { Entry, Index, Term } from "../../core/raft/types.ts";
@@ -24,7 +26,7 @@ export interface Salvaged {
    * those entries too.
    */
   readonly isPartial: boolean;
-  /** The splits in the node's log, at any step. Null: a step is damaged. */
+  /** The splits in the node's log, at any step. Null if a step is damaged. */
   readonly splits:
     | readonly (Pick<SplitPoint, "at" | "regions"> & Readonly<Record<"isSplit" | "isReleased", boolean>>)[]
     | null;
@@ -40,6 +42,6 @@ export interface SalvageBlockRequest {
 
 export interface SalvagedBlock {
   readonly kind: "salvaged-block";
-  /** Null: the object is gone, or is damaged. */
+  /** Null if the object is gone, or is damaged. */
   readonly entries: readonly Entry[] | null;
 }

@@ -1,16 +1,15 @@
-/**
- * The one rule for every layer that repeats or hedges a write (decision 35).
- *
- * A refusal describes the log as it is now, but an earlier attempt may have been stored already, or may
- * still be on its way. Suppose that it expects position 1 and the log is empty. The second attempt is
- * refused, another writer appends, and then the first attempt arrives and succeeds. So a refusal settles
- * an earlier attempt only if both of these hold:
- *
- * 1. If that attempt had taken effect, the answer would be a different one.
- * 2. The reason for the refusal can't go away while the log exists.
- *
- * The client loads this file too, so it imports only types.
- */
+// The one rule for every layer that repeats or hedges a write (decision 35).
+//
+// A refusal describes the log as it is now, but an earlier attempt may have been stored already, or may
+// still be on its way. Suppose that it expects position 1 and the log is empty. The second attempt is
+// refused, another writer appends, and then the first attempt arrives and succeeds. So a refusal settles
+// an earlier attempt only if both of these hold:
+//
+// 1. If that attempt had taken effect, the answer would be a different one.
+// 2. The reason for the refusal can't go away while the log exists.
+//
+// The client loads this file too, so it imports only types.
+
 import type { Refusal } from "../../core/log/outcome.ts";
 
 /** The refusals of a leader, and those that the Worker gives for the body of a request. */
@@ -27,7 +26,8 @@ const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = 
   "writer-sequence-regression": true,
   "sequence-mismatch": hasTailPassed,
 
-  // A log keeps its type. But the source of a fork can be replaced, which does not overtake the fork.
+  // A log never changes its type. But the source of a fork can be deleted and recreated with another type,
+  // and an earlier attempt to fork it could then succeed.
   "content-type-mismatch": (facts) => !("source" in facts),
 
   // This one says that the earlier attempt was stored.

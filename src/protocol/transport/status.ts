@@ -4,9 +4,9 @@ import type { Index, NodeId, Term } from "../../core/raft/types.ts";
 import type { HandlerStatus } from "./handlers.ts";
 
 /**
- * What a node tells about itself. The fields that users see are explained once, where they get their public
+ * What a node reports about itself. The fields that users see are explained once, where they get their public
  * names: in `memberFacts` (worker/api/cluster/status.ts) and `nodeMetrics`
- * (worker/api/service/member-metrics.ts). Comments here say the rest.
+ * (worker/api/service/member-metrics.ts). The comments here only add what is missing there.
  */
 export interface Status {
   readonly identity: Identity;
@@ -34,23 +34,23 @@ export interface Status {
   readonly clock: number;
   readonly asleep: boolean;
   readonly counters: Counters;
-  /** The committed splits that the node knows. Absent: none. */
+  /** The committed splits that the node knows. Absent if there are none. */
   readonly splitPoints?: readonly SplitPoint[];
   /**
-   * The first slots of all shards that were planned, for a purge. Even the nodes of a cancelled split are
-   * there. Absent: none.
+   * The first slots of all shards that were planned, for a purge. Cancelled splits are included, because
+   * their nodes must be erased too. Absent if there are none.
    */
   readonly plannedSlots?: readonly number[];
   /**
-   * A member has told the node that it was removed. Its own configuration may not show that. Or a new shard's
-   * node will never be initialized.
+   * Set if a member has told this node that it was removed, which its own configuration may not show. Also
+   * set for a new shard's node that will never be initialized.
    */
   readonly isRemoved?: true;
-  /** What the node has found wrong with its storage. It takes no part any more. */
+  /** What the node has found wrong with its storage. A damaged node no longer participates. */
   readonly damage?: string;
-  /** Absent: no split is in progress. */
+  /** Absent if no split is in progress. */
   readonly split?: SplitStatus;
-  /** Only a leader reports it. Absent: the shard is below both thresholds, or will split. */
+  /** Only a leader reports it. Absent if the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
   /** Only a leader reports them. */
   readonly handlers?: readonly HandlerStatus[];
@@ -66,7 +66,7 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
    * shard's logs.
    */
   readonly step: "copying" | "bootstrapping" | "clearing";
-  /** When the last step was written, ms since the epoch. */
+  /** When the last step was written, in ms since the epoch. */
   readonly since: number;
   /** The nodes of the new shard that the leader waits for. */
   readonly waitsFor: readonly NodeId[];
@@ -76,8 +76,8 @@ export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
 export interface Overload {
   readonly threshold: "load" | "storage";
   /**
-   * `uneven`: one half of the slots has most of it, as with one busy log. `shards-max`: the shard is as small
-   * as it may get.
+   * `uneven` means that one half of the slots has most of the load or data, as with one busy log.
+   * `shards-max` means that the shard can't get any smaller.
    */
   readonly reason: "uneven" | "shards-max";
 }
@@ -100,7 +100,7 @@ export interface PeerStatus {
 export interface LeadershipTransfer {
   readonly to: NodeId;
   readonly cause: "writers" | "request";
-  /** Ms since the epoch, on the old leader's clock. */
+  /** When the transfer began, in ms since the epoch on the old leader's clock. */
   readonly at: number;
 }
 
@@ -132,7 +132,7 @@ export interface MemberMeasures {
   /** Refused and failed appends are not counted. */
   readonly appends: Durations;
   readonly reads: Durations;
-  /** Records that it has acknowledged as the leader, without retries. */
+  /** Records that the member has acknowledged as the leader, not counting duplicates. */
   readonly records: number;
   /** The encoded bytes of these records. */
   readonly recordBytes: number;
@@ -140,7 +140,7 @@ export interface MemberMeasures {
   /** If a failed request was forwarded, both nodes may count it. */
   readonly failures: Counts;
   readonly elections: number;
-  /** The number of terms whose leader it has heard of, not counting the first. */
+  /** The number of terms whose leader the member has heard of, not counting the first. */
   readonly leaderChanges: number;
   readonly leaderlessMs: number;
   readonly lostCalls: Counts;
@@ -148,14 +148,14 @@ export interface MemberMeasures {
   readonly brokenInvariants: number;
   readonly storageObsoleteBytes: number;
   readonly storageLimitBytes: number;
-  /** As the leader, it refuses records and logs, because a member has no room for them. */
+  /** Whether this leader refuses records and logs, because a member has no room for them. */
   readonly storageIsFull: boolean;
   readonly storageIsExhausted: boolean;
 }
 
-/** What only the object around a node can tell. The counts begin when the object starts. */
+/** What only the node's Durable Object can measure. The counts begin when the object starts. */
 export interface ObjectMeasures {
-  /** Ms since the epoch. */
+  /** In ms since the epoch. */
   readonly startedAt: number;
   readonly storageBytes: number;
   /**
@@ -188,7 +188,7 @@ export interface TenantMeasures {
 
 /** A histogram of durations. */
 export interface Durations {
-  /** The upper bounds of the buckets, rising. The last bucket has no bound. */
+  /** The upper bounds of the buckets, in ascending order. The last bucket has no bound. */
   readonly boundsMs: readonly number[];
   /** How many durations lie in each bucket. */
   readonly counts: readonly number[];

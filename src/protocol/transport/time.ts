@@ -1,3 +1,7 @@
+// Timers, time limits and clocks. Two facts shape this file. A pending timer keeps a Durable Object in
+// memory, so a timer must not outlive its purpose for long. And wall clocks can jump, and differ between
+// machines.
+
 /** Calls `run` after `ms`, unless the returned function is called before. */
 export type After = (ms: number, run: () => void) => () => void;
 
@@ -70,7 +74,9 @@ export interface SpareController {
   readonly uses: number;
 }
 
-/** Whatever the runtime attaches to a signal for each call can't pile up beyond this many calls. */
+/**
+ * How many calls may reuse one controller. This bounds whatever the runtime attaches to its signal per call.
+ */
 const USES_MAX = 100;
 
 /**
@@ -117,7 +123,7 @@ export class Clock {
     return this.#elapsed;
   }
 
-  /** The wall clock's reading at `time` of this clock, ms since the epoch. */
+  /** The wall clock's reading at `time` of this clock, in ms since the epoch. */
   toWall(time: number): number {
     return this.#lastWall + (time - this.#elapsed);
   }
@@ -132,10 +138,10 @@ export const isDistant = (env: {
   readonly TIMBERLINE_DISTANT?: string;
 }): boolean => env.TIMBERLINE_LOCAL !== "on" || env.TIMBERLINE_DISTANT === "on";
 
-/** Tells a caller that its call is slow. */
+/** A callback for a call that is taking long. */
 export interface SlowCall {
   readonly afterMs: number;
-  /** Called after `afterMs`. Returns when to call it again, ms from now. */
+  /** Called after `afterMs`. Returns when to call it again, in ms from now. */
   readonly notify: () => number;
 }
 
@@ -156,7 +162,7 @@ export function reportingSlow({ afterMs, notify }: SlowCall, after: After = byTi
   };
 }
 
-/** What one call shows of its node's clock, ms since the epoch. */
+/** The timestamps of one call, in ms since the epoch. */
 interface Exchange {
   /** On our clock. */
   readonly sentAt: number;
@@ -166,32 +172,34 @@ interface Exchange {
 }
 
 /**
- * A call that takes longer than this, ms, says too little about a clock: it may have been on its way all that
- * time.
+ * A slower call says too little about the node's clock, because it could have arrived at any time in between.
  */
 const QUICK_MS = 1_000;
 
 /**
- * The clocks of other nodes, as quick calls to them show (F. Cristian, 1989). They need not agree with ours,
- * and may jump.
+ * Estimates the clocks of nodes from the timestamps of quick calls (F. Cristian, 1989). Those clocks need not
+ * agree with ours, and may jump.
  */
 export class Clocks {
-  /** An upper bound on how far the clock of each node is ahead of ours, ms. */
+  /** An upper bound on how far the clock of each node is ahead of ours, in ms. */
   readonly #aheadMs = new Map<string, number>();
 
   /**
    * Converts the time `at` from our clock to a node's clock. The result may be too late, by as much as the
-   * fastest call takes to reach the node. Null: not known.
+   * fastest call takes to reach the node. Returns null if the node's clock is unknown.
    */
   there(node: string, at: number): number | null {
     const aheadMs = this.#aheadMs.get(node);
     return aheadMs === undefined ? null : at + aheadMs;
   }
 
-  /** Learns from a call. It may show that the node's clock has jumped. */
+  /**
+   * Updates the estimate. If the call arrived later than the known bound allows, a clock has jumped, and we
+   * start over.
+   */
   heard(node: string, { sentAt, answeredAt, arrivedAt }: Exchange): void {
     const knownMs = this.#aheadMs.get(node);
-    // Clocks show whole milliseconds.
+    // Add 1, because both clocks are rounded to whole milliseconds.
     const aheadMs = arrivedAt - sentAt + 1;
     const isRight = knownMs !== undefined && arrivedAt <= answeredAt + knownMs;
     if (isRight) this.#aheadMs.set(node, Math.min(knownMs, aheadMs));
@@ -200,7 +208,7 @@ export class Clocks {
   }
 }
 
-/** The result of `promise`, or throws `late()` after `timeoutMs`. */
+/** Waits for `promise`, but rejects with `late()` after `timeoutMs`. */
 export function within<T>(
   timeoutMs: number,
   promise: Promise<T>,

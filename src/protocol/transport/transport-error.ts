@@ -1,3 +1,6 @@
+// Classifies the errors of a call to a Durable Object. What matters is whether the object may have begun the
+// request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
+
 import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
 import { NO_SQLITE, NoSqliteError } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
@@ -10,7 +13,7 @@ interface TransportErrorOptions extends ErrorOptions {
 
 /** The node could not be reached, or its answer did not arrive. The request may have been executed. */
 export class TransportError extends Error {
-  /** Why the node did not accept the request: then nothing has happened. */
+  /** Why the node did not accept the request. If this is set, nothing has happened. */
   readonly refusal: FailureReason | null;
   /**
    * The object was reset, or the connection was lost: maybe before the call. A new link may reach the object
@@ -32,13 +35,13 @@ export class TransportError extends Error {
   }
 }
 
-/** For `catch`: throws every error but a `TransportError` again. */
+/** A `catch` callback that turns a `TransportError` into null, and rethrows anything else. */
 export function nullIfUnreachable(error: unknown): null {
   if (error instanceof TransportError) return null;
   throw error;
 }
 
-/** What the platform says about an error of a stub. */
+/** The flags that Cloudflare sets on the errors of a stub. */
 interface StubError {
   /** The object has too much to do, or ran out of something. It must not be asked again at once. */
   readonly overloaded?: boolean;
@@ -67,7 +70,7 @@ const timedOut = (): Error => new DOMException("The time is over.", "AbortError"
 
 /**
  * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `NoSqliteError` if no
- * node can ever start. `callee`: such as "node main/1".
+ * node can ever start. `callee` names the object in messages, such as "node main/1".
  */
 export async function reach<T>(
   callee: string,
@@ -89,19 +92,21 @@ function toTransportError(error: unknown, callee: string): TransportError {
   if (error instanceof TransportError) return error;
   const { overloaded = false, retryable = false, durableObjectReset = false } = (error ?? {}) as StubError;
   const linkBroke = !overloaded && (retryable || durableObjectReset);
-  const { name, message: said = String(error) } = Object(error) as Partial<Error>;
-  const message = `${callee} did not answer${name === "AbortError" ? " in time" : `: ${said}`}`;
+  const { name, message: reason = String(error) } = Object(error) as Partial<Error>;
+  const message = `${callee} did not answer${name === "AbortError" ? " in time" : `: ${reason}`}`;
   logRarely(message);
   return new TransportError(message, { refusal: refusalIn(error), linkBroke, cause: error });
 }
 
-/** Why the platform did not let a call in. Null if the object may have begun to handle the call. */
+/**
+ * Why Cloudflare rejected a call before delivering it. Null if the object may have begun to handle the call.
+ */
 function refusalIn(error: unknown): FailureReason | null {
   const { overloaded, remote, durableObjectReset } = (error ?? {}) as StubError;
   if (durableObjectReset) return null;
   const limit = accountLimitIn(error);
-  // A limit on rows can be reached in the middle of a request, and a leader sends an entry before it writes
-  // it.
+  // A leader sends an entry to its peers before it writes its own row. If that write hits the limit on rows,
+  // the peers may still commit the entry. So this limit does not prove that nothing happened.
   if (limit !== undefined) return remote || limit.startsWith("rows") ? null : "account-limit";
   // The flag alone is not enough: an object may also run out of memory or time while it works.
   return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;
@@ -117,7 +122,7 @@ let logged = { since: 0, lines: new Set<string>() };
 function logRarely(line: string): void {
   const now = Date.now();
   if (Math.abs(now - logged.since) >= MINUTE_MS) logged = { since: now, lines: new Set() };
-  // Each internal error of the platform has a reference of its own.
+  // Cloudflare gives each internal error a unique reference, which would defeat the deduplication.
   const key = line.replace(/reference = \w+/, "");
   if (logged.lines.has(key) || logged.lines.size >= LINES_PER_MINUTE_MAX) return;
   logged.lines.add(key);

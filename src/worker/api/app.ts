@@ -1,3 +1,6 @@
+// The route table of the native HTTP API. Each entry maps an exported route to its method and path. A route's
+// module is only imported on first use, which keeps the start of an isolate fast.
+
 import type { Context, Hono } from "hono";
 import { getPath } from "hono/utils/url";
 import { ProblemError, problemResponse } from "../../protocol/http/problem.ts";
@@ -12,7 +15,7 @@ const LOG = "/v1/logs/{log}";
 const HANDLER = "/v1/handlers/{handler}";
 const CLUSTER = "/v1/cluster";
 
-/** The routes, in the order of the document. */
+/** The routes, in the order of the OpenAPI document. */
 const modules = [
   routesIn(() => import("./logs/logs.ts"), "logs", {
     createLog: `put ${LOG}`,
@@ -89,12 +92,12 @@ export function createApp(api: Api): LazyApp {
   return app;
 }
 
-/** The path that decides the route: without the part that leads to this app. */
+/** The path to route by, without the mount prefix. */
 function pathBelowMount(request: Request, options?: { readonly env?: object }): string {
   return (options?.env as Env | undefined)?.mount?.path ?? getPath(request);
 }
 
-/** The longest path that gets a hint, characters. No route has a longer path. */
+/** The longest path that gets a hint, in characters. No route has a longer path. */
 const PATH_LENGTH_MAX = 2_000;
 
 /**
@@ -104,16 +107,18 @@ const PATH_LENGTH_MAX = 2_000;
 function notFound(app: Hono<AppEnv>, c: Context<AppEnv>): ProblemError {
   const { path, method } = c.req;
   const prefix = prefixOf(c.env);
-  const takes = methodsAt(app, path);
-  if (takes.length > 0 && !takes.includes(method)) {
-    const allow = takes.join(", ");
-    return new ProblemError("method-not-allowed", `${prefix}${path} takes ${allow}.`, {
+  const supported = methodsAt(app, path);
+  if (supported.length > 0 && !supported.includes(method)) {
+    const allow = supported.join(", ");
+    return new ProblemError("method-not-allowed", `${prefix}${path} only supports ${allow}.`, {
       headers: { Allow: allow },
     });
   }
   const nearby = candidates(path).find((other) => other !== path && methodsAt(app, other).length > 0);
   const hint =
-    nearby === undefined ? `GET ${prefix}/openapi.json lists all routes.` : `Do you mean ${prefix}${nearby}?`;
+    nearby === undefined
+      ? `GET ${prefix}/openapi.json lists all routes.`
+      : `Did you mean ${prefix}${nearby}?`;
   return new ProblemError("route-not-found", `There is no ${prefix}${path}. ${hint}`);
 }
 
@@ -125,7 +130,7 @@ function candidates(path: string): readonly string[] {
   return [bare, bare.toLowerCase(), versioned, escaped(bare), escaped(versioned)];
 }
 
-/** A slash in a log's name is written %2F. */
+/** Encodes the slashes in a log's name as %2F, which is easy to forget. */
 function escaped(path: string): string {
   const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|consumers(?:\/[^/]*)?))?$/.exec(
     path,

@@ -1,3 +1,6 @@
+// The routes for consumers. A consumer is a named position in a log, with an optional lease, and is stored as
+// a metadata entry of that log. Only the leader decides whether a lease has expired, by its own clock.
+
 import { LEASE_MS_MAX } from "../../core/log/limits.ts";
 import { CONSUMER_PREFIX, consumerIn, consumerKey } from "../../core/log/metadata.ts";
 import type { ConsumerOffset } from "../../core/log/outcome.ts";
@@ -36,7 +39,7 @@ const consumerInput = z
       .min(0)
       .optional()
       .describe(
-        "The next record that it wants. Without it, a new consumer begins at the log's earliest record.",
+        "The next record to process. By default, a new consumer begins at the log's earliest record.",
       ),
     lease: z
       .strictObject({
@@ -48,17 +51,18 @@ const consumerInput = z
           .describe("How long the lease lasts from now, by the leader's clock. 0 releases it."),
       })
       .optional()
-      .describe("Takes, prolongs or releases the lease."),
+      .describe("Acquires, extends or releases the lease."),
     holder: leaseHolder
       .optional()
       .describe(
-        "The holder of the lease under which the position moves. Not with `lease`, which names it too.",
+        "The lease holder that is moving the position. Can't be combined with `lease`, which has its " +
+          "own `holder`.",
       ),
   })
   .refine(({ position, lease }) => position !== undefined || lease !== undefined, "needs position or lease")
   .refine(
     ({ lease, holder }) => lease === undefined || holder === undefined,
-    "takes lease or holder, not both",
+    "accepts lease or holder, not both",
   )
   .meta({ ...z.named("ConsumerInput"), example: { lease: { holder: "worker-1", ttl_ms: 30000 } } });
 
@@ -70,18 +74,18 @@ const versionHeaders = z.object({
     .transform((tag) => Number(tag.slice(1, -1)))
     .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
     .optional()
-    .meta({ type: "string", description: "Only if this is its version (its `ETag`)." }),
-  "if-none-match": z.literal("*").optional().describe("Only if there is no such consumer."),
+    .meta({ type: "string", description: "Write only if the consumer has this version (its `ETag`)." }),
+  "if-none-match": z.literal("*").optional().describe("Write only if the consumer does not exist."),
 });
 
 /**
- * The version that a write expects. 0: the consumer must not exist. Null: any version. Throws the problem
- * `invalid-request`.
+ * The version that a write expects: 0 if the consumer must not exist, or null for any version. Throws the
+ * problem `invalid-request`.
  */
 function expectedVersion(headers: z.infer<typeof versionHeaders>): number | null {
   const { "if-match": version, "if-none-match": none } = headers;
   if (version !== undefined && none !== undefined)
-    throw invalidParameter("header", "if-none-match", "contradicts If-Match: give one");
+    throw invalidParameter("header", "if-none-match", "can't be combined with If-Match");
   return none === undefined ? (version ?? null) : 0;
 }
 
@@ -95,20 +99,21 @@ const example = {
 export const consumerOutput = z
   .object({
     name: z.string().describe("The consumer's name."),
-    position: z.int().min(0).describe("The next record that it wants."),
+    position: z.int().min(0).describe("The next record to process."),
     version: z
       .int()
       .min(1)
       .describe(
-        "The version grows with each write. It serves as `If-Match` of the next write, as a fencing token for the lease, and as a `min_index`.",
+        "The version increases with each write. Use it in `If-Match` for the next write, as a " +
+          "fencing token for the lease, or as a `min_index`.",
       ),
     lease: z
       .object({
         holder: z.string().describe("The worker that has the lease."),
-        until: z.int().describe("The end of the lease, ms since the epoch, on the leader's clock."),
+        until: z.int().describe("The end of the lease, in ms since the epoch, on the leader's clock."),
       })
       .nullable()
-      .describe("The holder, and until when. A lease that is over is shown until the next write."),
+      .describe("The lease, if there is one. An expired lease is shown until the next write."),
   })
   .meta({ ...z.named("Consumer"), example });
 
@@ -136,13 +141,16 @@ const consumerAnswer = (description: string) => ({
 export const putConsumer = route({
   summary: "Move, lease or release a consumer",
   description:
-    "Creates the consumer if there is none, unless the request only releases a lease (`consumer-not-found`). While there is a lease, only its holder may write. Once the lease is over, a move under it is refused, unless it takes the lease again: then give `If-Match`, as another client may have moved the position since.",
+    "Creates the consumer if there is none, unless the request only releases a lease " +
+    "(`consumer-not-found`). While there is a lease, only its holder may write. After the lease " +
+    "expires, the holder must acquire it again to move the position. Send `If-Match` when you do, " +
+    "because another client may have moved the position since.",
   allows: "append",
   problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch", "beyond-tail"],
   params: consumerParams,
   headers: versionHeaders,
   body: consumerInput,
-  responses: { 200: consumerAnswer("It is written.") },
+  responses: { 200: consumerAnswer("The updated consumer.") },
   async handle({ c, params: { log: name, consumer }, headers, body, context }) {
     const { position = null, lease, holder = lease?.holder ?? null } = body;
     const change = {
@@ -159,7 +167,7 @@ export const putConsumer = route({
 
 /** `GET …/logs/{log}/consumers/{consumer}`. */
 export const getConsumer = route({
-  summary: "A consumer's position and lease",
+  summary: "Get a consumer's position and lease",
   allows: "read",
   problems: [...noLog, "consumer-not-found"],
   params: consumerParams,
@@ -177,7 +185,7 @@ const consumersOutput = z
 
 /** `GET …/logs/{log}/consumers`. */
 export const listConsumers = route({
-  summary: "A log's consumers",
+  summary: "List a log's consumers",
   allows: "read",
   problems: noLog,
   params: logParams,
@@ -204,13 +212,14 @@ const deleteQuery = queryWith({
 export const deleteConsumer = route({
   summary: "Delete a consumer",
   description:
-    "While there is a lease, only its holder may delete the consumer. If another write comes in between, it is not deleted (`version-mismatch`).",
+    "While there is a lease, only its holder may delete the consumer. If another write comes in " +
+    "between, the consumer is not deleted (`version-mismatch`).",
   allows: "append",
   problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch"],
   params: consumerParams,
   query: deleteQuery,
   headers: versionHeaders.pick({ "if-match": true }),
-  responses: { 204: { description: "It is deleted." } },
+  responses: { 204: { description: "The consumer is deleted." } },
   async handle({ c, params: { log: name, consumer }, query: { holder = null }, headers, context }) {
     const ctx = await context();
     const entry = await consumerEntry(ctx, name, consumer, newest);
@@ -219,8 +228,8 @@ export const deleteConsumer = route({
       throw refusalProblem({ reason: "version-mismatch", version: present }, name);
     const version = await released(ctx, name, consumer, holder, entry);
     const deletion = { kind: "metadata", name, value: null, expectedVersion: version } as const;
-    // If this request has released the lease, that change must not get its own deletion refused as
-    // `overtaken`.
+    // If we have just released the lease, the consumer has changed since this request began. With the
+    // original `beganAt`, the leader would refuse the deletion as `overtaken` by our own release.
     const call = version === present ? ctx.call : { ...ctx.call, beganAt: null };
     await execute({ ...ctx, call }, { ...deletion, key: entry.key });
     return c.body(null, 204);
@@ -228,9 +237,9 @@ export const deleteConsumer = route({
 });
 
 /**
- * Releases the lease, if there is one, and returns the consumer's version. Only the leader's clock tells
- * whether a lease is in force, and a deletion does not check the lease. A release checks it: the leader
- * allows a release only to the holder.
+ * Releases the lease, if there is one, and returns the consumer's version. A deletion does not check the
+ * lease, and the Worker can't, because expiry depends on the leader's clock. So we release the lease first,
+ * which the leader allows only to the holder.
  */
 async function released(
   ctx: RequestContext,
@@ -270,7 +279,7 @@ async function consumerEntry(
 ): Promise<MetadataEntry> {
   const key = consumerKey(consumer);
   const [entry] = await consumerEntries(ctx, name, { prefix: key, after: null, limit: 1 }, options);
-  // Of all keys that begin with a name, the name itself is the first.
+  // An exact match sorts before all longer keys with the same prefix, so one entry is enough.
   if (entry?.key === key) return entry;
   throw consumerNotFound(name, consumer);
 }

@@ -1,7 +1,7 @@
 import type { Api } from "../../routing/context.ts";
 import { type LazyApp, routesIn } from "../http/lazy-app.ts";
 
-/** The routes, in the order of the document. */
+/** The routes, in the order of the OpenAPI document. */
 const modules = [
   routesIn(() => import("./service/root.ts"), "health", { root: "get /" }),
   routesIn(() => import("./service/root.ts"), "dashboard", { dashboardFile: "get /dashboard/{file}" }),

@@ -6,7 +6,10 @@ import type { AppEnv } from "../http/request-context.ts";
 import { authorize } from "./auth.ts";
 import { type Credential, isUpgrade } from "./credential.ts";
 
-/** The tenant of all anonymous readers, who may read only public logs. No log's name begins like this. */
+/**
+ * The tenant of all anonymous readers, who may read only public logs. No log's name can begin with a
+ * parenthesis, so it can't clash with a real tenant.
+ */
 export const ANONYMOUS = "(public)";
 
 const anonymous: Grant = { actions: [], prefix: ANONYMOUS, expiresAt: null };
@@ -14,10 +17,12 @@ const anonymous: Grant = { actions: [], prefix: ANONYMOUS, expiresAt: null };
 export const hasPublicLogs = (env: Env): boolean => env.TIMBERLINE_PUBLIC_LOGS === "on";
 
 /**
- * As `authorize` for the action `read`, but a caller who may not read the log goes on as an anonymous reader.
- * The variable `refusal` then has the problem that the caller gets unless the log is public. A token that is
- * invalid is refused at once, so that its client fetches a new one. So is a WebSocket: a node would have to
- * serve it, also after the log stops being public.
+ * Like `authorize` for `read`, but a caller without permission continues as an anonymous reader. We don't
+ * know yet whether the log is public, so the error is saved in the context variable `refusal`, and thrown
+ * later if it is not.
+ *
+ * Two cases are refused immediately. An invalid token is, so that its client knows to fetch a new one. A
+ * WebSocket is too, because a node would keep serving it after the log stopped being public.
  */
 export async function authorizeReader(
   c: Context<AppEnv>,
@@ -38,8 +43,8 @@ export async function authorizeReader(
 }
 
 /**
- * The address of a request's sender, as Cloudflare reports it; undefined on other platforms. Of an IPv6
- * address only the first 64 bits count, because a host chooses the rest itself (RFC 8981).
+ * The address of a request's sender, as Cloudflare reports it, or undefined on other platforms. Only the
+ * first 64 bits of an IPv6 address count, because a host chooses the rest itself (RFC 8981).
  */
 export function addressOf({ headers }: Request): string | undefined {
   const address = headers.get("CF-Connecting-IP") ?? undefined;

@@ -1,3 +1,7 @@
+// Decides who a caller is and what it may do. The admin token is tried first, and then either the site's own
+// `authorize` function or a signed token. If none of these is configured, a local cluster allows every
+// request, and a deployed one refuses every request.
+
 import type { Context } from "hono";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { asksForToken } from "../../protocol/auth/asks-for-token.ts";
@@ -18,8 +22,8 @@ import { ACCESS_TOKEN, type Credential, credentialInHeader, QUERY_TOKEN_S } from
 import { CLOCK_TOLERANCE_S, unauthorized, verified } from "./signed-token.ts";
 
 /**
- * The permissions of the caller, which must include this action. Throws the problems `unauthorized`,
- * `forbidden`, `misconfigured` and `invalid-request`. `log` may be a prefix of names.
+ * Returns the caller's permissions, after checking that they allow this action. Throws the problems
+ * `unauthorized`, `forbidden`, `misconfigured` and `invalid-request`. `log` may be a prefix of names.
  */
 export async function authorize(
   c: Context<AppEnv>,
@@ -33,9 +37,9 @@ export async function authorize(
 }
 
 /**
- * The permissions of a caller: by its token, or by the site's own login. Throws `unauthorized`,
- * `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query or a reserved prefix,
- * `forbidden`.
+ * Returns the caller's permissions, from its token or the site's own login, and waits for its tenant's quota.
+ * Throws `unauthorized`, `misconfigured`, `unavailable`, `too-many-requests` and, for a token in the query or
+ * a reserved prefix, `forbidden`.
  */
 export async function authenticate(c: Context<AppEnv>, credential: Credential | null): Promise<Grant> {
   const grant = await grantIn(c, credential);
@@ -64,7 +68,8 @@ async function grantIn({ env, req }: Context<AppEnv>, credential: Credential | n
 function grantBySite(permissions: Permissions | null): Grant {
   if (!permissions)
     throw unauthorized(
-      "The site's `authorize` does not know the caller. Besides that login, only the secret TIMBERLINE_ADMIN_TOKEN counts here.",
+      "The site's `authorize` does not know the caller. The only other way to authenticate here is " +
+        "the secret TIMBERLINE_ADMIN_TOKEN.",
     );
   const { actions, prefix, expiresAt = null, limits } = permissions;
   if (limits === undefined) return { actions, prefix, expiresAt };
@@ -94,11 +99,13 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
   const { claims } = await import("../../protocol/auth/claims.ts");
   const parsed = claims.safeParse(claim === null ? payload : payload[claim]);
   if (parsed.error?.issues.every(({ path }) => path[0] === "limits"))
-    throw unauthorized("The claim `limits` takes only the whole numbers appends_per_second, bytes and logs.");
+    throw unauthorized(
+      "The claim `limits` accepts only the whole numbers appends_per_second, bytes and logs.",
+    );
   if (!parsed.success) {
     const where = claim === null ? "" : ` in "${claim}"`;
     throw unauthorized(
-      `The token lacks the claims \`actions\` (of read, append, admin) and \`prefix\`${where}.`,
+      `The token lacks the claims \`actions\` (a list of read, append, admin) and \`prefix\`${where}.`,
     );
   }
   return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };
@@ -110,6 +117,6 @@ function assertShortLived({ expiresAt }: Grant): void {
   // already.
   const validMs = (QUERY_TOKEN_S + 2 * CLOCK_TOLERANCE_S) * 1_000;
   if (expiresAt !== null && expiresAt <= Date.now() + validMs) return;
-  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, because URLs get stored.`;
+  const detail = `A token in the query (${ACCESS_TOKEN}) must expire within an hour, as URLs get stored.`;
   throw new ProblemError("forbidden", detail);
 }

@@ -1,3 +1,6 @@
+// Finds the token in a request. It belongs in `Authorization`. Browsers can't set that header on an
+// `EventSource` or a `WebSocket`, so those may use the query or a sub-protocol instead.
+
 import type { Context } from "hono";
 import { decodeBase64Url } from "hono/utils/encode";
 import { invalidParameter, invalidRequest } from "../../protocol/http/validation.ts";
@@ -12,7 +15,7 @@ export interface Credential {
 /** The parameter that carries a token (RFC 6750 §2.3). */
 export const ACCESS_TOKEN = "access_token";
 
-/** How long a token in a URL may be valid, s. URLs end up in histories and logs. */
+/** How long a token in a URL may be valid, in seconds. URLs end up in histories and logs. */
 export const QUERY_TOKEN_S = 3_600;
 
 /**
@@ -22,8 +25,8 @@ export const QUERY_TOKEN_S = 3_600;
 const TOKEN_PROTOCOL = "timberline.bearer.";
 
 /**
- * The token in the header `Authorization`; null if there is none. Throws `invalid-request` if the query has a
- * token.
+ * The token in the header `Authorization`, or null if there is none. Throws `invalid-request` if the query
+ * has a token.
  */
 export function credentialInHeader(c: Context<AppEnv>): Credential | null {
   return onlyOne(c, headerTokens(c), false);
@@ -48,7 +51,7 @@ function onlyOne(c: Context, hidden: readonly string[], mayBeInQuery: boolean): 
     throw invalidParameter(
       "query",
       ACCESS_TOKEN,
-      "is for event streams, WebSockets and reads of Durable Streams",
+      "is only allowed for event streams, WebSockets and reads of Durable Streams",
     );
   const [token, another] = [...hidden, ...shown];
   if (another === undefined) return token === undefined ? null : { token, isInQuery };
@@ -82,10 +85,11 @@ function queryTokens(c: Context): readonly string[] {
 }
 
 /**
- * Keeps the answer to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750 §5.3).
+ * Keeps the response to a URL that carries a token out of caches, and the URL out of `Referer` (RFC 6750
+ * §5.3).
  */
 export function hideQueryToken(c: Context): void {
-  // The answer that opens a WebSocket must not be changed.
+  // The response that opens a WebSocket must not be changed.
   if (queryTokens(c).length === 0 || c.res.status === 101) return;
   c.header("Cache-Control", "no-store");
   c.header("Referrer-Policy", "no-referrer");
@@ -96,7 +100,7 @@ export function isUpgrade(c: Context): boolean {
   return c.req.header("Upgrade")?.toLowerCase() === "websocket";
 }
 
-/** The sub-protocols that a client offers (RFC 6455 §11.3.4); null if it names none. */
+/** The sub-protocols that a client offers (RFC 6455 §11.3.4), or null if it names none. */
 export function offeredProtocols(c: Context): readonly string[] | null {
   const header = c.req.header("Sec-WebSocket-Protocol");
   return header === undefined ? null : header.split(",").map((name) => name.trim());

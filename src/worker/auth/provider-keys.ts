@@ -3,7 +3,7 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import { boundedText } from "../../protocol/http/response-text.ts";
 import { inTime } from "../../protocol/transport/time.ts";
 
-/** Times of a provider's keys, ms. */
+/** The timing of fetching and caching a provider's keys. */
 export const keyTimes = {
   /** How long a set of keys may take to arrive. */
   fetchMs: 3_000,
@@ -17,7 +17,7 @@ export const keyTimes = {
   pollMs: 50,
 } as const;
 
-/** The largest answer that is read, bytes. */
+/** The largest response that is read, in bytes. */
 const ANSWER_BYTES_MAX = 262_144;
 
 /** Types of keys (`kty`, RFC 7518 §6.1, RFC 8037 §2) that can verify a token. */
@@ -26,7 +26,7 @@ const publicTypes: readonly string[] = ["RSA", "EC", "OKP"];
 /** The clock and `fetch` to use. */
 export interface ProviderDeps {
   fetch(url: string, init: RequestInit): Promise<Response>;
-  /** Ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   now(): number;
   sleep(ms: number): Promise<void>;
 }
@@ -37,13 +37,14 @@ interface Attempt {
 }
 
 /**
- * The keys of an identity provider, as this isolate knows them. An unknown key causes a new fetch, at a
+ * Caches the public keys of an identity provider in this isolate. An unknown key causes a new fetch, at a
  * bounded rate. If the fetch fails, the known keys stay. A request never awaits the fetch of another request,
- * because the platform ends a request's work with that request. A waiting request polls instead.
+ * because Cloudflare cancels that fetch when its request ends, and the promise might never settle. A waiting
+ * request polls instead.
  *
  * `createRemoteJWKSet` of `jose` is not enough. It refuses all tokens once its keys are old and the provider
  * is down, and it then fetches for every request. In a Worker, concurrent requests each fetch. And it reads
- * an answer of any size.
+ * a response of any size.
  */
 export class ProviderKeys {
   readonly #url: string;
@@ -95,7 +96,7 @@ export class ProviderKeys {
     this.#last = attempt;
     try {
       const keys = createLocalJWKSet(await this.#fetched());
-      // An attempt that was abandoned may end after a later one.
+      // An abandoned attempt may finish after a later one, and must not overwrite its newer keys.
       if (this.#last !== attempt) return;
       this.#keys = keys;
       this.#fetchedAt = attempt.since;

@@ -3,16 +3,17 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { providerKeys } from "./provider-keys.ts";
 
-/** How far the issuer's clock may be off, s. */
+/** How far the issuer's clock may be off, in seconds. */
 export const CLOCK_TOLERANCE_S = 5;
 
 /**
- * The algorithms for each kind of key: a public key is never used as a secret, and `none` is never accepted.
+ * The allowed algorithms for each kind of key. If a token could choose freely, an attacker could use `none`,
+ * or sign with HS256 and the provider's public key as the secret.
  */
 const algorithms = { secret: ["HS256"], provider: ["RS256", "ES256", "EdDSA"] };
 
 /**
- * The claims of a signed token (JWT, RFC 7519). `keysUrl` comes from `keysUrlOf`. Throws the problems
+ * Verifies a JWT (RFC 7519) and returns its claims. `keysUrl` comes from `keysUrlOf`. Throws the problems
  * `unauthorized` and `unavailable`.
  */
 export async function verified(token: string, env: Env, keysUrl: string | null): Promise<JWTPayload> {
@@ -69,9 +70,9 @@ function reasonOf(error: unknown): string {
   if (error instanceof errors.JWTClaimValidationFailed)
     return error.claim === "nbf"
       ? "The token is not valid yet."
-      : `The token is not for this server: its claim "${error.claim}" is not as it should be.`;
+      : `The token is not for this server: its claim "${error.claim}" is missing or has the wrong value.`;
   if (error instanceof errors.JWKSNoMatchingKey)
-    return "The token is signed by no key of the identity provider.";
+    return "The token is not signed by any of the identity provider's keys.";
   if (error instanceof errors.JWKSMultipleMatchingKeys)
     return "The token does not say (`kid`) which of the identity provider's keys it is signed by.";
   return "The token is not valid.";

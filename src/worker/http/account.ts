@@ -1,13 +1,15 @@
-/**
- * The account of one request. Whatever it holds counts against its sender: a body or a page in its
- * `WorkingSet`, and then the answer in `UnreadBytes`. `test/accounting` checks that for every route.
- */
+// Accounts for the memory of one request. All tenants share an isolate's memory, so a tenant that requests
+// large pages and never reads them could otherwise crash it for everyone.
+//
+// Whatever a request holds counts against its sender: first its body and pages, in a `WorkingSet`, and then
+// its response, in `UnreadBytes`. `test/accounting` checks this for every route.
+
 import type { Context } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 
 /**
- * A body or an answer up to this size needs no `Permit`, bytes. The fixed cost of a request covers such an
- * answer.
+ * A body or a response up to this size needs no `Permit`. The fixed cost of a request covers such a
+ * response.
  */
 export const SMALL_BYTES = 65_536;
 
@@ -16,25 +18,25 @@ export interface MemoryAccount {
   /** Pays for bytes that have arrived. */
   payForBody(bytes: number): void;
   payForAnswer(bytes: number): void;
-  /** Waits until the tenant is within its quota of the time. */
+  /** Waits until the tenant is within its time quota. */
   throttle(): Promise<void>;
   /**
-   * Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O: another request may
-   * call it.
+   * Opens an empty permit. If it expires, `drop` frees its bytes. `drop` must do no I/O, because it may run
+   * in another request, where the runtime forbids that.
    */
   permit(drop?: () => void): Permit;
 }
 
-/** A part of the isolate's memory that one body or one answer holds. */
+/** A reservation of memory for one body or one response. */
 export interface Permit {
   /**
-   * Sets the size of the permit, and postpones its expiry. False: the tenant has no room for more, or the
+   * Sets the size of the permit, and postpones its expiry. False if the tenant has no room for more, or the
    * permit is closed.
    */
   hold(bytes: number): boolean;
   /**
    * Holds these bytes until `hold(0)`, and returns the copy to keep. The tenant's permits with equal bytes
-   * share that copy, so nobody may change it. Null: as false for `hold`.
+   * share that copy, so nobody may change it. Returns null where `hold` would return false.
    */
   share(bytes: Uint8Array): Uint8Array | null;
   close(): void;
@@ -44,8 +46,8 @@ export interface Permit {
 export const accounts = new WeakMap<Request, MemoryAccount>();
 
 /**
- * What a request holds until it has made its answer, or the next page of it: its body, and the pages that it
- * has read.
+ * The memory that a request uses while it builds its response, or the next page of it: its body, and the
+ * pages that it has read.
  */
 export class WorkingSet {
   readonly #request: Request;
@@ -69,7 +71,7 @@ export class WorkingSet {
     if (sum > SMALL_BYTES) {
       if (!this.#permit.hold(sum + spare)) return false;
       this.#permit.hold(sum);
-      // The runtime ends the handler of a client that hangs up, so nobody would call `clear`.
+      // If the client disconnects, the runtime cancels the handler, and nobody would call `clear`.
       if (!this.#isWatching) this.#request.signal.addEventListener("abort", () => this.#permit.close());
       this.#isWatching = true;
     }
@@ -86,12 +88,12 @@ export class WorkingSet {
 /** The working set of each request of a tenant, also behind the cache. */
 export const workingSets = new WeakMap<Request, WorkingSet>();
 
-/** The requests whose handlers have paid for their answers. */
+/** The requests whose handlers have paid for their responses. */
 const paid = new WeakSet<Request>();
 
 /**
- * Charges a tenant for JSON that its handler has read, such as a list. The answer to a write is never
- * refused: a refusal says that nothing has happened.
+ * Charges a tenant for a JSON response, such as a list, unless the route already has. This only applies to
+ * reads. A write has happened by now, and `too-many-requests` would wrongly say that it has not.
  */
 export async function settleAccount(c: Context): Promise<void> {
   const { raw } = c.req;
@@ -111,7 +113,7 @@ export function overMemoryQuota(): ProblemError {
 }
 
 /**
- * The bytes of an answer that its reader has not taken yet. A tenant's bytes hold a permit, and go to the
+ * The bytes of a response that its reader has not taken yet. A tenant's bytes hold a permit, and go to the
  * runtime in small pieces, because bytes that the runtime has taken can't be counted or dropped any more.
  */
 export class UnreadBytes {
@@ -135,12 +137,12 @@ export class UnreadBytes {
     return this.#bytes === 0;
   }
 
-  /** Whether the permit has expired. Then bytes are missing, and the answer must break off. */
+  /** Whether the permit has expired. Then bytes are missing, and the response must be aborted. */
   get isDropped(): boolean {
     return this.#isDropped;
   }
 
-  /** Adds a chunk. False: there is no room, and nothing was added. */
+  /** Adds a chunk. False if there is no room, and nothing was added. */
   add(chunk: Uint8Array): boolean {
     if (this.#permit?.hold(this.#bytes + chunk.length) === false) return false;
     this.#bytes += chunk.length;
@@ -152,7 +154,9 @@ export class UnreadBytes {
     return true;
   }
 
-  /** As `add`, if all bytes so far are read. The readers of equal pages share one copy. */
+  /**
+   * Like `add`, but readers of identical pages share one copy. Call it only when all earlier bytes are read.
+   */
   addPage(page: Uint8Array): boolean {
     this.#isShared = page.length > SMALL_BYTES;
     if (this.#permit === undefined || !this.#isShared) return this.add(page);
@@ -182,7 +186,7 @@ export class UnreadBytes {
   }
 }
 
-/** The error of an answer whose bytes were dropped. */
+/** The error of a response whose bytes were dropped. */
 export function readTooLate(): Error {
   return new Error("the reader took nothing for too long, and its room was needed");
 }
@@ -190,8 +194,8 @@ export function readTooLate(): Error {
 type Bytes = Uint8Array<ArrayBuffer>;
 
 /**
- * The body of an answer with these bytes. A tenant pays, and holds a permit until it has read them. Throws
- * `too-many-requests`.
+ * Wraps bytes in a response body. The tenant is charged for them, and holds a permit until it has read them.
+ * Throws `too-many-requests`.
  */
 export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream<Uint8Array> {
   const account = accounts.get(request);
@@ -203,8 +207,8 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 }
 
 /**
- * As `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and
- * must not read ahead. Later pages wait for the tenant's quota of the time. If a later page gets no permit,
+ * Like `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and
+ * must not read ahead. Later pages wait for the tenant's time quota. If a later page gets no permit,
  * `whenFull` says what happens.
  */
 export async function paidPages(
@@ -225,11 +229,14 @@ export async function paidPages(
 
 interface Pages {
   readonly reader: ReadableStreamDefaultReader<Uint8Array>;
-  /** Use `end` only if each page tells the reader where to continue. */
+  /**
+   * Whether the response ends cleanly or is aborted. Use `end` only if each page tells the reader where to
+   * continue. Otherwise a truncated response would look complete.
+   */
   readonly whenFull: "end" | "break off";
 }
 
-/** An answer for a tenant: one page, and maybe later ones. */
+/** A response for a tenant: one page, and maybe later ones. */
 class PaidAnswer {
   readonly #account: MemoryAccount;
   readonly #workingSet: WorkingSet | undefined;
@@ -254,9 +261,9 @@ class PaidAnswer {
     return this.#unread.addPage(page);
   }
 
-  /** The runtime sends `length` as `Content-Length`, so that a client notices an answer that breaks off. */
+  /** The runtime sends `length` as `Content-Length`, so that a client notices a truncated response. */
   bodyFor({ method }: Request, length?: number): ReadableStream<Uint8Array> {
-    // Nobody reads or cancels the body of an answer to HEAD.
+    // Nobody reads or cancels the body of a response to HEAD.
     if (method === "HEAD") this.#unread.close();
     const source = {
       ...(length !== undefined && { expectedLength: length }),

@@ -10,16 +10,13 @@ import { accounts, WorkingSet, workingSets } from "./account.ts";
 import { heldBytesOf, type Sender } from "./held-bytes.ts";
 import type { AppEnv } from "./request-context.ts";
 
-/** A request that would wait longer than this is refused, ms. */
+/** A request that would wait longer than this is refused, in ms. */
 const WAIT_MS_MAX = 5_000;
 
-/**
- * How long a refusal is held back, ms. So a client that ignores `Retry-After` still can't ask in a tight
- * loop.
- */
+/** How long a refusal is delayed, so that a client that ignores `Retry-After` can't retry in a tight loop. */
 const REFUSAL_MS = 1_000;
 
-/** The part of the anonymous readers' time that one address gets. */
+/** The fraction of the anonymous readers' quota that one IP address gets. */
 const ADDRESS_SHARE = 0.25;
 
 interface RateLimiters {
@@ -29,8 +26,8 @@ interface RateLimiters {
 
 /**
  * Shares the time and the memory of one isolate of the Worker between tenants, and the anonymous readers'
- * part between their addresses. The nodes can't do that: many requests never reach them, and an answer can be
- * much larger than its records.
+ * part between their addresses. The nodes can't do that: many requests never reach them, and a response can
+ * be much larger than its records.
  */
 export class Admission {
   readonly #api: Api;
@@ -53,9 +50,9 @@ export class Admission {
     const address = tenant === ANONYMOUS ? addressOf(raw) : undefined;
     if (address !== undefined) {
       await this.#enter(c, limiters.addresses, address);
-      // The answers to its earlier requests were charged meanwhile. A queue that is only full ends one
-      // request beyond `WAIT_MS_MAX`. That must refuse nobody who has waited, or a crowd at one address would
-      // get nothing.
+      // Check again, because responses to this address were charged while we waited. Allow one request of
+      // slack: a full queue alone already reaches that far beyond `WAIT_MS_MAX`. Without the slack, many
+      // readers behind one address would keep the queue full, and each would be refused after waiting.
       const requestMs = Math.ceil(costMs.request / (tenantQuotaOf(c.env) * ADDRESS_SHARE));
       if (limiters.addresses.waitMs(address) > WAIT_MS_MAX + requestMs) await this.#refuse();
     }
@@ -86,7 +83,8 @@ export class Admission {
   }
 
   /**
-   * Each request waits by a timer of its own: the runtime ends the timers of a request whose client hangs up.
+   * Waits for the quota. Each request uses its own timer, because the runtime cancels a request's timers when
+   * its client disconnects. With a shared timer, everyone else would then wait forever.
    */
   async #enter(c: Context<AppEnv>, limiter: RateLimiter, account: string): Promise<void> {
     const { world } = this.#api;
@@ -100,13 +98,13 @@ export class Admission {
 
   async #refuse(): Promise<never> {
     await this.#api.world.sleep(REFUSAL_MS);
-    throw new ProblemError("too-many-requests", "This tenant sends more than its quota allows.");
+    throw new ProblemError("too-many-requests", "This tenant is sending more than its quota allows.");
   }
 }
 
 /**
- * An address that is being refused pays alone for its requests in flight. Otherwise one burst could lock out
- * all the others.
+ * Charges the sender. Once an address is being refused, its requests in flight are charged to it alone.
+ * Otherwise its burst would use up the quota of all anonymous readers, and lock them out.
  */
 function charge({ tenants, addresses }: RateLimiters, { tenant, address }: Sender, ms: number): void {
   if (address === undefined || addresses.waitMs(address) <= WAIT_MS_MAX) tenants.charge(tenant, ms);

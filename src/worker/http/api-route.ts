@@ -1,3 +1,7 @@
+// `route` defines an HTTP route in one place: its permission, schemas, documentation and handler. The same
+// schemas validate requests and generate the OpenAPI document, so the two can't drift apart. The token is
+// always checked first, before any input is validated.
+
 import type { ResponseConfig, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
 import type { Action, Grant } from "../../protocol/auth/grant.ts";
@@ -36,15 +40,15 @@ interface Definition<Params, Query, Headers, Body>
   extends Pick<Operation, "summary" | "description" | "allows" | "security" | "problems" | "content"> {
   /** The parameters in the path. */
   readonly params?: Params;
-  /** By default `timeout_ms`, or nothing if the route needs no token. Null: the query is ignored. */
+  /** By default `timeout_ms`, or nothing if the route needs no token. Use null to ignore the query. */
   readonly query?: Query;
   readonly headers?: Headers;
   readonly body?: Body;
-  /** The answers that are not problems. */
+  /** The responses that are not problems. */
   readonly responses: Operation["responses"];
   /** Schemas for the document that only a description refers to, by name. */
   readonly schemas?: Readonly<Record<string, z.ZodType>>;
-  /** Whether the document leaves out that the answer may be a problem. */
+  /** Omits the default error response from the OpenAPI document. */
   readonly neverFails?: true;
   handle(request: Checked<Params, Query, Headers, Body>): Response | Promise<Response>;
 }
@@ -134,7 +138,7 @@ async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
   throw invalidBody(parsed.error.issues);
 }
 
-/** Documents an answer of JSON. */
+/** Documents a JSON response. */
 export function json(description: string, schema: z.ZodType): ResponseConfig {
   return { description, content: { "application/json": { schema } } };
 }

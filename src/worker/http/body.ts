@@ -1,3 +1,5 @@
+// Reads request bodies within limits on size, time and number of chunks, and charges them to their tenant.
+
 import { concat } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -5,14 +7,14 @@ import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
 import { within } from "../../protocol/transport/time.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 
-/** How long a body may take to arrive, ms. */
+/** How long a body may take to arrive, in ms. */
 export const BODY_TIMEOUT_MS = 30_000;
 
 /** How many small chunks a body may have: enough for a batch that is written line by line. */
 const SMALL_CHUNKS_MAX = 4_096;
 
 /**
- * The whole body, at most `bytesMax`. Throws the problems `too-large`, `body-timeout`,
+ * Reads the whole body, up to `bytesMax`. Throws the problems `too-large`, `body-timeout`,
  * `unsupported-media-type` (a compressed body), `too-many-requests` (its tenant has no room for it), and
  * `invalid-request` (cut off).
  */
@@ -26,15 +28,15 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
   const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();
-  // While the request waits for a node, it also has the batch that is made of the body, and the call that
-  // carries the batch.
+  // Count two more copies, which exist while the request waits for a node: the batch, and the encoded call.
   if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
   return body;
 }
 
 /**
- * One read is faster. But a tenant pays for the bytes that arrive, and to declare a large body costs an
- * attacker nothing.
+ * Whether to read the body in one call, which is faster. A tenant's large body is read in chunks instead, and
+ * charged as it arrives. We can't go by `Content-Length`, because declaring a large body costs an attacker
+ * nothing.
  */
 function isReadAtOnce(request: Request): boolean {
   const declared = request.headers.get("Content-Length");
@@ -51,7 +53,7 @@ async function readAsItArrives(request: Request, bytesMax: number): Promise<Uint
   const chunks: Uint8Array[] = [];
   await readChunks(request, bytesMax, (chunk) => {
     workingSets.get(request)?.add(chunk.length);
-    // A short chunk may be a view on a whole buffer of the runtime.
+    // Copy a short chunk. It may be a view on a much larger buffer, which it would keep in memory.
     chunks.push(chunk.length < chunk.buffer.byteLength ? new Uint8Array(chunk) : chunk);
   });
   return concat(chunks);
@@ -69,7 +71,8 @@ async function readChunks(
   if (request.body === null) return;
   const reader: ReadableStreamDefaultReader<Uint8Array> = request.body.getReader();
   try {
-    for (let [bytes, chunks] = [0, 1]; ; chunks += 1) {
+    let bytes = 0;
+    for (let chunks = 1; ; chunks += 1) {
       const { done, value } = await reader.read();
       if (done) return;
       accounts.get(request)?.payForBody(Math.max(value.length, CHUNK_BYTES_MIN));
@@ -101,7 +104,11 @@ function tooLarge(bytesMax: number): ProblemError {
   return new ProblemError("too-large", detail, { members: { bytes_max: bytesMax } });
 }
 
-/** Not `invalid-body`, which says that no attempt can succeed: an earlier one may have arrived whole. */
+/**
+ * This must not be `invalid-body`, which tells a client that no attempt can have succeeded. Suppose that the
+ * first attempt was stored but its response was lost, and the retry is cut off. The client would wrongly
+ * report that nothing was written.
+ */
 function cutOff(cause?: unknown): ProblemError {
   return new ProblemError("invalid-request", "The body was cut off.", {
     cause,
@@ -109,19 +116,19 @@ function cutOff(cause?: unknown): ProblemError {
   });
 }
 
-/** How much of an unwanted body is read and dropped, bytes. */
+/** How much of an unwanted body is read and dropped, in bytes. */
 const UNWANTED_BYTES_MAX = 16_777_216;
 
 /**
- * Lets a client finish its body before it gets the answer. A client that is cut off in the middle of its body
- * never reads the answer. So the rest that the route did not read is read and dropped here: up to 16 MiB, for
- * 30 s.
+ * Lets a client finish its body before it gets the response. A client that is cut off in the middle of its
+ * body never reads the response. So the rest that the route did not read is read and dropped here: up to 16
+ * MiB, for 30 s.
  */
 export async function dropRestOf(request: Request): Promise<void> {
   if (Number(request.headers.get("Content-Length")) > UNWANTED_BYTES_MAX) return;
   const { body } = request;
   if (body === null || body.locked) return;
-  // A failure means that the client is gone, so the answer does not matter.
+  // A failure means that the client is gone, so the response does not matter.
   const dropped = readChunks(request, UNWANTED_BYTES_MAX, () => {}).catch(() => body.cancel());
   await inTime(dropped).catch(() => undefined);
 }
@@ -129,7 +136,7 @@ export async function dropRestOf(request: Request): Promise<void> {
 /** Whether `dropRestOf` may have something to do. */
 export function hasUnreadBody(request: Request): boolean {
   const { method } = request;
-  // No read has a body. To wait for one would only keep the answer in memory.
+  // Reads have no body. Waiting for one would only keep the response in memory.
   if (method === "GET" || method === "HEAD") return false;
   return !(request.bodyUsed && isReadAtOnce(request));
 }

@@ -18,7 +18,7 @@ export function negotiate(c: Context): ReadFormat {
   const format = preferred(c);
   if (format !== undefined) return format;
   const available = Object.values(mediaTypes);
-  throw new ProblemError("not-acceptable", `Records are given as ${available.join(", ")}.`, {
+  throw new ProblemError("not-acceptable", `Records are available as ${available.join(", ")}.`, {
     members: { available },
   });
 }
@@ -28,7 +28,7 @@ export function prefersEvents(c: Context): boolean {
   return preferred(c) === "events";
 }
 
-/** The format that the last `Accept` prefers. The next request usually has the same header. */
+/** Caches the result for the last `Accept` header, because the next request usually has the same one. */
 let last: { readonly accept: string; readonly format: ReadFormat | undefined } | null = null;
 
 function preferred(c: Context): ReadFormat | undefined {
@@ -42,7 +42,7 @@ function formatFor(c: Context): ReadFormat | undefined {
   return formats.find((candidate) => candidate === chosen);
 }
 
-/** The first format with the highest weight. Empty: no format is accepted. */
+/** The first format with the highest weight. Empty if no format is accepted. */
 function best(accepted: readonly MediaRange[]): string {
   const weights = formats.map((format) => quality(mediaTypes[format], accepted));
   const top = Math.max(...weights);

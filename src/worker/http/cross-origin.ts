@@ -4,14 +4,14 @@ import { type Origins, originsOf } from "../../protocol/http/origins.ts";
 import { cacheHeaderDocs, pageHeaderDocs, rawHeaderDocs } from "../reading/page-header-docs.ts";
 import type { AppEnv } from "./request-context.ts";
 
-/** How long a preflight's answer may be kept, s. */
+/** How long a preflight's response may be kept, in seconds. */
 const MAX_AGE_S = 86_400;
 
-/** The headers that pages of other origins may send to one of the two APIs, and read from its answers. */
+/** The headers that pages of other origins may send to one of the two APIs, and read from its responses. */
 export interface CorsPolicy {
   readonly allowHeaders: readonly string[];
   readonly exposeHeaders: readonly string[];
-  /** The allowed origins if `TIMBERLINE_CORS_ORIGINS` is not set; null: none. */
+  /** The allowed origins if `TIMBERLINE_CORS_ORIGINS` is not set, or null for none. */
   readonly originsByDefault: Origins | null;
 }
 
@@ -42,20 +42,20 @@ export const nativeCors: CorsPolicy = {
 };
 
 /**
- * Cross-origin resource sharing (Fetch Standard §3.3) by the variable `TIMBERLINE_CORS_ORIGINS`. All answers
- * carry its headers, problems too, and a preflight is answered at once. Tokens are in headers, never in
+ * CORS (Fetch Standard §3.3), configured by the variable `TIMBERLINE_CORS_ORIGINS`. All responses
+ * carry its headers, including problems, and a preflight is answered at once. Tokens are in headers, never in
  * cookies, so credentials are not allowed. Throws the problem `misconfigured`.
  */
 export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHandler<AppEnv> {
   // A path without a route allows all methods, so that a page can read its 404.
-  const takenAt = (path: string): string[] => {
-    const taken = methodsAt(app, path);
-    return taken.length === 0 ? withHead(methods) : [...taken];
+  const allowedAt = (path: string): string[] => {
+    const supported = methodsAt(app, path);
+    return supported.length === 0 ? withHead(methods) : [...supported];
   };
   const shared = async (c: Context<AppEnv>, next: Next, origins: Origins): Promise<Response | undefined> => {
     const allow = cors({
       origin: origins === "*" ? origins : [...origins],
-      allowMethods: (_, { req }) => takenAt(req.path),
+      allowMethods: (_, { req }) => allowedAt(req.path),
       allowHeaders: [...policy.allowHeaders],
       exposeHeaders: [...policy.exposeHeaders],
       maxAge: MAX_AGE_S,
@@ -68,7 +68,7 @@ export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHa
   };
   return (c, next) => {
     const origins = originsOf(c.env) ?? policy.originsByDefault;
-    // Browsers do not apply CORS to WebSockets, and the answer that opens a WebSocket must not be changed.
+    // Browsers do not apply CORS to WebSockets, and the response that opens a WebSocket must not be changed.
     if (origins === null || c.req.header("Upgrade") !== undefined) return next();
     return shared(c, next, origins);
   };
@@ -79,15 +79,15 @@ const methods = ["GET", "PUT", "POST", "DELETE"];
 /** A `HEAD` is served as a `GET`. */
 const withHead = (names: string[]) => names.flatMap((name) => (name === "GET" ? [name, "HEAD"] : name));
 
-/** The methods of the routes of a path; none if it has no route. */
+/** The methods that a path supports. The list is empty if the path has no route. */
 export function methodsAt(app: Hono<AppEnv>, path: string): readonly string[] {
   const matches = methods.flatMap((method) => app.router.match(method, path)[0].map(([[, route]]) => route));
   // A handler for all methods does not count: it is middleware, or only refuses requests.
   const routes = matches.filter(({ method }) => methods.includes(method));
   // The route of streams matches reserved paths too, so the longest pattern wins.
   const depth = Math.max(...routes.map(depthOf));
-  const taken = routes.filter((route) => depthOf(route) === depth).map(({ method }) => method);
-  return withHead(methods.filter((method) => taken.includes(method)));
+  const supported = routes.filter((route) => depthOf(route) === depth).map(({ method }) => method);
+  return withHead(methods.filter((method) => supported.includes(method)));
 }
 
 function depthOf({ path }: { readonly path: string }): number {

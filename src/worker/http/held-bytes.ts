@@ -7,22 +7,22 @@ import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";
 
 /**
- * The most that one tenant holds in an isolate, bytes. The largest page fits: 4 MiB of control characters are
- * 24 MiB of JSON.
+ * The most that one tenant holds in an isolate, in bytes. The largest page fits: 4 MiB of control characters
+ * are 24 MiB of JSON.
  */
 export const HELD_BYTES_MAX = 32 * 1_048_576;
 
-/** How long a permit may make no progress before it expires, ms. No body takes longer. */
+/** How long a permit may make no progress before it expires, in ms. No body takes longer. */
 const STALL_MS_MAX = BODY_TIMEOUT_MS;
 
 /** Who pays for a request. */
 export interface Sender {
   readonly tenant: string;
-  /** Tells one anonymous reader from the others. */
+  /** The IP address, which distinguishes anonymous readers. */
   readonly address?: string | undefined;
 }
 
-/** The bytes of an answer that several requests of one tenant may be sending. */
+/** The bytes of a response that several requests of one tenant may be sending. */
 interface SharedBuffer {
   readonly key: string;
   readonly bytes: Uint8Array;
@@ -32,7 +32,7 @@ interface SharedBuffer {
 
 interface Reservation extends Sender {
   readonly drop: () => void;
-  /** What it holds beside `shared`. */
+  /** The bytes that the permit holds in addition to `shared`. */
   bytes: number;
   shared: SharedBuffer | null;
   expiresAt: number;
@@ -40,9 +40,9 @@ interface Reservation extends Sender {
 }
 
 /**
- * Shares the memory of one isolate between tenants: bodies, pages, and answers that are not read yet. A
- * request whose client hangs up may run no more code, not even a timer. So a request that finds no room
- * closes the expired permits.
+ * Shares the memory of one isolate between tenants: bodies, pages, and responses that are not read yet. When
+ * a client disconnects, its request may never run again, not even a timer, so it can't release its permit.
+ * Permits therefore expire, and the next request that finds no room reclaims them.
  */
 export class HeldBytes {
   readonly #tenants = new PermitPool(HELD_BYTES_MAX);
@@ -50,7 +50,7 @@ export class HeldBytes {
   readonly #addresses = new PermitPool(HELD_BYTES_MAX);
   /** The permits that hold bytes now. */
   readonly #reservations = new Set<Reservation>();
-  /** The newest buffer with each key. So an answer is compared with one buffer at most. */
+  /** The newest buffer with each key. So a response is compared with one buffer at most. */
   readonly #buffers = new Map<string, SharedBuffer>();
   readonly #clock: Clock;
 
@@ -58,7 +58,7 @@ export class HeldBytes {
     this.#clock = new Clock(now);
   }
 
-  /** What all tenants hold, bytes. */
+  /** What all tenants hold, in bytes. */
   get total(): number {
     return this.#tenants.total;
   }
@@ -77,7 +77,7 @@ export class HeldBytes {
     if (permit.isClosed) return false;
     permit.expiresAt = this.#clock.now() + STALL_MS_MAX;
     if (permit.shared !== null && bytes > 0) return true;
-    // A larger answer counts as the limit, because otherwise it would never be served.
+    // A larger response counts as the limit, because otherwise it would never be served.
     const counted = bytes <= SMALL_BYTES ? 0 : Math.min(bytes, HELD_BYTES_MAX);
     const more = counted - permit.bytes;
     if (more > 0 && !this.#reclaimUntil(() => this.#fits(permit, more, more))) return false;
@@ -101,7 +101,7 @@ export class HeldBytes {
     this.#tenants.take(tenant, ofTenant());
     if (address !== undefined) this.#addresses.take(address, ofAddress());
     references.set(address, (references.get(address) ?? 0) + 1);
-    // `bytes` may be a view on a much larger buffer.
+    // Copy, because `bytes` may be a view on a much larger buffer.
     permit.shared = same ?? { key, bytes: bytes.slice(), references };
     this.#buffers.set(key, permit.shared);
     return permit.shared.bytes;
@@ -165,7 +165,8 @@ const sizeOf = ({ length }: Uint8Array): number => Math.min(length, HELD_BYTES_M
 
 /** Compares arrays of the same length, four bytes at a time. The first word may overlap the second. */
 function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  const [a, b] = [viewOf(one), viewOf(other)];
+  const a = viewOf(one);
+  const b = viewOf(other);
   for (let at = one.length - 4; at > 0; at -= 4)
     if (a.getInt32(at, true) !== b.getInt32(at, true)) return false;
   return a.getInt32(0, true) === b.getInt32(0, true);

@@ -1,3 +1,6 @@
+// Loads routes on demand. Every path is registered at startup, but its module, with all its schemas, is only
+// imported when it is first needed.
+
 import type { OpenAPIRegistry, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import { type Handler, Hono } from "hono";
 import type { Result, Router } from "hono/router";
@@ -6,7 +9,7 @@ import { TrieRouter } from "hono/router/trie-router";
 import type { Api } from "../../routing/context.ts";
 import type { AppEnv } from "./request-context.ts";
 
-/** Makes a route or a schema for the document of the API. */
+/** Creates the definition of a route or a schema for the OpenAPI document. */
 export type OpenApiPart = () => OpenAPIRegistry["definitions"][number];
 
 /** What a module adds to the app: handlers, and their descriptions for the document. */
@@ -71,8 +74,8 @@ export class LazyApp extends Hono<AppEnv> {
 }
 
 /**
- * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. Given
- * these, it would refuse all routes. So it gets only the other routes.
+ * Two routers in one. Hono's fast router can't handle the routes of streams, whose names have slashes. One
+ * such route would make it reject the whole table, so stream paths use the slower trie router.
  */
 export class ApiRouter<T> implements Router<T> {
   readonly name = "ApiRouter";

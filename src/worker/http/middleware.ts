@@ -13,7 +13,7 @@ import type { AppEnv } from "./request-context.ts";
 import { logRequests } from "./request-log.ts";
 
 /**
- * What happens before and after each route of both APIs. It is one middleware, because Hono makes several
+ * What happens before and after each route of both APIs. It is one middleware, because Hono creates several
  * promises for each layer, even for one that has nothing to do.
  */
 export function aroundRoutes(app: Hono<AppEnv>, api: Api): MiddlewareHandler<AppEnv> {
@@ -37,7 +37,9 @@ export function aroundRoutes(app: Hono<AppEnv>, api: Api): MiddlewareHandler<App
   return (c, next) => logRequests(c, () => serve(c, next));
 }
 
-/** Runs the route, unless its origin is refused. A problem becomes the answer here, so CORS applies to it. */
+/**
+ * Runs the route, unless its origin is refused. A problem becomes the response here, so CORS applies to it.
+ */
 async function guarded(c: Context<AppEnv>, next: Next): Promise<void> {
   try {
     refuseForeignPages(c);
@@ -61,8 +63,8 @@ function fail(c: Context<AppEnv>, error: unknown): void {
   c.res = onError(error, c);
 }
 
-/** Cloudflare would keep an answer without a rule of its own for two hours. */
+/** Defaults to `no-store`. Cloudflare would cache a response without `Cache-Control` for two hours. */
 function keepOutOfCaches({ status, headers }: Response): void {
-  // The answer that opens a WebSocket must not be changed.
+  // The response that opens a WebSocket must not be changed.
   if (status !== 101 && !headers.has("Cache-Control")) headers.set("Cache-Control", "no-store");
 }

@@ -1,3 +1,6 @@
+// Protects against malicious web pages where a request needs no token: on a local cluster, and on a site that
+// authenticates by cookie. In both cases, the user's browser would lend its access to any page.
+
 import type { Context } from "hono";
 import { includesOrigin, isLoopback, isOrigin, originsOf } from "../../protocol/http/origins.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
@@ -6,10 +9,10 @@ import type { AppEnv } from "./request-context.ts";
 
 /**
  * Protects a cluster that needs no token from foreign web pages. Any page that a developer visits could use
- * the cluster, because a browser sends a simple `POST` or opens a WebSocket without asking. Pages of this
- * machine and of `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The host
- * name is checked too: a page can point its own host name at this machine (DNS rebinding), and then has the
- * same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
+ * the cluster, because a browser sends a simple `POST` or opens a WebSocket without a preflight. Pages of
+ * this machine and of `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The
+ * host name is checked too: a page can point its own host name at this machine (DNS rebinding), and then has
+ * the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
  */
 export function refuseForeignPages(c: Context<AppEnv>): void {
   if (!isOpen(c.env)) return;
@@ -39,7 +42,7 @@ function refused(what: string): ProblemError {
 
 /**
  * The request for the site's own `authorize`: without cookies if it comes from another origin. A page of
- * another origin can't read the answers, but it could use the cookie to write, or to open a socket.
+ * another origin can't read the responses, but it could use the cookie to write, or to open a socket.
  */
 export function withoutForeignCookie(request: Request): Request {
   const { url, method } = request;
@@ -60,38 +63,41 @@ export function guardSiteLogin(c: Context<AppEnv>): void {
   const own = new URL(c.req.url).origin;
   const origin = c.req.header("Origin") ?? own;
   if (c.req.method !== "OPTIONS" && origin !== own && !includesOrigin(originsOf(c.env), origin)) {
-    const detail = `The page is of ${origin}, which is neither this site nor one of its TIMBERLINE_CORS_ORIGINS.`;
+    const detail =
+      `The request comes from ${origin}, which is neither this site nor one of ` +
+      "its TIMBERLINE_CORS_ORIGINS.";
     throw new ProblemError("origin-refused", detail);
   }
 }
 
-/** Adds the headers that an answer needs if its caller needed no token. */
+/** Adds the headers that a response needs if its caller needed no token. */
 export function protectAnswer(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize !== undefined) keepPrivate(c);
   else if (isOpen(c.env)) sandbox(c);
 }
 
 /**
- * Only `authorize` knows who may see an answer, so a cache may keep an answer only for one caller, and must
- * revalidate it each time. Other sites can't show or run the contents of a log.
+ * Only `authorize` knows who may see a response, so a cache may keep a response only for one caller, and must
+ * revalidate it each time. The other headers keep foreign sites from embedding or running the contents of a
+ * log.
  */
 function keepPrivate(c: Context): void {
-  // The answer that opens a WebSocket must not be changed.
+  // The response that opens a WebSocket must not be changed.
   if (c.res.status === 101) return;
   const kept = c.res.headers.get("Cache-Control") ?? "no-store";
   c.header("Cache-Control", kept === "no-store" ? kept : "private, no-cache");
-  // `c.header` has copied the answer. One copy is enough.
+  // `c.header` has already copied the response, so we can set the rest directly.
   c.res.headers.set("Cross-Origin-Resource-Policy", "same-origin");
   sandbox(c);
 }
 
 /**
- * Puts an answer into a sandbox. A log may hold a web page, and that page must not be able to use the API
- * without a token.
+ * Sandboxes a response. Someone may append HTML with a script to a log. If a user opened it, the script would
+ * run on this origin, where it could use the API without a token.
  */
 function sandbox(c: Context): void {
   const { status, headers } = c.res;
-  // `c.header` would copy the answer, and turn its body into a stream.
+  // `c.header` would copy the response, and turn its body into a stream.
   if (status !== 101 && !headers.has("Content-Security-Policy"))
     headers.set("Content-Security-Policy", "sandbox");
 }

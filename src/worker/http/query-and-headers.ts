@@ -17,7 +17,8 @@ export function validatedHeaders<T extends z.ZodObject>(c: Context, schema: T): 
 }
 
 /**
- * The query. Throws the problem `invalid-request` for a parameter that is given twice: its values may differ.
+ * Returns the query parameters. Throws the problem `invalid-request` if one is repeated, because we can't
+ * know which value was meant.
  */
 export function queryOf(c: Context): Readonly<Record<string, string | undefined>> {
   if (!c.req.url.includes("?")) return {};
@@ -35,23 +36,26 @@ export const accessTokenQuery = {
 };
 
 /**
- * The query of a list of `things`. Its cursor is decoded to the last name of the page before, which `name`
+ * The query of a list of `things`. Its cursor is decoded to the last name of the previous page, which `name`
  * must accept.
  */
 export const listQuery = (things: string, name: z.ZodType<string>) => ({
   limit: naturalParameter(1, 1_000)
     .default(100)
-    .meta({ description: `The most ${things} in a page.`, default: 100 }),
+    .meta({ description: `The maximum number of ${things} in a page.`, default: 100 }),
   cursor: parsedText(
     (cursor) => name.safeParse(nameIn(cursor)).data ?? null,
-    "is not a cursor of this server",
+    "is not a cursor from this server",
   )
     .optional()
-    .describe("The `cursor` of the page before."),
+    .describe("The `cursor` from the previous page."),
 });
 
-/** The member of a list's answer that gives the next `cursor`. */
-export const cursorOutput = z.string().nullable().describe("Asks for the next page; null on the last one.");
+/** The member of a list's response that gives the next `cursor`. */
+export const cursorOutput = z
+  .string()
+  .nullable()
+  .describe("The cursor for the next page, or null on the last page.");
 
 const cursorPattern = /^[A-Za-z0-9_-]+={0,2}$/;
 

@@ -1,3 +1,5 @@
+// Builds the context that `routing/` needs from an HTTP request: its deadline, location, tenant and trace.
+
 import type { Context } from "hono";
 import type { TenantLimits } from "../../core/log/metadata.ts";
 import type { ProblemError } from "../../protocol/http/problem.ts";
@@ -17,11 +19,13 @@ export interface AppEnv {
     tenant?: string;
     /** The limits in that token. */
     limits?: TenantLimits | undefined;
-    /** Only for an anonymous reader: the answer, unless the log is public. See `authorizeReader`. */
+    /**
+     * Set only for an anonymous reader: the error to return unless the log is public. See `authorizeReader`.
+     */
     refusal?: ProblemError;
     /** Holds the request until its tenant's quota allows it. */
     admit?: (c: Context<AppEnv>, tenant: string) => Promise<void>;
-    /** When `admit` began to hold the request, ms since the epoch. */
+    /** When `admit` began to hold the request, in ms since the epoch. */
     heldSince?: number;
   };
 }
@@ -45,8 +49,8 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
     env: c.env,
     nodes: world.nodes(c.env),
     deadline: now + timeoutMs,
-    // A request that waited for its tenant's quota began before the wait: its client may have sent it again
-    // meanwhile.
+    // Date the request from before it waited for its tenant's quota. During that wait, the client may have
+    // retried it and made newer changes, which this late copy must not undo.
     beganAt: c.get("heldSince") ?? now,
     location: locationOf(c.req.raw),
     workingSet: workingSets.get(c.req.raw),
@@ -67,16 +71,18 @@ export async function contextOf(c: Context<AppEnv>, api: Api, timeoutMs: number)
 }
 
 /**
- * Marks the context of a route that answers right after its one command: see `CallLimits`. The `client` of a
- * Worker also runs in Durable Objects, where a call that hangs would keep the object billed. So this applies
- * only to the runtime's own `ExecutionContext`, which no object has.
+ * Marks the context of a route that responds right after its only command. Its calls need no abort signal,
+ * because the runtime cancels them when the request ends: see `CallLimits`.
+ *
+ * That is not true when the Worker's `client` runs inside a Durable Object, where a hanging call would keep
+ * the object billed. So we check for the runtime's own `ExecutionContext`, which no object has.
  */
 export function endingWithRequest(c: Context, { api, call, shard }: RequestContext): RequestContext {
   const endsWithRequest = executionOf(c)?.passThroughOnException !== undefined;
   return { api, call: { ...call, endsWithRequest }, shard };
 }
 
-/** Where a request entered the platform; null if that is not known. */
+/** Where a request entered the platform, or null if that is not known. */
 function locationOf(request: Request): GeoLocation | null {
   const cf = request.cf as Partial<IncomingRequestCfProperties> | undefined;
   const latitude = Number.parseFloat(cf?.latitude ?? "");

@@ -22,7 +22,7 @@ async function logged(c: Context<AppEnv>, next: Next, trace: TraceContext): Prom
   const { method, path } = c.req;
   const ids = { trace_id: trace.traceId, request_id: trace.requestId, ray: c.req.header("cf-ray") };
   const outcome = c.error instanceof ProblemError ? c.error.kind : c.res.status < 400 ? "ok" : "error";
-  // Without the query, which can hold a token.
+  // Leave out the query, which can contain a token.
   const what = { method, path, status: c.res.status, outcome, duration_ms: Date.now() - beganAt };
   console.log(JSON.stringify({ kind: "request", ...ids, ...what }));
 }
@@ -56,7 +56,7 @@ export const traceparentOf = ({ traceId, requestId }: TraceContext): string =>
  * agree.
  */
 export function isSampled({ traceId }: TraceContext, share: number): boolean {
-  // The last digits are random, also in the ids of older tracers.
+  // The last digits are random, even in the ids of older tracers.
   return Number.parseInt(traceId.slice(-13), 16) < share * 2 ** 52;
 }
 

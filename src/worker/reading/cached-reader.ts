@@ -1,3 +1,9 @@
+// Reads a log through Cloudflare's cache, so that many readers share one call to a node (decision 26).
+// Readers only share a page if they ask for the same URL, so this file keeps their cache keys alike.
+//
+// A cached read never shows a state older than `FRESH_S`. Immutable pages are cached for much longer, so each
+// is checked against the log's recent state before it is served.
+
 import type { Context } from "hono";
 import { unpack } from "../../core/log/packed.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
@@ -29,11 +35,13 @@ type Options = Pick<CacheKey, "limit" | "max_bytes" | "until" | "allowMissing"> 
   readonly timeout_ms: number;
 };
 
-/** The most calls of one request to the cache. Cloudflare allows a request 32 Worker invocations. */
+/**
+ * The maximum number of calls of one request to the cache. Cloudflare allows a request 32 Worker invocations.
+ */
 const CALLS_MAX = 28;
 
 /**
- * What bounds the cost of an anonymous event stream. A page takes up to three calls, so a request makes at
+ * Limits on the cost of an anonymous event stream. A page takes up to three calls, so a request makes at
  * most eight.
  */
 const anonymous = {
@@ -43,26 +51,28 @@ const anonymous = {
   emptyPollsMax: 2,
   /** A renewal writes about half of the rows that such a request may cost. */
   renewalsMax: 1,
-  /** The wait of each poll, ms. It gives the longest window. */
+  /** The wait of each poll. It is long enough to select the longest of `windowsMs`. */
   waitMs: 20_000,
 };
 
 /**
- * A page stays in the cache until its reader has room for it. The reader looks this often, and this long, ms.
+ * A page is not loaded until its reader has memory for it. These set how often and how long it polls for
+ * that.
  */
-const [permitPollMs, permitWaitMsMax] = [50, 5_000];
+const PERMIT_POLL_MS = 50;
+const PERMIT_WAIT_MS_MAX = 5_000;
 
-/** The room that arriving pages leave for the answers that are made of them, bytes. */
+/** The memory that a loaded page must leave free, so that there is room to build a response from it. */
 const SPARE_BYTES = 2 * 1_048_576;
 
-/** An answer of the cache whose body is not read yet. */
+/** A response of the cache whose body is not read yet. */
 interface UnreadPage extends PageMetadata {
   readonly response: Response;
 }
 
 /**
- * Waits end at a multiple of one of these times, ms. So the readers of a log ask for the same URL, and the
- * cache joins them.
+ * Waits end at a multiple of one of these times, in ms. So the readers of a log ask for the same URL, and the
+ * cache collapses their requests.
  */
 const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
 
@@ -70,8 +80,8 @@ const windowsMs = [16_000, 8_000, 4_000, 2_000, 1_000];
 const absences: readonly ProblemName[] = ["log-not-found", "log-gone"];
 
 /**
- * Reads pages of one log through the cache, for one request whose token is checked. Without a cache it reads
- * the same way.
+ * Reads pages of one log through the cache, for one request that is already authorized. If the Worker has no
+ * cache, it reads from the nodes by the same rules.
  */
 export class CachedReader implements Pages {
   readonly #c: Context<AppEnv>;
@@ -92,7 +102,7 @@ export class CachedReader implements Pages {
     this.#renewals = new Renewals(this.#subject.tenant === ANONYMOUS ? anonymous.renewalsMax : RENEWALS_MAX);
   }
 
-  /** As `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
+  /** Like `PageReader.page`, but the page may be `FRESH_S` old, and the wait may end early. */
   async page(from: PageStart, waitMs: number): Promise<FoundPage> {
     const { world } = this.#api;
     const { limit, max_bytes, allowMissing, until = Infinity } = this.#options;
@@ -102,7 +112,8 @@ export class CachedReader implements Pages {
     // clocks differ.
     const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
     const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
-    // Readers of a growing log each have another `until`. It stays out of the key where it changes nothing.
+    // Readers of a growing log each have a different `until`. Leave it out of the key if the page ends before
+    // it anyway, so that they share the page.
     const isFar = until === Infinity || (from.at === "seq" && from.seq + limit < until);
     const key = { ...this.#subject, from, until: isFar ? undefined : until, limit, max_bytes, endsAt };
     const isRenewed = this.#renewals.covers(now) || undefined;
@@ -115,7 +126,10 @@ export class CachedReader implements Pages {
     return { page, index: this.#subject.tenant === ANONYMOUS ? 0 : index };
   }
 
-  /** Throws as `page`, and `too-many-requests` once the calls or renewals are used up. A stream then ends. */
+  /**
+   * Throws the same problems as `page`, and `too-many-requests` once the calls or renewals are used up. A
+   * stream then ends.
+   */
   async follow(seq: number, waitMs: number): Promise<PageResult> {
     const isAnonymous = this.#subject.tenant === ANONYMOUS;
     const isSpent = isAnonymous
@@ -132,8 +146,8 @@ export class CachedReader implements Pages {
   close(): void {}
 
   /**
-   * Throws the problems of a read. An anonymous reader gets the refusal of its token for each log that is not
-   * public.
+   * Throws the problems of a read. An anonymous reader gets the same refusal for a private log as for a
+   * missing one.
    */
   async #read(key: CacheKey): Promise<FoundPage> {
     const cache = cacheOf(this.#c);
@@ -146,16 +160,17 @@ export class CachedReader implements Pages {
       });
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error;
-      // A reader that a trim has passed asks for the snapshot next. A page from before that trim would not
-      // help it.
+      // A reader whose records were trimmed asks for the snapshot next. A cached snapshot from before the
+      // trim would lead it to the same trimmed records, so remember the trim for the cache key.
       if (error.kind === "trimmed") this.#earliest = Number(error.options.members?.earliest);
       throw (absences.includes(error.kind) && this.#c.get("refusal")) || error;
     }
   }
 
   /**
-   * Compares an immutable page with the log's head: the empty page at its tail, which is kept only briefly.
-   * The page's bytes are read last, so no request holds them while it waits.
+   * Reads a page from the cache. An immutable page may be an hour old, and its log may have been trimmed,
+   * recreated or made private since. So we check it against the log's head: the empty page at its tail, which
+   * is cached only briefly. The page's bytes are loaded last, so that no request holds them while it waits.
    */
   async #readCached(cache: PageCache, key: CacheKey): Promise<FoundPage> {
     let kept = await this.#open(cache, { ...key, afterTrim: this.#earliest });
@@ -173,7 +188,7 @@ export class CachedReader implements Pages {
         discard(kept);
         kept = await this.#open(cache, { ...key, incarnation: head.incarnation });
       }
-      // A page that was read after the head needs no proof.
+      // A page that was read after the head needs no check.
       if (kept.incarnation !== head.incarnation || kept.index >= head.index) return await this.#load(kept);
       assertInRange(key.from, present, key.log);
       const { from, next, complete, batches } = (await this.#load(kept)).page;
@@ -193,14 +208,15 @@ export class CachedReader implements Pages {
   }
 
   /**
-   * Takes a page into memory, as soon as its sender has room. Throws `too-many-requests` if none comes free.
+   * Loads a page into memory, as soon as its sender has room. Throws `too-many-requests` if that takes too
+   * long.
    */
   async #load({ response, bytes, index }: UnreadPage): Promise<FoundPage> {
     const workingSet = workingSets.get(this.#c.req.raw);
-    // The runtime has the chunks of a body until it has joined them.
-    for (let ms = 0; workingSet?.tryAdd(2 * bytes, SPARE_BYTES) === false; ms += permitPollMs) {
-      if (ms >= Math.min(permitWaitMsMax, this.#options.timeout_ms)) throw overMemoryQuota();
-      await this.#api.world.sleep(permitPollMs);
+    // Reserve twice the size, because the runtime holds the chunks while it concatenates them.
+    for (let ms = 0; workingSet?.tryAdd(2 * bytes, SPARE_BYTES) === false; ms += PERMIT_POLL_MS) {
+      if (ms >= Math.min(PERMIT_WAIT_MS_MAX, this.#options.timeout_ms)) throw overMemoryQuota();
+      await this.#api.world.sleep(PERMIT_POLL_MS);
     }
     return { page: unpack(await this.#inTime(response.bytes()))[0] as PageResult, index };
   }

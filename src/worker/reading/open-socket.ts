@@ -1,3 +1,5 @@
+// Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
+
 import type { Context } from "hono";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import { nullIfProblem, ProblemError } from "../../protocol/http/problem.ts";
@@ -17,13 +19,13 @@ import { offeredProtocols } from "../auth/credential.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import type { Watch } from "./page-reader.ts";
 
-/** The sub-protocol to agree on; null if the client names none. Throws the problem `upgrade-required`. */
+/** The sub-protocol to agree on, or null if the client names none. Throws the problem `upgrade-required`. */
 export function protocolOf(c: Context<AppEnv>): string | null {
   const offered = offeredProtocols(c);
   if (offered === null) return null;
   if (offered.includes(SESSION_PROTOCOL)) return SESSION_PROTOCOL;
   // An offered sub-protocol may be a token, so the problem does not list the offered ones.
-  throw upgradeRequired(`The only sub-protocol here is ${SESSION_PROTOCOL}, and it is not offered.`);
+  throw upgradeRequired(`The client must offer the sub-protocol ${SESSION_PROTOCOL}.`);
 }
 
 /** The problem for a request that is not a WebSocket, or names another sub-protocol. */
@@ -46,8 +48,8 @@ export async function openNearestSocket(
 }
 
 /**
- * Opens a watch, in the Worker: a live reader that brings no records, and only tells that the log has changed
- * after a page. Its socket hibernates, so the node is not billed while it waits. Null: no node accepts it.
+ * Opens a watch: a live reader that delivers no records, and only signals that the log has changed since the
+ * page `after`. Its socket hibernates, so the node is not billed while it waits. Null if no node accepts it.
  */
 export async function openWatch(ctx: RequestContext, log: string, after: FoundPage): Promise<Watch | null> {
   // The Worker ends the wait when the token expires. Ending it at the node would cost an alarm.
@@ -71,9 +73,9 @@ export async function openWatch(ctx: RequestContext, log: string, after: FoundPa
 const MISSED_MAX = 2;
 
 /**
- * Pings a node on a socket that the Worker holds, once in `everyMs`. A region that hangs closes no socket, so
- * only this tells a reader to go elsewhere. The runtime answers without waking the node. Returns a function
- * that ends the pings.
+ * Pings a node on a socket that the Worker holds, at intervals of `everyMs`. A region that hangs closes no
+ * socket, so without pings a reader would wait there forever. The runtime answers without waking the node.
+ * Returns a function that ends the pings.
  */
 export function keepAlive(
   socket: Pick<WebSocket, "addEventListener" | "send">,

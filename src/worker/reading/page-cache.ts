@@ -1,8 +1,7 @@
-/**
- * The side of the page cache that talks to the nodes. Cloudflare keeps and joins the answers of the
- * entrypoint `TimberlineCache`, and this module makes them. `cached-reader.ts` asks for them. See decision
- * 26.
- */
+// The origin side of the page cache (decision 26). `cached-reader.ts` requests pages from the entrypoint
+// `TimberlineCache`. Cloudflare caches its responses, and collapses identical requests. On a miss, this file
+// reads the page from the nodes. No token is checked here: the Worker does that before it asks the cache.
+
 import { Context } from "hono";
 import { pack } from "../../core/log/packed.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
@@ -18,16 +17,18 @@ import { heldBytesOf } from "../http/held-bytes.ts";
 import { type AppEnv, callOf, executionOf } from "../http/request-context.ts";
 import { type OpenWatch, PageReader, type PageReadOptions } from "./page-reader.ts";
 
-/** How long the cache keeps a page that may change, s. No cached read shows an older state of a log. */
+/**
+ * How long the cache keeps a page that may change, in seconds. No cached read shows an older state of a log.
+ */
 export const FRESH_S = 2;
 
 /**
- * How long the cache keeps an immutable page, s. After a lost purge, deleted records stay this long, but
- * nobody gets them.
+ * How long the cache keeps an immutable page, in seconds. If a purge fails, deleted records stay cached this
+ * long, but are not served.
  */
 export const IMMUTABLE_S = 3_600;
 
-/** What a reader asks the cache for. All of it is in the URL. The reader's token is checked before. */
+/** What a reader asks the cache for. Every field is encoded in the URL. */
 export interface CacheKey {
   /** Only changes the key, so that no page of an earlier cluster is served under a new name. */
   readonly cluster: string;
@@ -42,21 +43,21 @@ export interface CacheKey {
   readonly allowMissing?: true | undefined;
   /** An earlier page of the same request has renewed the log's time to live. */
   readonly isRenewed?: true | undefined;
-  /** When the wait for records ends, ms since the epoch. Absent: there is no wait. */
+  /** When the wait for records ends, in ms since the epoch. Absent if there is no wait. */
   readonly endsAt?: number | undefined;
   /**
-   * Changes the key, if the cache has the page of another incarnation. Only a page of this incarnation is
-   * immutable under that key.
+   * Set to bypass a cached page from another incarnation of the log. Under this key, only a page of the named
+   * incarnation is cached as immutable.
    */
   readonly incarnation?: string;
-  /** Only changes the key, so that a page from the snapshot is newer than the trim up to this record. */
+  /** Set to bypass a snapshot that was cached before the log was trimmed up to this record. */
   readonly afterTrim?: number | undefined;
 }
 
-/** The header with the `PageMetadata` of an answer, as JSON. */
+/** The header with the `PageMetadata` of a response, as JSON. */
 export const METADATA_HEADER = "Timberline-Page";
 
-/** What a reader knows of a page in the cache before it takes the page into memory. */
+/** What a reader knows of a page in the cache before it loads the page into memory. */
 export interface PageMetadata extends Pick<FoundPage, "index"> {
   /** The length of the packed page. */
   readonly bytes: number;
@@ -65,7 +66,7 @@ export interface PageMetadata extends Pick<FoundPage, "index"> {
    * split.
    */
   readonly incarnation: string;
-  /** Whether it is kept for `IMMUTABLE_S`. Then its records may be gone by now. */
+  /** Whether the page is cached for `IMMUTABLE_S`. If so, its records may have been removed since. */
   readonly isImmutable: boolean;
 }
 
@@ -79,8 +80,8 @@ export const cacheRequestOf = (key: CacheKey): Request =>
   new Request(`https://cache/page?${encodeURIComponent(JSON.stringify(key))}`);
 
 /**
- * The cache of a request's Worker. Null: the Worker does not export the entrypoint, or its records must stay
- * in a jurisdiction.
+ * The cache of a request's Worker. Null if the Worker does not export the entrypoint, or its records must
+ * stay in a jurisdiction.
  */
 export function cacheOf(c: Context<AppEnv>): PageCache | null {
   if (c.env.TIMBERLINE_JURISDICTION) return null;
@@ -88,8 +89,8 @@ export function cacheOf(c: Context<AppEnv>): PageCache | null {
 }
 
 /**
- * Asks the cache to drop the pages of a log. Nothing waits for this, because no promise depends on it:
- * Cloudflare allows only a few purges a minute.
+ * Asks the cache to drop the pages of a log. Nothing waits for this, because no guarantee depends on it. None
+ * could, since Cloudflare allows only a few purges a minute.
  */
 export function purgeCachedPages(c: Context<AppEnv>, log: string): void {
   const purged = cacheOf(c)?.purge(`${clusterNameFrom(c.env)}/${log}`);
@@ -97,8 +98,8 @@ export function purgeCachedPages(c: Context<AppEnv>, log: string): void {
 }
 
 /**
- * How long a page that may change is kept, s. Only a read at a node renews a time to live, so a short one
- * allows no cache.
+ * How long a page that may change is kept, in seconds. Only a read at a node renews a time to live, so a log
+ * with a short one is not cached: it could expire while it is being read.
  */
 export const freshS = ({ state }: PageResult): number =>
   (state.ttlS ?? Infinity) < 10 * FRESH_S ? 0 : FRESH_S;
@@ -139,8 +140,8 @@ export async function answerMiss(
 }
 
 /**
- * Reads a page. The read is linearizable, because a node that is cut off would make the cache's time limits
- * meaningless.
+ * Reads a page. The read is linearizable, because a partitioned node could return an arbitrarily old page,
+ * which the cache would then serve as fresh.
  */
 export async function readUncached(
   key: CacheKey,

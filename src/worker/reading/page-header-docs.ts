@@ -1,4 +1,4 @@
-/** Documents a header of an answer. */
+/** Documents a header of a response. */
 export function header(type: "integer" | "boolean" | "string", description: string) {
   return { description, schema: { type } };
 }
@@ -7,12 +7,12 @@ export function header(type: "integer" | "boolean" | "string", description: stri
 export const pageHeaderDocs = {
   "Timberline-Index": header(
     "integer",
-    "The committed index as of which the page is true; usable as `min_index`.",
+    "The commit index at which the page was read. You can pass it as `min_index`.",
   ),
   "Timberline-Next": header("integer", "Where the next page begins."),
   "Timberline-Tail": header("integer", "The log's next sequence number."),
-  "Timberline-Complete": header("boolean", "False if a limit cut the page."),
-  "Timberline-Closed": header("boolean", "The log is closed, and ends here."),
+  "Timberline-Complete": header("boolean", "False if a limit cut the page short."),
+  "Timberline-Closed": header("boolean", "True if the log is closed and this page reaches its end."),
   "Timberline-TTL": header(
     "integer",
     "The log's `ttl_s`, if it has one. Read again within this time to keep it alive.",
@@ -32,5 +32,5 @@ export const cacheHeaderDocs = {
 /** The additional headers of raw bytes. */
 export const rawHeaderDocs = {
   "Timberline-Seq": header("integer", "Only for raw bytes: the record's sequence number."),
-  "Timberline-Timestamp": header("integer", "Only for raw bytes: the record's time, ms since the epoch."),
+  "Timberline-Timestamp": header("integer", "Only for raw bytes: the record's time, in ms since the epoch."),
 };

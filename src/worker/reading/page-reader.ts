@@ -1,3 +1,6 @@
+// Reads the pages of one request from the nodes, including the waiting of a long poll. The pages may come
+// from different nodes, but never go back in time: each read carries the commit index of the previous one.
+
 import type { Context } from "hono";
 import { type NodeId, toIndex } from "../../core/raft/types.ts";
 import { type FoundPage, isEnd, isMissing, withoutRecords } from "../../protocol/transport/answers.ts";
@@ -18,10 +21,10 @@ import { Renewals } from "./renewals.ts";
 
 /** How all pages of one request are read. */
 export interface PageReadOptions extends Consistency {
-  /** The most records of a page. */
+  /** The maximum number of records of a page. */
   readonly limit: number;
   readonly max_bytes: number;
-  /** The end of the range, exclusive. Absent: the tail. */
+  /** The end of the range, exclusive. Defaults to the tail. */
   readonly until?: number | undefined;
   /** See `PageQuery`. */
   readonly onlyPublic?: boolean;
@@ -33,7 +36,7 @@ export interface PageReadOptions extends Consistency {
 /** Reads pages of one log: from the nodes, or through the cache. */
 export type Pages = Pick<PageReader, "page" | "follow" | "close">;
 
-/** Tells a reader that a log has changed. */
+/** Notifies a reader when a log changes. */
 export interface Watch {
   /**
    * Aborts when the log changes, or when the watch is lost. Its reason is `"moved"` if a split has moved the
@@ -43,18 +46,18 @@ export interface Watch {
   close(): void;
 }
 
-/** Opens a watch in the context's shard. Null: there is none now. */
+/** Opens a watch in the context's shard. Null if there is none now. */
 export type OpenWatch = (ctx: RequestContext, log: string, after: FoundPage) => Promise<Watch | null>;
 
 /**
- * If the log changed within this time, a reader first waits this long in a node, ms. So the reader of a busy
- * log needs no watch.
+ * If the log changed within this time, it will probably change again soon. A reader then first waits this
+ * long inside a node, so that a busy log needs no watch.
  */
 const BRIEF_MS = 1_000;
 
 /**
  * Reads pages of one log, for one request. A node is billed while a call waits in it, so the reader of a
- * quiet log waits for a watch.
+ * quiet log waits on a watch instead, whose socket lets the node hibernate.
  */
 export class PageReader {
   readonly #c: Context<AppEnv>;
@@ -65,19 +68,22 @@ export class PageReader {
    * The committed index of the last page. A later page is never older, even if it comes from another node.
    */
   #seenIndex: number;
-  /** Whether the log need not exist. That ends with its first page. */
+  /**
+   * Whether a missing log reads as empty. Once we have seen the log, this is false, so a deletion is an
+   * error.
+   */
   #allowMissing: boolean;
   #shard: Shard;
   /** The node of the last page. */
   #node: NodeId | undefined;
   readonly #renewals = new Renewals(RENEWALS_MAX);
   readonly #openWatch: OpenWatch;
-  /** If the last page reached the tail: the empty page that follows it. */
+  /** The empty page at the tail, if the last page reached it. */
   #end: FoundPage | null = null;
   /** The watch that is open at `#end`. */
   #watch: Watch | null = null;
 
-  /** Each page has a call of its own, so the deadline of `ctx` does not count. */
+  /** Each page gets its own deadline, so the deadline of `ctx` is ignored. */
   constructor(
     c: Context<AppEnv>,
     ctx: RequestContext,
@@ -113,7 +119,7 @@ export class PageReader {
 
   /**
    * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the
-   * caller must `close` the reader. Throws as `page`, and as `Renewals.assertLeft`.
+   * caller must `close` the reader. Throws the same problems as `page`, and as `Renewals.assertLeft`.
    */
   async follow(seq: number, waitMs: number): Promise<PageResult> {
     // A long read never waits, and must not end before its last record.
@@ -143,8 +149,8 @@ export class PageReader {
     assertInRange(from, first.page, this.#log);
     await this.#renew(call, first.page);
     if (waitMs === 0 || from.at === "snapshot" || !mayGrow(first.page, until)) return first;
-    // The deadline ends the wait also if it goes on in another node or shard. Otherwise the log could expire
-    // meanwhile.
+    // A fixed deadline keeps the wait from starting over if it moves to another node or shard. Otherwise a
+    // log with a time to live could expire while its reader waits.
     const ms = waitWithin(first.page.state, waitMs);
     const second = await this.#wait({ ...call, deadline: call.deadline + ms }, first, ms);
     // Records that came meanwhile may be trimmed already.
@@ -152,7 +158,10 @@ export class PageReader {
     return second;
   }
 
-  /** A page that renews nothing still asks the leader whether its log has expired. */
+  /**
+   * Renews the log's time to live if that is due. Otherwise it still asks the leader whether the log has
+   * expired.
+   */
   #renew(call: Call, page: PageResult): Promise<void> {
     const now = this.#ctx.api.world.now();
     const isCovered = this.#renewals.covers(now) || this.#options.isRenewedElsewhere?.(page);
@@ -182,15 +191,15 @@ export class PageReader {
     if (fired?.aborted === false) return empty;
     this.close();
     if (fired?.reason === "moved" || fired?.reason === "silent") {
-      // That wakes many readers at once. Their next node has no room for so many waiting calls, so each
-      // reader opens a new watch.
+      // A split or a hanging node fires many watches at once. If all those readers then waited inside the
+      // next node, it would run out of room. So each one checks without waiting, and opens a new watch.
       const { name } = this.#shard;
       const there = await inNode(0);
       if (isChanged(there)) return there;
       if (this.#shard.name !== name || fired.reason === "silent")
         return this.#wait(call, there, endsAt - world.now());
     }
-    // The node that answers may hear of the change later than the node that fired the watch.
+    // Read with a wait, because this node may learn of the change later than the one that fired the watch.
     return inNode(endsAt - world.now());
   }
 
@@ -221,7 +230,8 @@ export class PageReader {
     this.#seenIndex = answer.index;
     this.#shard = answer.shard;
     this.#node = answer.node;
-    const [page, index] = [found(answer, this.#log), answer.index];
+    const page = found(answer, this.#log);
+    const { index } = answer;
     // The node checks this too, but no private page may ever reach the shared cache of anonymous readers.
     if (onlyPublic && !page.state.public) throw refusalProblem({ reason: "log-not-found" }, this.#log);
     this.#allowMissing = isMissing(page);

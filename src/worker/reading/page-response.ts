@@ -1,3 +1,6 @@
+// Turns pages into HTTP responses, with their caching headers. A long read streams many pages as one
+// response.
+
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
@@ -66,9 +69,9 @@ function rawRecord(request: Request, page: PageResult, headers: HeaderValues): R
 }
 
 /**
- * A long read in one response: `first`, and the pages that `follow` gives for a sequence number. `follow` is
- * called only after the reader has taken the previous page, so that a slow reader costs no memory. If a page
- * can't be read, the response breaks off. Throws as `paidPages`.
+ * Streams a long read as one response: `first`, and the pages that `follow` returns for a sequence number.
+ * `follow` is called only after the reader has taken the previous page, so that a slow reader costs no
+ * memory. If a page can't be read, the response is aborted. Throws the same problems as `paidPages`.
  */
 export async function longResponse(
   request: Request,
@@ -79,8 +82,8 @@ export async function longResponse(
   const whole = wholePage(asked, first);
   const { before } = envelope(asked.format, first);
   const { between, after } = envelope(asked.format, whole);
-  // No variable of the generator has a page: it would stay in memory while the reader waits, and nobody would
-  // pay for it.
+  // The generator must not keep a page in a variable. That page would stay in memory while we wait for the
+  // reader, without counting against any quota.
   const ready = [pageBytes(first, asked.format, before)];
   let { next } = first;
   const add = (page: PageResult): void => {
@@ -122,8 +125,8 @@ function isImmutable({ from }: AskedPage, { next, tail }: PageResult): boolean {
 }
 
 /**
- * The headers of a page that never changes, and of a 304 for it. `private`, because a shared cache can't
- * check tokens. `no-cache`, because the page must not outlive its records. `Vary` separates formats and
+ * The headers of a page that never changes, and of a 304 for it. It is `private` because a shared cache can't
+ * check tokens. It is `no-cache` because its records may be trimmed or deleted. `Vary` separates formats and
  * tokens.
  */
 export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
@@ -135,11 +138,11 @@ export function immutableHeaders(asked: AskedPage, log: LogId): HeaderValues {
 }
 
 /**
- * The incarnation of the log in the tag of `If-None-Match` (RFC 9110 §13.1.2) that fits the asked page; null:
- * no tag fits.
+ * Finds the tag in `If-None-Match` (RFC 9110 §13.1.2) that matches the requested page, and returns the log
+ * incarnation in it. Returns null if no tag matches.
  */
 export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string | null {
-  const end = `.${question(asked)}"`;
+  const end = `.${parametersKey(asked)}"`;
   const tag = entityTags(ifNoneMatch).find((one) => one.startsWith('"') && one.endsWith(end));
   return tag?.slice(1, -end.length) ?? null;
 }
@@ -150,18 +153,18 @@ export function cachedIncarnation(asked: AskedPage, ifNoneMatch: string): string
  * the other formats no byte of the body ever changes.
  */
 function tagOf(asked: AskedPage, log: LogId): string {
-  const tag = `"${log}.${question(asked)}"`;
+  const tag = `"${log}.${parametersKey(asked)}"`;
   return asked.format === "json" ? `W/${tag}` : tag;
 }
 
-function question({ from, limit, max_bytes, until, format }: AskedPage): string {
+function parametersKey({ from, limit, max_bytes, until, format }: AskedPage): string {
   const seq = from.at === "seq" ? from.seq : from.at;
   return [seq, until ?? "", limit, max_bytes, format].join(".");
 }
 
 /**
  * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If
- * `chunks` throws, the body breaks off.
+ * `chunks` throws, the body is aborted.
  */
 export function streamOf(
   chunks: AsyncGenerator<Uint8Array, void, undefined>,

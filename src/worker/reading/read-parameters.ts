@@ -7,7 +7,7 @@ import { accessTokenQuery } from "../http/query-and-headers.ts";
 const positionPattern = /^(earliest|tail|snapshot|0|-?[1-9][0-9]*)$/;
 const TIME_PREFIX = "time:";
 
-/** The most records of one page. A longer read takes several pages. */
+/** The maximum number of records of one page. A longer read takes several pages. */
 export const PAGE_RECORDS_MAX = 10_000;
 
 /** The default of `max_bytes`. */
@@ -24,7 +24,10 @@ const fromParameter = z
   .meta({
     type: "string",
     description:
-      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first record that was appended at T or later: ms since the epoch, or RFC 3339, whose + is written %2B).",
+      "Where to begin: a sequence number, `earliest`, `tail` (the next record), `snapshot` (the " +
+      "log's snapshot, and the records after it), `-N` (the last N records), or `time:T` (the first " +
+      "record that was appended at T or later). T is in ms since the epoch, or an RFC 3339 time with " +
+      "+ encoded as %2B.",
   });
 
 export const readQuery = z
@@ -34,41 +37,61 @@ export const readQuery = z
       .enum(["linearizable", "local", "cached"])
       .optional()
       .meta({
-        description: `${consistencyQuery.consistency.description} \`cached\`: what was true at most two seconds ago; it reaches no node if other readers ask the same. The default is \`linearizable\`. A public log without a token allows only \`cached\`, which is then the default.`,
+        description:
+          `${consistencyQuery.consistency.description} A \`cached\` read is at most two seconds old, ` +
+          "and identical reads share one request to a node. The default is `linearizable`. A public " +
+          "log without a token allows only `cached`, which is then the default.",
       }),
     ...accessTokenQuery,
     from: fromParameter.default({ at: "earliest" }).meta({ default: "earliest" }),
-    until: naturalParameter()
-      .optional()
-      .describe("Where a page ends: it has no record at or after this sequence number."),
+    until: naturalParameter().optional().describe("Stop before this sequence number."),
     limit: naturalParameter(1)
       .optional()
       .meta({
-        description: `The most records of a page: 1000 by default, 1 for raw bytes. More than ${PAGE_RECORDS_MAX} make a long read, which comes in one streamed answer.`,
+        description:
+          "The maximum number of records: 1000 by default, or 1 for raw bytes. A limit above " +
+          `${PAGE_RECORDS_MAX} makes this a long read, which is streamed in one response.`,
       }),
-    max_bytes: naturalParameter(1, 4_194_304).optional().meta({
-      description:
-        "The most stored bytes of a page, in whole batches. A page always has at least one batch. Without a token, the default is also the most. Not for a long read.",
-      default: PAGE_BYTES_DEFAULT,
-    }),
-    wait: naturalParameter(0, 30_000).default(0).meta({
-      description:
-        "How long a page waits if there is nothing to read yet, ms (long poll). It waits at most half of the log's `ttl_s`, and not at the end of a closed log, or with `from=snapshot`. For events, it is the time between heartbeats, at least 1,000; without a token it is 16,000. Not for a WebSocket.",
-      default: 0,
-    }),
-    allow_missing: z.enum(["true", "false"]).optional().meta({
-      description:
-        "Reads a log that does not exist yet as an empty one, so that a live reader or a long poll waits for its first record. A deleted log is still not found. It has no effect for an anonymous reader.",
-      default: "false",
-    }),
-    lastEventId: z.string().optional().meta({
-      description:
-        "For events: the same as `Last-Event-ID`, which wins if both are sent. Some replacements of `EventSource` send it.",
-    }),
+    max_bytes: naturalParameter(1, 4_194_304)
+      .optional()
+      .meta({
+        description:
+          "The maximum stored size of a page, counted in whole batches. A page always has at least one " +
+          "batch. Without a token, you can't exceed the default. Not allowed for a long read.",
+        default: PAGE_BYTES_DEFAULT,
+      }),
+    wait: naturalParameter(0, 30_000)
+      .default(0)
+      .meta({
+        description:
+          "How long to wait if there is nothing to read yet, in ms (long polling). The wait is capped " +
+          "at half of the log's `ttl_s`. There is no wait at the end of a closed log or with " +
+          "`from=snapshot`. For server-sent events, this is the heartbeat interval: at least 1,000, " +
+          "and always 16,000 without a token. Not allowed for a WebSocket.",
+        default: 0,
+      }),
+    allow_missing: z
+      .enum(["true", "false"])
+      .optional()
+      .meta({
+        description:
+          "Reads a log that does not exist yet as an empty one, so that a live reader or a long poll " +
+          "waits for its first record. A deleted log is still not found. It has no effect for an " +
+          "anonymous reader.",
+        default: "false",
+      }),
+    lastEventId: z
+      .string()
+      .optional()
+      .meta({
+        description:
+          "For events: the same as `Last-Event-ID`, which wins if both are sent. Some `EventSource` " +
+          "polyfills send it.",
+      }),
   })
   .refine(({ limit = 0, max_bytes }) => max_bytes === undefined || limit <= PAGE_RECORDS_MAX, {
     path: ["max_bytes"],
-    message: `is not for a limit of more than ${PAGE_RECORDS_MAX}`,
+    message: `can't be used with a limit of more than ${PAGE_RECORDS_MAX}`,
   })
   .refine(({ from, until }) => until === undefined || from.at !== "seq" || from.seq <= until, {
     path: ["until"],
@@ -76,7 +99,7 @@ export const readQuery = z
   })
   .refine(({ from, until }) => until === undefined || from.at !== "snapshot", {
     path: ["until"],
-    message: "is not for from=snapshot: the snapshot may lie beyond it",
+    message: "can't be used with from=snapshot: the snapshot may lie beyond it",
   });
 
 export const readRequestHeaders = z.object({
@@ -89,7 +112,7 @@ export const readRequestHeaders = z.object({
 
 export type ReadQuery = z.infer<typeof readQuery>;
 
-/** A position in a log, or an error text. */
+/** Parses a position in a log. Returns an error message if it is invalid. */
 function seqStart(text: string): PageStart | string {
   if (!positionPattern.test(text)) return "must be a sequence number, earliest, tail, snapshot, -N or time:T";
   if (text === "earliest" || text === "tail" || text === "snapshot") return { at: text };
@@ -98,9 +121,12 @@ function seqStart(text: string): PageStart | string {
   return text.startsWith("-") ? { at: "last", count: -number } : { at: "seq", seq: number };
 }
 
-/** A time, or an error text. */
+/** Parses a time. Returns an error message if it is invalid. */
 function timeStart(text: string): PageStart | string {
   const timestamp = instantOf(text);
   if (timestamp !== null) return { at: "time", timestamp };
-  return "must be time: and ms since the epoch, or an RFC 3339 date and time with its offset, from 1970 on";
+  return (
+    "must be time: followed by ms since the epoch, or by an RFC 3339 date and time with its offset, " +
+    "from 1970 on"
+  );
 }

@@ -2,8 +2,8 @@ import type { Settings } from "../../core/log/settings.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 
 /**
- * For this share of a time to live, a renewal covers the later pages of its request. A page waits for at most
- * half of the time to live, so the reader has 40 % of it left to ask again.
+ * After a renewal, the same request does not renew again for this fraction of the time to live. A page waits
+ * for at most half of the time to live, so the reader has 40 % of it left to ask again.
  */
 const COVERED_SHARE = 0.1;
 
@@ -13,7 +13,7 @@ const COVERED_SHARE = 0.1;
  */
 export class Renewals {
   #left: number;
-  /** When the last renewal began, ms since the epoch, and how long it covers new pages. */
+  /** When the last renewal began, in ms since the epoch, and how long it covers new pages. */
   #last = { at: 0, ms: 0 };
 
   constructor(max: number) {
@@ -22,11 +22,12 @@ export class Renewals {
 
   /** Whether a page that begins at `now` needs no renewal of its own. */
   covers(now: number): boolean {
-    // A clock that jumps back must not hold up the renewals until the log has expired.
+    // Use the absolute value. If the clock jumped back, we would otherwise skip renewals until the log
+    // expired.
     return Math.abs(now - this.#last.at) < this.#last.ms;
   }
 
-  /** Notes a page that began at `at`. Unless it was covered, it has renewed the log. */
+  /** Records a page that began at `at`. Unless it was covered, it has renewed the log. */
   note({ ttlS }: Settings, at: number): void {
     if (ttlS === null || this.covers(at)) return;
     this.#left -= 1;

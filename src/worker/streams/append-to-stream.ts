@@ -1,3 +1,5 @@
+// Appends in the Durable Streams API. Section numbers refer to its protocol specification.
+
 import { WRITER_SEQ_LENGTH_MAX } from "../../core/log/limits.ts";
 import { appendCommand } from "../../core/log/state.ts";
 import { problemContent } from "../../protocol/http/openapi.ts";
@@ -28,7 +30,7 @@ const progress = ["Stream-Next-Offset", "Stream-Closed", "Producer-Epoch", "Prod
 /** `POST`: appends, closes, or both at once (§5.2, §5.3). */
 export const appendToStream = route({
   summary: "Append to a stream, close it, or both at once",
-  description: "All messages or none. Without a body it only closes the stream.",
+  description: "The messages are appended atomically. A request without a body only closes the stream.",
   allows: "append",
   params: streamParams,
   query: null,
@@ -47,7 +49,8 @@ export const appendToStream = route({
     },
     409: {
       description:
-        "The stream is closed, or has another type; a batch of the producer is missing; or the writer's sequence does not grow.",
+        "The stream is closed, or has another type; a batch of the producer is missing; or the " +
+        "writer's sequence did not increase.",
       headers: documentedHeaders(
         "Stream-Closed",
         "Stream-Next-Offset",
@@ -61,7 +64,7 @@ export const appendToStream = route({
     const producer = producerOf(headers);
     const body = await readMessages(c.req.raw);
     const { "stream-closed": closes, "stream-seq": writerSeq = null } = headers;
-    // An empty body has no type.
+    // A request that only closes the stream has no body, and needs no `Content-Type`.
     if (body.length === 0) {
       if (!closes) throw new ProblemError("invalid-body", "The body is empty.");
       const close = { kind: "close", name, producer } as const;

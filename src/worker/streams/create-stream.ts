@@ -1,3 +1,5 @@
+// Creates, forks and deletes streams. Section numbers refer to the Durable Streams protocol.
+
 import { JSON_TYPE } from "../../core/log/decide-append.ts";
 import { EXPIRES_AT_MAX, TTL_SECONDS_MAX } from "../../core/log/limits.ts";
 import type { RawRecord } from "../../core/log/records.ts";
@@ -32,12 +34,12 @@ import { creationRefusal, sourceName, streamParams } from "./request.ts";
 export const createHeaders = z.object({
   "stream-ttl": naturalParameter(0, TTL_SECONDS_MAX)
     .optional()
-    .describe("The stream expires when it was not used for this long, s."),
+    .describe("The stream expires after this many seconds without use."),
   "stream-expires-at": z.iso
     .datetime({ offset: true, message: "must be an RFC 3339 timestamp" })
     .transform((text) => Math.min(Math.max(0, Date.parse(text)), EXPIRES_AT_MAX))
     .optional()
-    .describe("When the stream expires. Not together with `Stream-TTL`."),
+    .describe("When the stream expires. Can't be combined with `Stream-TTL`."),
   "stream-closed": closingHeader,
   "stream-forked-from": z
     .string()
@@ -59,7 +61,8 @@ const end = ["Stream-Next-Offset", "Stream-Closed"] as const;
 export const createStream = route({
   summary: "Create a stream, or a fork of one",
   description:
-    "Idempotent. The stream begins with the body, and keeps the body's type. The default type is `application/octet-stream`; a fork takes the type of its source.",
+    "Idempotent. The stream begins with the body, and keeps the body's type. The default type is " +
+    "`application/octet-stream`; a fork takes the type of its source.",
   allows: "admin",
   params: streamParams,
   query: null,
@@ -67,7 +70,7 @@ export const createStream = route({
   content: { content: messageDocs.given },
   responses: {
     200: {
-      description: "The stream exists already, with these settings.",
+      description: "The stream already exists, with these settings.",
       headers: documentedHeaders(...end),
     },
     201: { description: "The stream was created.", headers: documentedHeaders(...end, "Location") },
@@ -84,7 +87,7 @@ export const createStream = route({
     if (asked !== null) assertMayFork(grant, asked.sourceName);
     const body = await readMessages(c.req.raw);
     const ctx = await context();
-    // If a fork has no source, the leader reports that.
+    // A fork inherits its source's type. If the source does not exist, we leave it to the leader to say so.
     const source = given === null && asked !== null ? await stateOf(ctx, asked.sourceName) : null;
     const contentType = given ?? (asked === null ? DEFAULT_TYPE : (source?.contentType ?? null));
     const records = toRecords(body, contentType);
@@ -124,10 +127,10 @@ export const deleteStream = route({
 export function expiryOf(headers: CreateHeaders): Pick<LogState, "ttlS" | "expiresAt"> {
   const { "stream-ttl": ttlS = null, "stream-expires-at": expiresAt = null } = headers;
   if (ttlS === null || expiresAt === null) return { ttlS, expiresAt };
-  throw invalidParameter("header", "stream-ttl", "excludes Stream-Expires-At: give one");
+  throw invalidParameter("header", "stream-ttl", "can't be combined with Stream-Expires-At");
 }
 
-/** The source of a fork. Without an anchor, the fork has all of the source. */
+/** The source of a fork. The anchor is the record at which it branches off, by default the source's end. */
 interface ForkRequest {
   readonly sourceName: string;
   readonly anchor: number | null;
@@ -138,7 +141,7 @@ interface ForkRequest {
 }
 
 /**
- * The fork that the headers ask for; null if there is none. `nameOf` reads a source's path. Throws the
+ * The fork that the headers ask for, or null if there is none. `nameOf` reads a source's path. Throws the
  * problem `invalid-request`.
  */
 export function forkRequestOf(headers: CreateHeaders, nameOf: (path: string) => string): ForkRequest | null {
@@ -178,13 +181,13 @@ async function forked(ctx: RequestContext, contentType: string | null, { byte, .
   return cut(anchor, bytesRecord(record.subarray(0, subOffset)));
 }
 
-/** The state of a stream; null if there is no such stream. */
+/** The state of a stream, or null if there is no such stream. */
 async function stateOf(ctx: RequestContext, name: string): Promise<LogState | null> {
   const { result } = await ask(ctx, { kind: "describe", name }, newest);
   return result.kind === "description" ? result.state : null;
 }
 
-/** The bytes of a record of the source; null if it has no record there. */
+/** The bytes of a record of the source, or null if it has no record there. */
 async function recordAt(ctx: RequestContext, name: string, seq: number): Promise<Uint8Array | null> {
   const limits = { until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 };
   const query = { kind: "page", name, from: { at: "seq", seq }, ...limits } as const;
@@ -195,11 +198,12 @@ async function recordAt(ctx: RequestContext, name: string, seq: number): Promise
 }
 
 /**
- * Throws why a stream was not created. If it exists with other settings, the problem says which ones differ.
+ * Rethrows the error of a failed creation. If the stream exists with other settings, the problem says which
+ * ones differ.
  */
 async function explainExisting(ctx: RequestContext, command: CreateCommand, error: unknown): Promise<never> {
   if (!(error instanceof ProblemError) || error.kind !== "log-exists") throw error;
-  // The problem stays as it is if no answer comes, or if the stream is deleted and only kept for its forks.
+  // The problem stays as it is if no response comes, or if the stream is deleted and only kept for its forks.
   const state = await stateOf(ctx, command.name).catch(() => null);
   if (state === null) throw error;
   const differing = differences(command, state);

@@ -7,7 +7,7 @@ export const closingHeader = z
   .string()
   .optional()
   .transform((value) => value?.toLowerCase() === "true")
-  .describe("`true`: this request closes the stream. That can't be undone.");
+  .describe("Set this to `true` to close the stream. This can't be undone.");
 
 /** The end of a stream or of a page, and whether the stream is closed there. */
 export function endHeaders(next: number, closed: boolean): Record<string, string> {

@@ -1,3 +1,6 @@
+// The live reads of the Durable Streams protocol: long polls and server-sent events. Both end after a limited
+// time, and the client resumes from the last offset that it received.
+
 import type { Context } from "hono";
 import type { LogId } from "../../core/log/types.ts";
 import { nullIfProblem } from "../../protocol/http/problem.ts";
@@ -13,7 +16,7 @@ import { pageBody } from "./page-content.ts";
 import { cacheHeaders, type StreamStart, streamHeaders } from "./reader.ts";
 import { PageEvents } from "./sse-events.ts";
 
-/** How long a long poll waits, ms. */
+/** How long a long poll waits, in ms. */
 export const LONG_POLL_MS = 20_000;
 
 /** A request that follows a stream. */
@@ -21,11 +24,11 @@ export interface Live {
   /** The first page, read when the request arrived. */
   readonly first: PageResult;
   readonly start: StreamStart;
-  /** The cursor of the last answer. */
+  /** The cursor of the last response. */
   readonly cursor: number | null;
   readonly reader: Pages;
   readonly world: World;
-  /** When the request's token expires, ms since the epoch; null: never. */
+  /** When the request's token expires, in ms since the epoch, or null if it never does. */
   readonly expiresAt: number | null;
 }
 
@@ -71,7 +74,7 @@ export async function serverSentEvents(
   { first, start, cursor, reader, world, expiresAt }: Live,
 ): Promise<Response> {
   const kind = kindOf(first.state.contentType);
-  // The cursor begins above the reader's cursor, and never falls.
+  // The cursor begins above the reader's cursor, and never decreases.
   const floor = nextCursor(cursor, world.now(), world.random());
   const events = new PageEvents(kind, start.byte);
   const source = {
@@ -88,23 +91,23 @@ export async function serverSentEvents(
   });
 }
 
-/** How long an event stream lasts, ms. Then its reader connects again, maybe to a nearer node (§10.2). */
+/** How long an event stream lasts, in ms. Then its reader connects again, maybe to a nearer node (§10.2). */
 export const STREAM_MS = 60_000;
 
-/** How long an event stream is silent before it sends a keep-alive, ms. */
+/** How long an event stream is silent before it sends a keep-alive, in ms. */
 const QUIET_MS = 15_000;
 
 /**
- * The most pages of one event stream. Each takes a few subrequests, and a request has 1,000 of them on the
- * free plan.
+ * The maximum number of pages of one event stream. Each takes a few subrequests, and a request has 1,000 of
+ * them on the free plan.
  */
 const PAGES_MAX = 250;
 
 /** What an event stream reads from. */
 export interface EventSource {
-  /** When the reader's token expires, ms since the epoch; null: never. */
+  /** When the reader's token expires, in ms since the epoch, or null if it never does. */
   readonly expiresAt: number | null;
-  /** The current time, ms. */
+  /** The current time, in ms. */
   now(): number;
   /**
    * Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early.
@@ -120,8 +123,8 @@ const utf8 = new TextEncoder();
 /**
  * The pages of a stream from `first` on, as events. The next page is read only when the reader has taken the
  * last one, so that a slow reader costs no memory. The events end at the end of a closed stream, when their
- * time or their pages are used up, when the token expires, when another incarnation of the stream begins, and
- * when a page can't be read: a new request then learns why.
+ * time or their pages are used up, when the token expires, when the stream is recreated, and
+ * when a page can't be read. The client learns the reason when it reconnects.
  */
 export function pageEvents(first: PageResult, source: EventSource): ReadableStream<Uint8Array> {
   const deadline = deadlineOf(first, source.now(), STREAM_MS, source.expiresAt);
@@ -141,7 +144,8 @@ export function pageEvents(first: PageResult, source: EventSource): ReadableStre
         if (page !== null) controller.enqueue(utf8.encode(source.eventsOf(page)));
         seq = page?.next ?? seq;
         pages += 1;
-        if (page !== null && !isEnd(page) && source.now() < deadline && pages < PAGES_MAX) return;
+        const mayHaveMore = page !== null && !isEnd(page);
+        if (mayHaveMore && source.now() < deadline && pages < PAGES_MAX) return;
         source.close();
         controller.close();
       },
@@ -154,7 +158,8 @@ export function pageEvents(first: PageResult, source: EventSource): ReadableStre
 }
 
 /**
- * The next page; null if there is none, or if the deadline passed before the reader took the previous page.
+ * The next page, or null if there is none, or if the deadline passed before the reader took the previous
+ * page.
  */
 async function nextPage(
   source: EventSource,
@@ -169,25 +174,26 @@ async function nextPage(
 }
 
 /**
- * The length of an interval, ms. Within an interval, live readers at the same offset share a URL, and so a
- * cached answer.
+ * The length of an interval, in ms. Within an interval, live readers at the same offset share a URL, and so a
+ * cached response.
  */
 const INTERVAL_MS = 20_000;
 /** 9 October 2024, where the protocol's count begins. */
 const EPOCH_MS = Date.UTC(2024, 9, 9);
-/** A reader's cursor that has reached the current interval jumps ahead by at most this time, s. */
-const JITTER_SMAX = 3_600;
+/** A reader's cursor that has reached the current interval jumps ahead by at most this time, in seconds. */
+const JITTER_S_MAX = 3_600;
 
 /** A bound above every cursor of this server. */
 export const CURSOR_MAX = 1_000_000_000_000;
 
 /**
- * The cursor of a live answer (§10.1): the number of the interval, or a higher one for a reader that has this
- * number already. `now` is in ms since the epoch, `random` uniform in [0, 1).
+ * The cursor of a live response (§10.1): the number of the interval, or a higher one for a reader that has
+ * this number already. Otherwise its next poll could have the same URL, and a cache would repeat this
+ * response. `now` is in ms since the epoch, `random` uniform in [0, 1).
  */
 export function nextCursor(given: number | null, now: number, random: number): number {
   const interval = Math.max(0, Math.floor((now - EPOCH_MS) / INTERVAL_MS));
   if (given === null || given < interval) return interval;
-  const jitterS = 1 + random * (JITTER_SMAX - 1);
+  const jitterS = 1 + random * (JITTER_S_MAX - 1);
   return given + Math.ceil((jitterS * 1_000) / INTERVAL_MS);
 }

@@ -1,3 +1,6 @@
+// Converts the body of a Durable Streams request into records. A JSON message is stored exactly as it was
+// sent.
+
 import { JSON_TYPE } from "../../core/log/decide-append.ts";
 import { BATCH_BYTES_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
 import { encodeRecords, type RawRecord } from "../../core/log/records.ts";
@@ -23,7 +26,8 @@ import { binary } from "../http/api-route.ts";
 import { readBody } from "../http/body.ts";
 
 /**
- * The most messages in one JSON body. Clients send all waiting messages together, and a batch is one entry.
+ * The maximum number of messages in one JSON body. It is high because clients send all their waiting messages
+ * together, and we must store them as one entry.
  */
 export const MESSAGES_MAX = 50_000;
 
@@ -81,8 +85,8 @@ export function kindOf(contentType: string | null): ContentKind {
 }
 
 /**
- * The media type in a request, without parameters, in lower case; null if there is none. Throws the problem
- * `invalid-request`.
+ * The media type in a request, without parameters, in lower case, or null if there is none. Throws the
+ * problem `invalid-request`.
  */
 export function contentTypeOf(headers: Headers): string | null {
   const header = headers.get("Content-Type");
@@ -98,7 +102,7 @@ const bodyOf = (schema: z.ZodType, ofJson: string, ofBytes: string) => ({
   "*/*": binary(ofBytes),
 });
 
-/** Messages in the bodies of requests and answers. */
+/** Messages in the bodies of requests and responses. */
 export const messageDocs = {
   given: bodyOf(z.unknown(), "One message, or an array of them.", "Any other type: bytes."),
   taken: bodyOf(z.array(z.unknown()), "The messages.", "The bytes of a stream of any other type."),

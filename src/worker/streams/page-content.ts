@@ -1,3 +1,5 @@
+// Converts records into the content of a stream: a JSON array, or their concatenated bytes.
+
 import { ByteWriter, concat } from "../../core/log/bytes.ts";
 import type { BatchReader } from "../../core/log/records.ts";
 import { CLOSE_ARRAY, COMMA, OPEN_ARRAY, QUOTE } from "../../protocol/http/json-scanner.ts";
@@ -11,7 +13,7 @@ import type { ContentKind } from "./messages.ts";
 export const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
 /**
- * The records of a page for a reader: for JSON one array (§9.1.5), else the bytes one after the other,
+ * The body for a page. A JSON stream gets one array (§9.1.5). Any other stream gets the concatenated records,
  * without the first `skip` bytes.
  */
 export function pageBody(page: PageResult, kind: ContentKind, skip = 0): Uint8Array<ArrayBuffer> {
@@ -63,7 +65,7 @@ export class TextFlow {
   #held: readonly Piece[] = [];
   #skip: number;
 
-  /** `skip`: bytes of the first record that were sent before. */
+  /** `skip` is how many bytes of the first record the reader already has. */
   constructor(skip: number) {
     this.#skip = skip;
   }

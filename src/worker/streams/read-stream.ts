@@ -1,3 +1,6 @@
+// Reads in the Durable Streams API, and the choice between the nodes and the cache. Section numbers refer to
+// its protocol specification.
+
 import type { Context } from "hono";
 import { naturalParameter, parsedText, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
 import { parseOffset } from "../../protocol/http/stream-offset.ts";
@@ -46,7 +49,7 @@ const readQuery = z.object({
     .describe("Follow the stream: wait for new messages, or get them as server-sent events. Needs `offset`."),
   cursor: naturalParameter(0, CURSOR_MAX)
     .optional()
-    .describe("The `Stream-Cursor` of the previous answer. With it, the answer may come from the cache."),
+    .describe("The `Stream-Cursor` of the previous response. With it, the response may come from the cache."),
 });
 
 const position = ["Stream-Next-Offset", "Stream-Up-To-Date", "Stream-Closed"] as const;
@@ -60,8 +63,8 @@ const pages = { ...newest, timeout_ms: TIMEOUT_MS, limit: 100_000, max_bytes: 1_
 export const readStream = route({
   summary: "Read a stream, or follow it",
   description: "A public log needs no token.",
-  // Every read takes a token in the query: the protocol's client begins an event stream with a plain read of
-  // the same URL.
+  // Every read accepts a token in the query, because the protocol's client begins an event stream with a
+  // plain read of the same URL.
   allows: (c) => authorizeReader(c, c.req.param("path") ?? "", credentialOfReader(c, true)),
   security: [{ bearer: ["read"] }],
   params: streamParams,
@@ -72,14 +75,15 @@ export const readStream = route({
       description: "The current messages, or the next ones.",
       headers: {
         ...documentedHeaders(...position, "Stream-Cursor", "Stream-SSE-Data-Encoding", "ETag"),
-        "Cache-Control": header("string", "How long it may be cached."),
+        "Cache-Control": header("string", "How long the response may be cached."),
       },
       content: {
         ...messageDocs.taken,
         "text/event-stream": {
           schema: {
             description:
-              "With `live=sse`: a `control` event follows each `data` event, and sometimes comes alone. Its data is a `#/components/schemas/StreamControl`.",
+              "With `live=sse`: a `control` event follows each `data` event, and sometimes comes " +
+              "alone. Its data is a `#/components/schemas/StreamControl`.",
           },
         },
       },
@@ -89,7 +93,7 @@ export const readStream = route({
       headers: documentedHeaders(...position, "Stream-Cursor"),
     },
     304: {
-      description: "The cached answer is still valid.",
+      description: "The cached response is still valid.",
       headers: documentedHeaders(...position, "Stream-Cursor", "ETag"),
     },
   },
@@ -104,11 +108,11 @@ export const readStream = route({
     const direct = async () => new PageReader(c, await context(), params.path, pages, openWatch);
     const cached = () => new CachedReader(c, api, params.path, pages);
     const isAnonymous = c.get("refusal") !== undefined;
-    // A reader with a cursor follows the stream, and accepts answers from a cache (§10.1).
+    // A reader with a cursor follows the stream, and accepts responses from a cache (§10.1).
     const isCached = isAnonymous || (cursor !== null && start.from.at === "seq" && cacheOf(c) !== null);
     const reader = isCached ? cached() : await direct();
     if (live === "long-poll") {
-      // The cache joins whole polls, so the first read does the waiting.
+      // The cache collapses whole polls, so with a cache the first read must do the waiting.
       const waitMs = isCached ? Math.min(LONG_POLL_MS, (expiresAt ?? Infinity) - world.now()) : 0;
       const first = await firstPage(reader, start, waitMs);
       return longPoll(c, { ...request, first, reader }, isCached ? 0 : LONG_POLL_MS);
@@ -124,15 +128,15 @@ export const readStream = route({
         reader: isCrowd === isCached ? reader : isCrowd ? cached() : await direct(),
       });
     }
-    // The last page of a read says that there are no more messages. For a reader with a token, that must be
-    // true now.
+    // The last page claims that the reader is up to date. A cached copy could miss an append that was just
+    // acknowledged, so a reader with a token gets that page from a node.
     const isStale = isCached && !isAnonymous && !isImmutablePage(start.from, first);
     const page = isStale ? await firstPage(await direct(), start) : first;
     return catchUp(c, page, start, nextCursor(null, world.now(), 0));
   },
 });
 
-/** The cursor lets the reader's next request use the cache. */
+/** Responds to a read that is not live. The cursor lets the reader's next request use the cache. */
 function catchUp(c: Context<AppEnv>, page: PageResult, start: StreamStart, cursor: number): Response {
   const headers: Record<string, string> = {
     ...streamHeaders(page),
@@ -147,7 +151,7 @@ function catchUp(c: Context<AppEnv>, page: PageResult, start: StreamStart, curso
 
 /** `HEAD` (§5.5): it is not a read, so it does not renew the stream's time to live. */
 export const headStream = route({
-  summary: "A stream's end, type and expiry, in headers",
+  summary: "Get a stream's end, type and expiry from the headers",
   allows: "read",
   params: streamParams,
   query: null,

@@ -21,15 +21,15 @@ export const streamParams = z.object({
   }),
 });
 
-/** Documents the answer to a preflight, for all paths below a stream root. */
+/** Documents the response to a preflight, for all paths below a stream root. */
 export const preflightStream: Route = (routes, _api, endpoint) =>
   documentOperation(routes, {
     ...endpoint,
-    summary: "What a page of another origin may do",
+    summary: "CORS preflight",
     description: "Open to all, unless `TIMBERLINE_CORS_ORIGINS` names origins. Needs no token.",
     security: [],
     params: streamParams,
-    responses: { 204: { description: "The answer (Fetch Standard, CORS).", headers: preflightHeaderDocs } },
+    responses: { 204: { description: "The response (Fetch Standard, CORS).", headers: preflightHeaderDocs } },
   });
 
 const streamPath = /^\/v1\/stream\/(.+)$/;
@@ -44,7 +44,7 @@ export function sourceName(c: Context<AppEnv>, header: string): string {
   throw invalidParameter("header", "stream-forked-from", "must be the path of a stream of this server");
 }
 
-/** Why a stream is not created, with the protocol's status (§4.2, §5.1). */
+/** Translates a refused creation into the protocol's status (§4.2, §5.1). */
 export function creationRefusal(refusal: Refusal, name: string): ProblemError {
   switch (refusal.reason) {
     case "log-gone":
@@ -62,7 +62,7 @@ export function creationRefusal(refusal: Refusal, name: string): ProblemError {
   }
 }
 
-/** Why an append or a close is refused, with the protocol's status and headers (§5.2). */
+/** Translates a refused append or close into the protocol's status and headers (§5.2). */
 export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): ProblemError {
   const problem = refusalProblem(refusal, name);
   const withHeaders = (headers: Record<string, string>) =>
@@ -80,8 +80,8 @@ export function writeRefusal(refusal: Refusal, name: string, producerSeq = 0): P
         "Producer-Received-Seq": String(refusal.receivedSeq),
       });
     case "overtaken":
-      // The protocol's client sends a batch again once those from the expected one on are answered. Without
-      // the header it waits for batch 0, and for good if it no longer remembers that answer.
+      // The protocol's client retries a batch once all batches from `Producer-Expected-Seq` on are answered.
+      // Without the header, it waits for batch 0, and hangs if it has already forgotten that answer.
       if (producerSeq === 0) return problem;
       return withHeaders({ "Producer-Expected-Seq": String(producerSeq - 1) });
     default:

@@ -11,7 +11,7 @@ const NO_SUBSCRIPTIONS =
   "Paths below __ds/ are reserved for subscriptions, which Timberline does not have. " +
   "To run code or call a webhook when records arrive, declare a handler: see docs/reference/handlers.md.";
 
-/** The routes of a stream, in the order of the document. */
+/** The routes of a stream, in the order of the OpenAPI document. */
 const modules = [
   routesIn(() => import("./read-stream.ts"), "streams", {
     readStream: `get ${STREAM}`,
@@ -24,12 +24,12 @@ const modules = [
 ];
 
 /**
- * Adds the security headers of §12.7, also to errors. A public stream may hold a web page, which must not run
+ * Adds the security headers of §12.7, even to errors. A public stream may hold a web page, which must not run
  * as this origin.
  */
 const secure: MiddlewareHandler = async (c, next) => {
   await next();
-  // `c.header` copies the answer. One copy is enough.
+  // `c.header` copies the response, so we can set the other headers directly.
   c.header("X-Content-Type-Options", "nosniff");
   c.res.headers.set("Content-Security-Policy", "sandbox");
   c.res.headers.set("Cross-Origin-Resource-Policy", "cross-origin");
@@ -49,7 +49,7 @@ export function streamRoutes(app: LazyApp, api: Api): void {
   for (const addTo of modules) addTo(app, api);
 }
 
-/** The protocol allows all pages, unless the operator names origins. */
+/** By default the protocol allows all origins. `TIMBERLINE_CORS_ORIGINS` restricts them. */
 const streamsCors: CorsPolicy = {
   allowHeaders: [
     ...requestHeaders,

@@ -9,13 +9,18 @@ import { decoder, pageBody, type TextChunk, TextFlow } from "./page-content.ts";
 const encoder = new TextEncoder();
 
 const nextLine = encoder.encode("\ndata:");
-const [lineFeed, carriageReturn, space] = [0x0a, 0x0d, 0x20];
+const LINE_FEED = 0x0a;
+const CARRIAGE_RETURN = 0x0d;
+const SPACE = 0x20;
 
 /** The data of an event `control`: where to continue. */
 export const controlOutput = z
   .object({
     streamNextOffset: z.string().describe("Where to continue: after all data so far."),
-    streamCursor: z.string().optional().describe("For `cursor`, unless the stream is closed."),
+    streamCursor: z
+      .string()
+      .optional()
+      .describe("Pass this as `cursor` in the next request. Absent at the end of a closed stream."),
     streamClosed: z.literal(true).optional(),
     upToDate: z.literal(true).optional(),
   })
@@ -26,7 +31,7 @@ export class PageEvents {
   readonly #kind: ContentKind;
   readonly #text: TextFlow;
 
-  /** `skip`: bytes of the first record that the reader has already. */
+  /** `skip` is how many bytes of the first record the reader already has. */
   constructor(kind: ContentKind, skip: number) {
     this.#kind = kind;
     this.#text = new TextFlow(skip);
@@ -89,12 +94,12 @@ function withFieldNames(text: string): string {
   let start = 0;
   for (let at = 0; at < bytes.length; at += 1) {
     const byte = bytes[at];
-    if (byte !== lineFeed && byte !== carriageReturn) continue;
+    if (byte !== LINE_FEED && byte !== CARRIAGE_RETURN) continue;
     out.bytes(bytes, start, at);
     out.bytes(nextLine);
-    if (byte === carriageReturn && bytes[at + 1] === lineFeed) at += 1;
+    if (byte === CARRIAGE_RETURN && bytes[at + 1] === LINE_FEED) at += 1;
     start = at + 1;
-    if (bytes[start] === space) out.number(space, 1);
+    if (bytes[start] === SPACE) out.number(SPACE, 1);
   }
   out.bytes(bytes, start);
   return decoder.decode(out.finish());

@@ -145,7 +145,7 @@ test("without the API nothing says that it is live or well; once it is back, all
 
 test("if the account has reached a limit, the dashboard says which, and when it ends", async () => {
   await local.platform.set({ budget: { requests: 0 } });
-  const notice = opened.page.getByText("daily limit of requests. That ends at 00:00 UTC");
+  const notice = opened.page.getByText("daily limit of requests. It resets at 00:00 UTC");
   await notice.waitFor();
   await expectInSight(opened.page);
   await local.platform.set({});

@@ -127,7 +127,7 @@ test("if Cloudflare does not run the Worker any more today, commands and doctor 
   await expect(client.timberline.log("a").append({ data: "x" })).rejects.toMatchObject({ problem });
   expect(fetch).toHaveBeenCalledOnce();
   const { value: check } = await checksOf(client, "0").next();
-  expect(check).toMatchObject({ level: "down", text: expect.stringContaining("ends at 00:00 UTC") });
+  expect(check).toMatchObject({ level: "down", text: expect.stringContaining("resets at 00:00 UTC") });
 });
 
 /** Runs a command against these answers, and then a refusal. Returns what it has said. */

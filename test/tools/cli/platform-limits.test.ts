@@ -23,7 +23,7 @@ test.each([
   await log.append({ data: "before" });
   await vi.waitUntil(async () => (await timberline.cluster().status()).asleep, polling);
   await cluster.platform.set({ budget });
-  const named = `daily limit of ${what}. That ends at 00:00 UTC`;
+  const named = `daily limit of ${what}. It resets at 00:00 UTC`;
   const error = await log.append({ data: "once" }, { id: "once" }).catch((error: unknown) => error);
   expect(error).toMatchObject({ problem: { kind } });
   expect(sentenceOf(error)).toContain(named);

@@ -98,7 +98,7 @@ describe("a record that is refused:", () => {
 
   test.each(["close", "expected_seq", "fencing_token"])("with the parameter %s in it", async (name) => {
     const { json } = await api.append("a", JSON.stringify({ records: [{ data: "x" }], [name]: "1" }));
-    expect(json.detail).toContain(`Give "${name}" in the query`);
+    expect(json.detail).toContain(`Pass "${name}" in the query`);
   });
 
   test("with no more than 20 faults of it", async () => {

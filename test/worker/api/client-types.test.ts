@@ -57,7 +57,8 @@ it("the client's types are those of the API's schemas", () => {
 });
 
 it("the client explains each field of a member in the API's words", () => {
-  const source = readFileSync("src/client/cluster-status.ts", "utf8");
+  // Long comments are wrapped, so join their lines first.
+  const source = readFileSync("src/client/cluster-status.ts", "utf8").replace(/\n +(\* |(?=\*\/))/g, " ");
   const helps = Object.entries(memberFacts).map(([name, { help }]) => [name, help] as const);
   for (const [name, help] of Object.entries(camelCased<object>(Object.fromEntries(helps))))
     expect(source).toContain(`/** ${help} */\n  readonly ${name}?:`);

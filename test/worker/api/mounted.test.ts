@@ -49,7 +49,7 @@ describe("below a prefix", () => {
 
   test("a request without a route gets a hint that has the prefix", async () => {
     const { json } = await api.send("GET", `${root}/logs`);
-    expect(json.detail).toBe(`There is no ${root}/logs. Do you mean ${root}/v1/logs?`);
+    expect(json.detail).toBe(`There is no ${root}/logs. Did you mean ${root}/v1/logs?`);
   });
 
   test("the document names its server", async () => {

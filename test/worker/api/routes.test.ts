@@ -49,7 +49,7 @@ describe("a request that misses a route by little hears of it:", () => {
     ["/v1/logs/a/b/consumers/c", "/v1/logs/a%2Fb/consumers/c"],
     ["/v1/logs/a/b/trim", "/v1/logs/a%2Fb/trim"],
   ])("%s, %s", async (path, nearby) => {
-    expect((await api.send("GET", path)).json.detail).toBe(`There is no ${path}. Do you mean ${nearby}?`);
+    expect((await api.send("GET", path)).json.detail).toBe(`There is no ${path}. Did you mean ${nearby}?`);
   });
 
   test("one that is like none is told where all are", async () => {

@@ -200,7 +200,7 @@ describe("a signed token", () => {
     expect(await detail({ prefix: "a/" }, "GET", "/v1/logs/b")).toBe(onlyA);
     expect(await detail({ prefix: "a/" }, "GET", "/v1/logs?prefix=b")).toBe(onlyA);
     expect(await detail({ prefix: "a/" }, "POST", "/v1/cluster/restore")).toBe(
-      `${onlyA} This needs one for all logs.`,
+      `${onlyA} This request needs a token for all logs.`,
     );
     expect(await detail({ actions: ["read"] }, "PUT", "/v1/logs/b")).toBe(
       'The token does not allow "admin", only "read".',

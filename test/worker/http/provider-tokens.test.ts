@@ -189,7 +189,7 @@ describe("a variable that is not valid", () => {
   test.each<[Vars, RegExp]>([
     [
       { TIMBERLINE_JWKS_URL: "id.example/keys", TIMBERLINE_JWT_AUDIENCE: audience },
-      /TIMBERLINE_JWKS_URL must be a URL of https/,
+      /TIMBERLINE_JWKS_URL must be a URL that uses https/,
     ],
     [
       { TIMBERLINE_JWKS_URL: "ftp://id.example/keys", TIMBERLINE_JWT_AUDIENCE: audience },

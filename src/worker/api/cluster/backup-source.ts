@@ -11,30 +11,33 @@ import {
   type RequestContext,
 } from "../../../routing/context.ts";
 
-/** The most rows of one section. */
+/** The maximum number of rows of one section. */
 export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
 
 /**
- * The most queries of one request. Each is a subrequest, and the free plan allows 1,000. A segment that was
- * begun is still read to its end.
+ * The maximum number of queries of one request. Each is a subrequest, and the free plan allows 1,000. A
+ * segment that was begun is still read to its end.
  */
 const QUERIES_MAX = 900;
 
-/** Rows, their node, and the index up to which that node could give rows. */
+/** A page of rows, the node that served it, and the highest index that this node could serve. */
 export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
 
 /**
- * Reads the sections of one shard from its nodes. A page has the rows as they are at that moment, without
- * rows that a committed entry has replaced. The shard is complete once a page reaches its node's commit
- * index. No page may come from a node that is behind the node of the previous page.
+ * Reads the backup of one shard from its nodes, page by page, while the shard keeps accepting writes. The
+ * backup is complete once a page reaches its node's commit index.
+ *
+ * A page omits rows that a later committed entry has made obsolete, so the backup must also contain that
+ * entry. If the next page came from a node that lags, the backup could end too early, and have neither. So no
+ * page may come from a node that is behind the previous one.
  */
 export class BackupSource {
   /** Each query has a deadline of its own. */
   protected readonly context: () => RequestContext;
   protected queries = 0;
   /**
-   * The backup must reach this index. An entry up to here may have trimmed archived records before they were
-   * read. Then the backup lacks those records, so it must contain that entry.
+   * The backup must reach at least this index. Suppose that a trim commits after we read a segment's row, but
+   * before we read its records. The backup then lacks those records, so it must also contain the trim.
    */
   protected endMin = 0;
 
@@ -42,7 +45,9 @@ export class BackupSource {
     this.context = context;
   }
 
-  /** The first page. It sees all that was acknowledged before. */
+  /**
+   * Reads the first page. This read is linearizable, so the backup has every write acknowledged before it.
+   */
   firstAfter(after: Index): Promise<RowsPage> {
     return this.rowsAfter(after, newest);
   }
@@ -52,7 +57,10 @@ export class BackupSource {
     return askShard(this.context(), { kind: "rows", after, ...sectionLimits }, consistency);
   }
 
-  /** The sections after an index. `first` has the next rows. Ends early if it takes too many queries. */
+  /**
+   * Yields the sections after an index, starting with the page `first`. If it runs out of queries, it stops
+   * without an `end` section, and the client asks for the rest.
+   */
   async *sectionsAfter(
     after: Index,
     first: RowsPage,
@@ -80,12 +88,13 @@ export class BackupSource {
   }
 
   /**
-   * A page of rows. The records of a segment come just before its row. So a backup with the row always has
-   * the records too, and a fork's records come after the rows of its source.
+   * Yields the sections for a page of rows. The records of a segment come just before its row. So a backup
+   * with the row always has the records too, and a fork's records come after the rows of its source.
    */
   protected async *sectionsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Section, void> {
     const { entries, upTo, isArchived } = result;
-    let [reached, begin] = [after, 0];
+    let reached = after;
+    let begin = 0;
     for (const [at, entry] of entries.entries()) {
       const archive = isArchived ? archiveIn(entry) : null;
       if (archive === null) continue;
@@ -94,7 +103,8 @@ export class BackupSource {
       if (last > reached) yield { kind: "rows", after: reached, upTo: last, entries: earlier };
       yield* this.archived(archive, index);
       yield { kind: "rows", after: last, upTo: entry.index, entries: [entry] };
-      [reached, begin] = [entry.index, at + 1];
+      reached = entry.index;
+      begin = at + 1;
     }
     if (reached < upTo) yield { kind: "rows", after: reached, upTo, entries: entries.slice(begin) };
   }

@@ -19,27 +19,37 @@ const BACKUP_TYPE = "application/vnd.timberline.backup";
 
 const backupQuery = queryWith({
   after: naturalParameter().default(0).meta({
-    description: "Continues a backup that was cut off. Give the last index of its last whole section.",
+    description: "Resumes an interrupted backup. Pass the last index of its last complete section.",
     default: 0,
   }),
   ...shardQuery,
-  salvage: z.enum(["true", "false"]).default("false").meta({
-    description:
-      "If the shard has no leader, read the surviving node with the newest log, up to its last index. That may lack acknowledged records, and have unacknowledged ones. Nothing is written.",
-  }),
+  salvage: z
+    .enum(["true", "false"])
+    .default("false")
+    .meta({
+      description:
+        "If the shard has no leader, read the surviving node with the newest log, up to its last " +
+        "index. The result may lack acknowledged records, and contain unacknowledged ones. Nothing is " +
+        "written.",
+    }),
 });
 
 /** `GET /v1/cluster/backup`. */
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup has all that the cluster holds at one index, in sections with checksums. It is whole if it has its last section, `end`. Otherwise ask for the rest with `after`, and leave out the head that comes first: a long backup needs several requests. If the cluster has several shards, an answer has one shard, and the backup is all shards in their order: each begins at the slot where the one before it ends.",
+    "A backup contains the cluster's entire state at one index, in checksummed sections. It is " +
+    "complete when it has an `end` section. A large backup takes several requests: ask for the rest " +
+    "with `after`, and skip the head section of that response. Each response covers one shard. With " +
+    "several shards, the backup consists of all of them in order, each beginning at the slot where " +
+    "the previous one ends.",
   allows: "admin",
   problems: ["shard-not-found"],
   query: backupQuery,
   responses: {
     200: {
-      description: "The backup, or its rest. `timberline backup` and `timberline restore` know the format.",
+      description:
+        "The backup, or the rest of it. `timberline backup` and `timberline restore` use this format.",
       content: { [BACKUP_TYPE]: binary() },
     },
   },
@@ -66,11 +76,11 @@ export const backupCluster = route({
 });
 
 /**
- * The time of the shard's first backup. It tells apart the backups of two clusters with the same name. No
- * ordinary row can give this time, because compaction may remove it. So the first backup creates a log that
- * is never deleted, and all replicas keep the time of that log's creation. Each shard has this log, so that
- * no backup of a shard needs another shard. Returns 0 if even the reserve has no room for that log: it must
- * be possible to back up a full cluster before trimming it.
+ * The time of the shard's first backup. It distinguishes the backups of two clusters with the same name. No
+ * ordinary row can provide this time, because compaction may remove it. So the first backup creates a log
+ * that is never deleted, and all replicas keep the time of that log's creation. Each shard has this log, so
+ * that no backup of a shard needs another shard. Returns 0 if even the reserve has no room for that log: it
+ * must be possible to back up a full cluster before trimming it.
  */
 async function firstBackupAt({ api, call, shard }: RequestContext): Promise<number> {
   try {

@@ -1,3 +1,6 @@
+// Collects the status of nodes, for the status route, the metrics and the readiness probe. This must work
+// during an outage, so it asks the members directly, and does not depend on a leader.
+
 import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
 import { isMember } from "../../../core/raft/configuration.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -14,22 +17,19 @@ export interface ShardReport {
   readonly status: ShardStatus;
 }
 
-/**
- * How often a status check asks again while nodes of a new shard are not initialized, and the pause before
- * each time, ms.
- */
+/** The retries while the nodes of a new shard are still being initialized. */
 const retry = { asksMax: 4, pauseMs: 200 };
-/** A status check asks again only if the nodes then have this long to answer, ms. */
+/** A status check asks again only if the nodes then have this long to answer, in ms. */
 const ANSWER_MS = 1_000;
 
-/** Waits only briefly for a minority of the nodes. An operator asks most often while a region hangs. */
+/** Shortens the wait for a minority of slow nodes. Operators need the status most while a region hangs. */
 export function withGrace(ctx: RequestContext): RequestContext {
   return { ...ctx, call: { ...ctx.call, graceMs: 1.5 * hedgeMsOf(ctx.call.env) } };
 }
 
 /**
- * Asks the members of the context's shard, and learns the shards from each answer at once. Then it calls
- * `heard`.
+ * Asks the members of the context's shard. As each answer arrives, records the shards that it names, and
+ * calls `heard`.
  */
 function askMembers(
   { api, call, shard }: RequestContext,
@@ -64,8 +64,9 @@ export async function statusOfShard(ctx: RequestContext, heard?: () => void): Pr
 }
 
 /**
- * The member to wake, if a sleep hides that the leader is gone. Or a leader that sleeps although it has work:
- * a member to replace, or the clearing of a new shard, whose alarm may be lost.
+ * Chooses a member to wake, if any. If the leader is gone while a majority sleeps, nobody notices, so we wake
+ * a follower. We wake the leader if it sleeps although it has work to do: a member to replace, a split whose
+ * alarm may be lost, or an outdated belief that storage is full.
  */
 function toWake(status: ShardStatus, shard: Shard): NodeAddress | undefined {
   const { leader, statuses, found } = status;
@@ -150,15 +151,15 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
 }
 
 /**
- * The shards of a cluster. Until a node has told their number, the configured number counts. It may be wrong,
- * so it is not stored.
+ * The cluster's shards. Until a node has reported their number, we assume the configured one. That may be
+ * wrong, so it is not cached.
  */
 export const shardsKnown = ({ api, shard }: RequestContext): readonly Shard[] =>
   api.membership.shards(shard) ?? shardsOf(shard);
 
 /**
- * Learns the number of the bootstrap's shards from the first node that tells it. It takes at most half of the
- * time.
+ * Learns how many shards the cluster was created with, from the first node that answers. Uses at most half of
+ * the remaining time.
  */
 export async function countShards(ctx: RequestContext): Promise<void> {
   if (ctx.api.membership.shards(ctx.shard) === null) await askUntil(ctx, () => true);

@@ -16,31 +16,35 @@ export const configurationExample = {
 /** The members of a shard, as its Raft log names them. */
 export const configurationOutput = z
   .object({
-    index: z.int().describe("The index of its entry: the `expected_index` of the next change."),
+    index: z
+      .int()
+      .describe("The index of the configuration's entry. Pass it as `expected_index` in the next change."),
     state: z
       .enum(["stable", "learning", "joint"])
       .describe(
-        "`stable`: no change is in progress; `learning`: new members receive the log; `joint`: the old and the new voters decide together.",
+        "`stable`: no change is in progress; `learning`: new members receive the log; `joint`: the " +
+          "old and the new voters decide together.",
       ),
     voters: ids.describe("Voters elect the leader and commit entries. While `joint`, the new voters."),
     outgoing: ids.describe("While `joint`: the old voters. A majority of them is needed too."),
-    learners: ids.describe("Learners become voters by themselves, together, once they have caught up."),
+    learners: ids.describe("Learners are promoted to voters automatically, once all of them have caught up."),
     leaving: ids.describe("Voters that leave when the learners become voters."),
     fault_tolerance: z
       .int()
       .describe(
-        "How many voters may fail while the others continue to serve. An even number of voters tolerates no more failures than one voter less.",
+        "How many voters may fail while the others continue to serve. An even number adds nothing: " +
+          "four voters tolerate one failure, just like three.",
       ),
     last_replacement: z
       .object({
         node: z.int().describe("The faulty member."),
-        fault: z.enum(["damaged", "storage-lost"]).describe("What that member said."),
+        fault: z.enum(["damaged", "storage-lost"]).describe("The fault that the member reported."),
         by: z.int().describe("The new node, in the same region."),
         state: z.enum(["running", "done", "failed"]).describe("After `failed`, the leader tries again."),
-        at: z.int().describe("When it began, ms since the epoch."),
+        at: z.int().describe("When the replacement began, in ms since the epoch."),
       })
       .optional()
-      .describe("Only if a leader has ever replaced a member by itself: the last such replacement."),
+      .describe("The maximum number of recent automatic replacement of a member, if there has been one."),
   })
   .meta({ ...z.named("Configuration"), example: configurationExample });
 

@@ -1,3 +1,5 @@
+// Routes that change the leader: a graceful transfer, and a simulated crash for local clusters.
+
 import type { NodeId, Term } from "../../../core/raft/types.ts";
 import { nodeId, shardQuery, TIMEOUT_MS } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -16,9 +18,9 @@ import { queryOf } from "../../http/query-and-headers.ts";
 import { contextOf } from "../../http/request-context.ts";
 import { reachShard, statusOfShard } from "./cluster-status.ts";
 
-/** The pause between two checks for the new leader, ms. */
+/** The pause between two checks for the new leader, in ms. */
 const POLL_MS = 50;
-/** The most attempts at one transfer. */
+/** The maximum number of attempts at one transfer. */
 const ASKS_MAX = 3;
 
 const leaderInput = z
@@ -36,7 +38,8 @@ export const leaderOutput = z
 export const transferLeadership = route({
   summary: "Transfer leadership",
   description:
-    "The leader brings the member up to date, and accepts no appends meanwhile. Then the member campaigns.",
+    "The leader brings the member up to date, and accepts no appends meanwhile. Then the member " +
+    "starts an election.",
   allows: "admin",
   problems: ["shard-not-found", "node-not-found", "transfer-failed"],
   query: queryWith(shardQuery),
@@ -63,7 +66,7 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
   throw new ProblemError("transfer-failed", `Node ${to} did not become the leader.`);
 }
 
-/** Waits until a member leads, and returns its term. Null: it does not lead before `until`. */
+/** Waits until a member leads, and returns its term. Null if it does not lead before `until`. */
 async function termLed(
   { api, call, shard }: RequestContext,
   id: NodeId,
@@ -83,9 +86,9 @@ async function termLed(
 
 /**
  * `POST /v1/local/nodes/{id}/abort`: crashes a node, in the shard of `?shard=`. Only a local cluster has this
- * route, and the document leaves it out. With `?erase=true` the node also loses its storage. The id `leader`
- * is for people who want to see the others take over: the answer and the Worker's log then name the next
- * leader.
+ * route, and the OpenAPI document leaves it out. With `?erase=true` the node also loses its storage. The id
+ * `leader` is for people who want to see the others take over: the answer and the Worker's log then name the
+ * next leader.
  */
 export const abortNode: Route = (routes, api, { method, path }) => {
   const params = z.object({ id: nodeId.or(z.literal("leader")) });
@@ -114,8 +117,8 @@ export const abortNode: Route = (routes, api, { method, path }) => {
 };
 
 /**
- * A leader that crashes while asleep stays the leader of its term. Two requests in a row keep it awake for a
- * while.
+ * Sends two requests in a row, which keep the shard awake for a while. A leader that crashes in its sleep
+ * stays the leader of its term, so there would be no election to watch.
  */
 async function keepAwake(ctx: RequestContext): Promise<void> {
   const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;

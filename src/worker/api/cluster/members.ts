@@ -1,3 +1,6 @@
+// Adds and removes the members of a shard. The Worker only sets up the new nodes and starts the change. The
+// leader then completes it by joint consensus, even if this request has ended.
+
 import { type Configuration, isMember } from "../../../core/raft/configuration.ts";
 import type { ConfigurationChange } from "../../../core/raft/membership.ts";
 import { type NodeId, toIndex } from "../../../core/raft/types.ts";
@@ -24,13 +27,14 @@ const membersInput = z
       .max(NODES_MAX)
       .default([])
       .describe("New nodes, and their regions. Nodes for `sam`, `afr` and `me` start in other regions."),
-    remove: nodeIds(NODES_MAX).default([]).describe("Numbers of members."),
+    remove: nodeIds(NODES_MAX).default([]).describe("The ids of the members to remove."),
     expected_index: z
       .int()
       .min(0)
       .optional()
       .describe(
-        "Only if `configuration.index` is this, so that a repeated request changes the members only once.",
+        "Apply the change only if `configuration.index` has this value. This makes the request safe " +
+          "to retry.",
       ),
   })
   .refine(({ add, remove }) => add.length + remove.length > 0, "must name nodes to add or to remove")
@@ -61,9 +65,10 @@ const problems = [
   "members-silent",
 ] as const;
 const responses = {
-  200: json("It is done.", membersOutput),
+  200: json("The change is complete.", membersOutput),
   202: json(
-    "Its first step is committed. The others follow by themselves, and show in the status.",
+    "The first step is committed. The rest follow automatically, and the cluster's status shows the " +
+      "progress.",
     membersOutput,
   ),
 };
@@ -72,7 +77,8 @@ const responses = {
 export const changeMembers = route({
   summary: "Add, remove or replace members",
   description:
-    "One change at a time. New nodes first catch up. Then they become voters at the same moment at which the removed ones stop being voters. To end a change that makes no progress, remove its new nodes.",
+    "Only one change can run at a time. New nodes first catch up, and then replace the removed " +
+    "voters in one step. To cancel a change that is stuck, remove its new nodes.",
   allows: "admin",
   problems,
   query: queryWith(shardQuery),
@@ -81,7 +87,7 @@ export const changeMembers = route({
   handle: async ({ query, body, context }) => change(await reachShard(await context(), query.shard), body),
 });
 
-/** The pause between two attempts to change the members, ms. */
+/** The pause between two attempts to change the members, in ms. */
 const RETRY_MS = 50;
 
 type AskedChange = z.infer<typeof membersInput>;
@@ -97,7 +103,8 @@ async function change(ctx: RequestContext, asked: AskedChange): Promise<Response
       const output: z.infer<typeof membersOutput> = { configuration, added };
       return Response.json(output, { status: configuration.state === "stable" ? 200 : 202 });
     }
-    if (leftMs(ctx) <= RETRY_MS || !passes(answer, asked)) throw refusalProblem(ctx.shard, asked, answer);
+    if (leftMs(ctx) <= RETRY_MS || !isTemporary(answer, asked))
+      throw refusalProblem(ctx.shard, asked, answer);
     await ctx.api.world.sleep(RETRY_MS);
   }
 }
@@ -115,7 +122,8 @@ async function attempt(
   const { api, call, shard } = ctx;
   const send = (change: ConfigurationChange) => api.router.toLeader(call, shard, { kind: "members", change });
   const expectedIndex = asked.expected_index === undefined ? null : toIndex(asked.expected_index);
-  // The refusal of an empty change shows the configuration in force, and whether it can be changed now.
+  // Probe with an empty change. Its refusal returns the current configuration, and says whether a change is
+  // possible now.
   const before = await send({ add: [], remove: [], expectedIndex });
   if (before.kind !== "members-refused") throw new Error("a node accepted an empty change");
   if (before.reason !== "empty-change") return { answer: before, added: [] };
@@ -124,8 +132,8 @@ async function attempt(
     "Not all new nodes could be reached. No member was changed: send the same request again.";
   const exact = api.membership.exact(shard);
   const add = await reachingAll(leftMs(ctx), setUpEach({ ...ctx, shard: exact }, before, asked), incomplete);
-  // If the only voter's region is lost after the change, a new isolate finds the new members only through
-  // the bootstrap record. So this change, unlike others, must wait for it.
+  // Suppose that a shard with one voter grows, and then that voter's region is lost. A new isolate can only
+  // find the new members through the bootstrap record. So in this case the record must be stored first.
   if (before.configuration.voters.length === 1 && add.length > 0) {
     const record = { shards: exact.shards, lastId: Math.max(...add.map(({ id }) => id)) };
     await reachingAll(leftMs(ctx), call.nodes.bootstrapRecord(recordAddressOf(exact), record), incomplete);
@@ -135,8 +143,8 @@ async function attempt(
   return { answer, added: add.map(({ id }) => id) };
 }
 
-/** Whether the leader will soon answer differently. */
-function passes({ reason }: MembersRefused, { expected_index }: AskedChange): boolean {
+/** Whether a refusal is temporary, so that the change is worth retrying. */
+function isTemporary({ reason }: MembersRefused, { expected_index }: AskedChange): boolean {
   return reason === "not-ready" || (reason === "stale-configuration" && expected_index === undefined);
 }
 
@@ -173,13 +181,13 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
     case "not-ready":
       return new ProblemError("unavailable", "The leader has only just begun its term, or woken up.");
     case "change-in-progress":
-      return new ProblemError("members-change-in-progress", "Another change of the members is in progress.", {
+      return new ProblemError("members-change-in-progress", "Another membership change is in progress.", {
         members: { configuration },
       });
     case "used-id":
       throw new Error("a number of the leader's own choice was used before");
     case "stale-configuration": {
-      const detail = `The configuration in force has the index ${refused.configurationIndex}.`;
+      const detail = `The current configuration has the index ${refused.configurationIndex}.`;
       return new ProblemError("stale-configuration", detail, { members: { configuration } });
     }
     case "no-such-member": {

@@ -27,11 +27,13 @@ export const purgeOutput = z
 export const purgeCluster = route({
   summary: "Erase an earlier cluster",
   description:
-    "Erases all objects and the archive of a cluster that `TIMBERLINE_CLUSTER` named before. That can't be undone. Backups stay. It needs no leader. After a failure, send the same request again. Do not use the name again.",
+    "Permanently erases the Durable Objects and the archive of a cluster that `TIMBERLINE_CLUSTER` " +
+    "used to name. Backups are kept. This works without a leader. If the request fails, send it " +
+    "again. Do not reuse the name.",
   allows: "admin",
   problems: ["cluster-in-use", "cluster-incomplete"],
   body: purgeInput,
-  responses: { 200: json("Nothing is left of it.", purgeOutput) },
+  responses: { 200: json("The cluster is completely erased.", purgeOutput) },
   async handle({ c, body: { name }, context }) {
     const ctx = await context();
     if (name === ctx.shard.name)

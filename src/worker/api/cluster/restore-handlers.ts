@@ -1,4 +1,6 @@
-/** The state of handlers in the body of a restore. A leader trusts what it has stored, so all is checked. */
+// The schemas of handler state in the body of a restore. A leader trusts whatever it has stored, so every
+// field is validated here first.
+
 import { EARLIER_INCARNATION } from "../../../core/handlers/restore.ts";
 import { handlerNamePattern, LETTER_COPY_BYTES_MAX } from "../../../core/handlers/state.ts";
 import { ENTRY_BYTES_MAX } from "../../../core/log/limits.ts";
@@ -30,7 +32,7 @@ const control = z.strictObject({
   changedAt: timeSchema,
 });
 
-/** It goes to every shard. */
+/** A handler's control state, which goes to every shard. */
 export const controlInput = z.strictObject({ kind: z.literal("control"), handler, control });
 
 const retry = z.strictObject({
@@ -62,7 +64,7 @@ const outbox = z.strictObject({
   retry: retry.nullable(),
 });
 
-/** The leader must still be able to add an error to a cursor. */
+/** Leaves room in the entry, because the leader may later add an error to the cursor. */
 const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
 
 const encoded = (schema: z.ZodType) =>

@@ -1,3 +1,6 @@
+// Sends the steps of a restore to the shards that hold their logs. The steps of one log must stay in order,
+// and a fork must stay in order with its source. Every step is idempotent, so when in doubt we send it again.
+
 import type { Control } from "../../../core/handlers/state.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
@@ -5,20 +8,21 @@ import { failureProblem } from "../../../routing/attempts.ts";
 import { execute, inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 
-/** The most rounds of one request, and the most calls of a round. A Worker may make only 1,000 calls. */
-const [roundsMax, callsMax] = [32, 16];
+/** Limits on the rounds of a request and the calls of a round, because a Worker may make only 1,000 calls. */
+const ROUNDS_MAX = 32;
+const CALLS_MAX = 16;
 
 /**
- * Carries out the steps of a restore. Returns how many of the first steps are done: all with one shard, else
- * at least one. Some later steps may be done too. Throws the problems of `Router.toLeader`, and those of
- * refusals.
+ * Carries out the steps of a restore. Returns how many are done, counted from the start. That is all of them
+ * if there is one shard, and otherwise at least one. Some later steps may be done too. Throws the problems of
+ * `Router.toLeader`, and those of refusals.
  */
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
   if (steps.length === 0) return 0;
   if (hasSeveralShards()) return inRounds(ctx, steps);
-  // A new isolate learns the shards from this answer, and any isolate a first split. Then the steps that were
-  // done can be done again.
+  // We believe that there is one shard, but the answer may reveal more: this isolate may be new, or the
+  // cluster may just have split. Then we start over in rounds.
   try {
     if ((await sendToShard(ctx, steps)).length === 0) return steps.length;
   } catch (error) {
@@ -28,7 +32,7 @@ export async function takeSteps(ctx: RequestContext, steps: readonly RestoreComm
 }
 
 /**
- * Takes the steps in all shards at once, up to the next one that may need an alias. Then it takes that step
+ * Runs the steps in all shards in parallel, up to the next one that may need an alias. Then it runs that step
  * alone, and so on. So a fork begins after all earlier steps of its source, and before all later ones. No
  * round begins in the second half of the time, unless no step is done.
  */
@@ -38,8 +42,8 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
   let tried: RestoreCommand | undefined;
   for (let round = 1; left[0] !== undefined; round += 1) {
     const alone = left.findIndex(needsAlias);
-    // A step that the last round left undone goes as any other command. So it gets its answer even if an
-    // alias is stale.
+    // If the last round left this step undone, send it through the normal routing, which copes with a stale
+    // alias.
     if (alone === 0 || left[0] === tried) {
       await execute(ctx, left[0]);
       left = left.slice(1);
@@ -48,7 +52,8 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
       const end = alone === -1 ? left.length : alone;
       left = [...(await sendToHolders(ctx, left.slice(0, end))), ...left.slice(end)];
     }
-    if (left[0] !== steps[0] && (round >= roundsMax || leftMs(ctx) < halfMs)) break;
+    const hasProgressed = left[0] !== steps[0];
+    if (hasProgressed && (round >= ROUNDS_MAX || leftMs(ctx) < halfMs)) break;
   }
   return left[0] === undefined ? steps.length : steps.indexOf(left[0]);
 }
@@ -58,8 +63,8 @@ const needsAlias = ({ step }: RestoreCommand): boolean => step.kind === "begin" 
 
 /**
  * Sends each step to the shard that holds its log, as far as this isolate knows. Returns the steps that are
- * not done, in order. A call carries one slot, which must be true of all its logs: the shard checks only that
- * slot, and may create the logs there.
+ * not done, in order. A call carries one slot, which must be correct for all its logs: the shard checks only
+ * that slot, and may create the logs there.
  */
 async function sendToHolders(
   ctx: RequestContext,
@@ -68,13 +73,13 @@ async function sendToHolders(
   const { api, call } = ctx;
   const locate = ({ name }: RestoreCommand) => api.shards.locate(ctx.shard, name);
   const send = async (own: readonly RestoreCommand[], order: number): Promise<readonly RestoreCommand[]> => {
-    if (own[0] === undefined || order >= callsMax) return own;
+    if (own[0] === undefined || order >= CALLS_MAX) return own;
     const { shard, alias } = locate(own[0]);
     const header = { ...call.header, ...(alias !== null && { slot: alias }) };
     try {
       return await sendToShard({ api, call: { ...call, header }, shard }, own);
     } catch (error) {
-      // A split has become known. Steps that were done can be done again.
+      // We have just learned of a split. Report all steps as undone, since repeating them is harmless.
       if (own.some((step) => locate(step).shard.name !== shard.name)) return own;
       throw error;
     }
@@ -85,8 +90,8 @@ async function sendToHolders(
 }
 
 /**
- * Sends steps to the leader of the context's shard, which stops at the first refusal. Returns the steps from
- * there on, if another shard may have that log: its name has an alias.
+ * Sends steps to the leader of the context's shard, which stops at the first refusal. If that refusal is
+ * `moved`, returns the remaining steps, so that the caller can route them again.
  */
 async function sendToShard(
   { api, call, shard }: RequestContext,
@@ -106,7 +111,7 @@ async function sendToShard(
   return [];
 }
 
-/** Gives each shard the control of a handler. Throws the problems of `Router.toLeader`. */
+/** Restores a handler's control state in every shard. Throws the problems of `Router.toLeader`. */
 export async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
   const request = { kind: "handler", handler, operation: { kind: "restore", control } } as const;
   await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));

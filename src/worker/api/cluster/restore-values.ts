@@ -1,4 +1,6 @@
-/** Checks of the values that several kinds of restore steps have. */
+// Validates the values that several kinds of restore steps share. The body of a restore is untrusted input,
+// although its records are already in the stored format.
+
 import { EXPIRES_AT_MAX, RESTORE_STEPS_MAX, RESTORED_SEQ_MAX } from "../../../core/log/limits.ts";
 import { CodecError, unpack } from "../../../core/log/packed.ts";
 import { BatchReader } from "../../../core/log/records.ts";
@@ -43,7 +45,10 @@ function isJson(value: Uint8Array): boolean {
   }
 }
 
-/** The most members of all arrays and maps, which take much memory. A step has fewer than 100. */
+/**
+ * The maximum total number of elements in arrays and maps, which take far more memory once decoded. A step
+ * has fewer than 100.
+ */
 const MEMBERS_MAX = 100 * RESTORE_STEPS_MAX;
 
 /** Decodes MessagePack. Throws the problem `invalid-body`. */

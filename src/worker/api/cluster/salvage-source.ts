@@ -13,12 +13,12 @@ import { BackupSource, type RowsPage, sectionLimits } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
- * Reads the sections of one shard for a salvage (decision 16): as usual if it has a leader, else from its
- * survivor with the newest log.
+ * Reads one shard for a salvage (decision 16). If the shard has a leader, this is an ordinary backup.
+ * Otherwise it reads the surviving node with the newest log, including uncommitted entries.
  *
- * The survivor goes on running. A backup allows for new entries and for compaction, so only a truncation
- * could spoil the rows that were read. A truncation changes the log's last term, so each page must have the
- * last term of the first one.
+ * That node keeps running. A backup already tolerates new entries and compaction. But if a leader appears, it
+ * may truncate entries that we have read, and the salvage would mix two histories. A truncation changes the
+ * log's last term, so every page must report the same last term.
  */
 export class SalvageSource extends BackupSource {
   #survivors: Survivors = { nodes: [], silent: [] };
@@ -28,7 +28,7 @@ export class SalvageSource extends BackupSource {
   /** The survivor's last answer. */
   #last: Salvaged | null = null;
 
-  /** Null: the shard has a leader, or no node has a log. */
+  /** Null if the shard has a leader, or no node has a log. */
   get #survivor(): Status | null {
     return this.#survivors.nodes[0] ?? null;
   }
@@ -75,7 +75,7 @@ export class SalvageSource extends BackupSource {
   }
 
   /**
-   * A page whose damaged row is read from another survivor, if one is sure to have the same entry (Log
+   * Repairs a page's damaged row from another survivor, if one is certain to have the same entry (Log
    * Matching, paper §5.3).
    */
   async #completed(page: Salvaged): Promise<Salvaged> {
@@ -109,14 +109,14 @@ export class SalvageSource extends BackupSource {
 
   protected override async *sectionsOf(page: RowsPage, after: Index): AsyncGenerator<Section, void> {
     const damaged = this.#last?.damaged;
-    // A download goes on after its last rows, so the loss must come before them.
+    // An interrupted download resumes after its last rows. If the loss came after them, it could be skipped.
     if (damaged) yield { kind: "loss", cause: "damaged-row", at: damaged.index, log: damaged.log };
     yield* super.sectionsOf(page, after);
   }
 
   /**
-   * A segment may be gone, by a trim that this node has missed or by mistake. Then its log has a gap, unless
-   * the trim follows.
+   * A segment may be missing, because of a trim that this node never saw, or because someone deleted it. Its
+   * log then has a gap, unless the trim follows later in the backup.
    */
   protected override async *archived(
     { log, segment }: ArchiveEntry,
@@ -147,8 +147,8 @@ export class SalvageSource extends BackupSource {
   }
 
   /**
-   * The slots of a split come back if the new shard is lost before the release. The node of the last page
-   * knows all earlier steps.
+   * Where the shard's slots end. It gets the slots of a split back if the new shard was lost before the step
+   * `release`. We ask the node of the last page, because it knows all steps up to that page.
    */
   async #endWithLeader({ index, result: { slots } }: RowsPage): Promise<number> {
     if (slots.until === this.#firstSlots.until) return slots.until;

@@ -17,12 +17,17 @@ export const splitOutput = z
 export const splitShard = route({
   summary: "Split a shard",
   description:
-    "Moves half of the shard's logs to a new shard, with a leader of its own. Requests go on meanwhile. A cluster with one shard has only the shard `0`. Shards never join again.",
+    "Moves half of the shard's logs to a new shard, with a leader of its own. The cluster keeps " +
+    "serving requests during the split. A cluster with one shard has only the shard `0`. Shards " +
+    "can't be merged again.",
   allows: "admin",
   problems: ["shard-not-found", "split-refused"],
   params: z.object({ shard: shardId.meta({ example: "0" }) }),
   responses: {
-    202: json("The split is planned. It goes on by itself, and shows in the status.", splitOutput),
+    202: json(
+      "The split is planned. It runs in the background, and the cluster's status shows its progress.",
+      splitOutput,
+    ),
   },
   async handle({ c, params, context }) {
     const ctx = await reachShard(await context(), params.shard);
@@ -33,12 +38,12 @@ export const splitShard = route({
 /** `DELETE /v1/cluster/shards/{shard}/splits/{into}`. */
 export const cancelSplit = route({
   summary: "Cancel a split",
-  description: "Only while the new shard copies.",
+  description: "You can only cancel a split while the new shard is still copying.",
   allows: "admin",
   problems: ["shard-not-found", "split-refused"],
   params: z.object({ shard: shardId.meta({ example: "0" }), into: shardId.meta({ example: "8" }) }),
   responses: {
-    204: { description: "It is cancelled, and the shard keeps all its logs." },
+    204: { description: "The split is cancelled, and the shard keeps all its logs." },
   },
   async handle({ c, params, context }) {
     const ctx = await reachShard(await context(), params.shard);
@@ -49,10 +54,10 @@ export const cancelSplit = route({
 
 const refusals: Readonly<Record<SplitRefusal, string>> = {
   "split-in-progress": "The shard's last split is not complete yet.",
-  "too-many-shards": `The shard is as small as a shard can be: a cluster has at most ${SHARDS_MAX} equal ones.`,
+  "too-many-shards": `The shard can't get any smaller: a cluster has at most ${SHARDS_MAX} equal shards.`,
   "change-in-progress": "The members of the shard are changing.",
   "members-silent":
-    "A member of the shard does not answer, and a split needs all. Replace that member first.",
+    "A member of the shard does not answer, and a split needs all members. Replace that member first.",
   "no-such-split": "The shard has no such split that can still be cancelled.",
 };
 
@@ -68,7 +73,7 @@ async function send(
 }
 
 /**
- * The fields of a shard's status that tell of its splits. A shard that neither splits nor needs to has none
+ * The fields of a shard's status that describe its splits. A shard that neither splits nor needs to has none
  * of them.
  */
 export const growthOutput = z.object({
@@ -78,7 +83,8 @@ export const growthOutput = z.object({
       step: z
         .enum(["copying", "bootstrapping", "clearing"])
         .describe(
-          "`copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.",
+          "`copying`: the new nodes copy logs. `bootstrapping`: the logs have moved, and not all new " +
+            "nodes have started. `clearing`: the shard deletes its copies of the other shard's logs.",
         ),
       step_ms: z.int().describe("The time since the split's last step."),
       waits_for: z
@@ -86,23 +92,26 @@ export const growthOutput = z.object({
         .describe("The nodes of the new shard that the leader waits for."),
     })
     .optional()
-    .describe("Only while a split is in progress."),
+    .describe("Present while a split is in progress."),
   overload: z
     .object({
       threshold: z
         .enum(["load", "storage"])
-        .describe("`load`: more than 300 writes a second. `storage`: half of it is used."),
+        .describe("`load`: more than 300 writes a second. `storage`: half of the storage is used."),
       reason: z
         .enum(["uneven", "shards-max"])
         .describe(
-          "`uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as small as a shard can be.",
+          "`uneven`: a split would not help, as with one busy log. `shards-max`: the shard is as " +
+            "small as a shard can be.",
         ),
     })
     .optional()
-    .describe("Only if the shard has been over a threshold for minutes, and does not split by itself."),
+    .describe(
+      "Present if the shard has been over a threshold for minutes, but does not split automatically.",
+    ),
 });
 
-/** What the leader says of its shard's splits. Without a leader, any member's split counts. */
+/** The split status as the leader reports it. Without a leader, any member's report is used. */
 export function growthOf({ leader, statuses, configuration }: ShardStatus): z.infer<typeof growthOutput> {
   const reporter =
     leader ??

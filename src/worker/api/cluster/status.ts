@@ -1,3 +1,6 @@
+// `GET /v1/cluster`: merges what the nodes report into the public status. The nodes are asked independently,
+// so their reports are from slightly different moments, and some may be missing.
+
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { suffrageOf } from "../../../core/raft/configuration.ts";
 import { shardQuery } from "../../../protocol/http/parameters.ts";
@@ -69,7 +72,7 @@ function stateOf(report: ShardReport): Omit<ShardOutput, "id"> {
   };
 }
 
-/** The facts of a member that can show trouble. The summary of a shard has only these. */
+/** The fields of a member that indicate its health. The summary of a shard has only these. */
 const healthFacts = [
   "error",
   "clock",
@@ -116,7 +119,7 @@ function memberOf(
 ): MemberOutput {
   const suffrage = configuration === null ? "voter" : suffrageOf(configuration, id);
   const status = found.get(id) ?? "unreachable";
-  // What the leader knew of this member's log is no longer true.
+  // The member has lost its log, so the leader's view of its progress is out of date.
   if (status === "absent" || (status !== "unreachable" && isAbandoned(status)))
     return { id, region, suffrage, state: "absent" };
   const own = status === "unreachable" ? undefined : status;
@@ -129,8 +132,8 @@ function memberOf(
 }
 
 /**
- * Whether a node of a new shard will never be initialized. It has removed its rows, so it is as good as one
- * without storage.
+ * Whether a node of a new shard will never be initialized. It has removed its rows, so we report it like a
+ * node without storage.
  */
 const isAbandoned = ({ phase, isRemoved }: Status): boolean => phase === "prepared" && isRemoved === true;
 
@@ -150,79 +153,97 @@ function fact<S extends z.ZodType>(
 }
 
 /**
- * A leader that is new, or was restarted in its sleep, does not know the log of a voter that has not answered
- * yet.
+ * Hides progress that the leader is only guessing. A new leader, or one that restarted in its sleep, has a
+ * match index of 0 for a voter that has not answered yet. That would look like a huge lag.
  */
 const known = (peer: PeerStatus | undefined): PeerStatus | undefined =>
   peer?.matchIndex === 0 && peer.mode === "probe" && peer.suffrage !== "learner" ? undefined : peer;
 
 /**
- * What is reported of a member: the type, the meaning and the source of each field. This table gives the
+ * The type, description and source of each field in a member's status. This table generates the
  * JSON, its schema and its documentation, and the help of the metrics. A test keeps the client's
  * `ClusterMember` equal to it.
  */
 export const memberFacts = {
   role: fact(
     z.enum(["follower", "pre-candidate", "candidate", "leader"]),
-    "Its role in Raft.",
+    "The member's Raft role.",
     ({ own }) => own?.role,
   ),
-  asleep: fact(z.boolean(), "Whether it sleeps until it is needed.", ({ own }) => own?.asleep),
+  asleep: fact(z.boolean(), "Whether the member is asleep.", ({ own }) => own?.asleep),
   term: fact(z.int(), "Its term.", ({ own }) => own?.currentTerm),
-  commit_index: fact(z.int(), "The last entry that it knows to be committed.", ({ own }) => own?.commitIndex),
-  last_index: fact(z.int(), "Its last entry.", ({ own }) => own?.lastIndex),
+  commit_index: fact(
+    z.int(),
+    "The last entry that the member knows to be committed.",
+    ({ own }) => own?.commitIndex,
+  ),
+  last_index: fact(z.int(), "The index of the member's last entry.", ({ own }) => own?.lastIndex),
   last_term: fact(
     z.int(),
-    "The term of its last entry. The newest log has the highest last term, and then the highest last index.",
+    "The term of the member's last entry. The newest log has the highest last term, and then the " +
+      "highest last index.",
     ({ own }) => own?.lastTerm,
   ),
-  snapshot_index: fact(z.int(), "Its log is compacted up to this entry.", ({ own }) => own?.snapshotIndex),
+  snapshot_index: fact(
+    z.int(),
+    "The member's log is compacted up to this entry.",
+    ({ own }) => own?.snapshotIndex,
+  ),
   format: fact(
     z.int(),
-    "The newest format of entries that it understands. An older version has a lower one.",
+    "The newest entry format that the member understands. Older versions report a lower number.",
     ({ own }) => own?.format,
   ),
   clock: fact(
     z.int(),
-    "Its clock when it answered, ms since the epoch. Timestamps, leases and times to live follow the leader's clock.",
+    "The member's clock when it answered, in ms since the epoch. Timestamps, leases and times to " +
+      "live follow the leader's clock.",
     ({ own }) => own?.clock,
   ),
   counters: fact(
     z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
-    "Alarms fired, calls to peers made and rows written since its object started.",
+    "The number of alarms, calls to peers and written rows since the member's object started.",
     ({ own }) => own?.counters,
   ),
 
-  requests: fact(z.int(), "Requests in flight in it.", ({ own }) => own?.load.requests),
+  requests: fact(z.int(), "The number of requests in flight at the member.", ({ own }) => own?.load.requests),
   waiting_readers: fact(
     z.int(),
-    "Reads that wait in it: for a majority, a commit, or the next record.",
+    "The number of reads that are waiting for a majority, a commit, or the next record.",
     ({ own }) => own?.load.readers,
   ),
-  queued_bytes: fact(z.int(), "Bytes of its unanswered commands.", ({ own }) => own?.load.queuedBytes),
+  queued_bytes: fact(
+    z.int(),
+    "The size of the member's unanswered commands, in bytes.",
+    ({ own }) => own?.load.queuedBytes,
+  ),
   uncommitted_bytes: fact(
     z.int(),
-    "Bytes that it has proposed as the leader, and not committed yet.",
+    "Bytes that the member has proposed as the leader, but not yet committed.",
     ({ own }) => own?.load.uncommittedBytes,
   ),
 
-  storage_bytes: fact(z.int(), "The size of its database.", ({ own }) => own?.measures?.storageBytes),
+  storage_bytes: fact(
+    z.int(),
+    "The size of the member's database.",
+    ({ own }) => own?.measures?.storageBytes,
+  ),
   storage_limit_bytes: fact(
     z.int(),
-    "At this size of its database, its leader takes no more records and logs.",
+    "The database size at which the leader stops accepting records and new logs.",
     ({ own }) => own?.measures?.storageLimitBytes,
   ),
   storage_obsolete_bytes: fact(
     z.int(),
-    "About how many of its bytes are trimmed or deleted, and will be removed soon.",
+    "The estimated size of trimmed or deleted data that will be removed soon.",
     ({ own }) => own?.measures?.storageObsoleteBytes,
   ),
   storage_exhausted: fact(
     z.boolean(),
-    "Whether the platform has no more room for it, even below its limit.",
+    "Whether Cloudflare has no more storage for the member, even if it is below its limit.",
     ({ own }) => own?.measures?.storageIsExhausted,
   ),
-  damage: fact(z.string(), "Why it is `damaged`.", ({ own }) => own?.damage),
+  damage: fact(z.string(), "Why the member is `damaged`.", ({ own }) => own?.damage),
   corrupt_entries: fact(
     z.int(),
     "Entries that arrived damaged and were dropped, since its object started.",
@@ -230,37 +251,43 @@ export const memberFacts = {
   ),
   archive_failing: fact(
     z.boolean(),
-    "Whether one of its calls to the archive failed within the last minute.",
+    "Whether a call to the archive failed within the last minute.",
     ({ own }) => own?.measures?.archiveIsFailing,
   ),
 
   match_index: fact(
     z.int(),
-    "Its log matches the leader's up to this entry.",
+    "The member's log matches the leader's up to this entry.",
     ({ peer }) => known(peer)?.matchIndex,
   ),
-  lag: fact(z.int(), "Entries that it lacks, as the leader sees it.", ({ peer }) => known(peer)?.lag),
-  caught_up: fact(z.boolean(), "Only for a learner: whether it keeps up with new entries.", ({ peer }) =>
-    peer?.suffrage === "learner" ? peer.caughtUp : undefined,
+  lag: fact(
+    z.int(),
+    "How many entries the member is behind, according to the leader.",
+    ({ peer }) => known(peer)?.lag,
+  ),
+  caught_up: fact(
+    z.boolean(),
+    "Whether a learner is keeping up with new entries. Absent for other members.",
+    ({ peer }) => (peer?.suffrage === "learner" ? peer.caughtUp : undefined),
   ),
   mode: fact(
     z.enum(["probe", "replicate", "snapshot"]).nullable(),
-    "How the leader sends to it: probes, entries, or a snapshot. Null for the leader.",
+    "What the leader is sending to the member: probes, entries, or a snapshot. Null for the leader.",
     ({ peer }) => peer?.mode,
   ),
   silent_ms: fact(
     z.number().nullable(),
-    "The time since its last answer to the leader. Null for the leader.",
+    "The time since the member's last answer to the leader. Null for the leader.",
     ({ peer }) => peer?.silentMs,
   ),
   round_trip_ms: fact(
     z.number(),
-    "The shortest of the leader's last 16 calls to it. Missing if the last call got no answer.",
+    "The shortest of the leader's last 16 calls to the member. Missing if the last call got no answer.",
     ({ peer, leader }) => peer && leader?.measures?.roundTripsMs?.[peer.id],
   ),
   append_share: fact(
     z.number().min(0).max(1),
-    "The share of the recent appends that entered near it.",
+    "The fraction of recent appends that reached Cloudflare near this member.",
     ({ peer }) => peer?.appendShare,
   ),
 };
@@ -272,23 +299,28 @@ const factSchemas = Object.fromEntries(
 const memberOutput = z
   .object({
     id: z.int().describe("The member's number. It is never used again."),
-    region: z.string().describe("Its location hint."),
+    region: z.string().describe("The member's location hint."),
     suffrage: z
       .enum(["voter", "learner", "outgoing"])
       .describe(
-        "`learner`: it receives the log, and does not count yet. `outgoing`: it counts until the change is complete.",
+        "A `learner` receives the log, but does not vote yet. An `outgoing` member votes until the " +
+          "change is complete.",
       ),
     state: z
       .enum(["started", "prepared", "absent", "damaged", "unreachable"])
       .describe(
-        "`prepared`: it waits for the bootstrap or a split to start it. `absent`: it has no storage, or a split will never start it. `damaged`: it has found a bad checksum, and takes no part. The leader replaces an `absent` or `damaged` member.",
+        "A `prepared` member is waiting for the bootstrap or a split to start it. An `absent` member " +
+          "has no storage, or belongs to a split that will never start it. A `damaged` member has " +
+          "found a bad checksum and stopped participating. The leader replaces `absent` and `damaged` " +
+          "members.",
       ),
-    error: z.string().optional().describe("Why it is `unreachable`, with the platform's message."),
+    error: z.string().optional().describe("Why the member is `unreachable`, with the platform's message."),
     ...factSchemas,
   })
   .meta({
     ...z.named("Member"),
-    description: "A member, as it and the leader report it. What is not known is left out.",
+    description:
+      "The state of a member, as reported by itself and by the leader. Unknown fields are omitted.",
   });
 
 export type MemberOutput = z.infer<typeof memberOutput>;
@@ -296,22 +328,27 @@ export type MemberOutput = z.infer<typeof memberOutput>;
 const shardOutput = z
   .object({
     id: z.string().describe("The shard's id."),
-    leader: z.int().nullable().describe("The node that leads in the newest term, if one reports that."),
+    leader: z
+      .int()
+      .nullable()
+      .describe("The leader of the newest term, or null if no node reports that it leads."),
     term: z.int().describe("The newest term that a node knows."),
     commit_index: z.int().describe("The highest commit index that a node knows."),
-    asleep: z.boolean().describe("The leader and all members that answer sleep, with the same log."),
+    asleep: z
+      .boolean()
+      .describe("Whether the leader and all reachable members are asleep and have the same log."),
     storage_full: z
       .boolean()
-      .describe("The leader refuses records and logs, because a member has no room for them."),
+      .describe("Whether the leader refuses records and logs, because a member has no room for them."),
     storage_lost: z
       .literal(true)
       .optional()
-      .describe("Only if all nodes have lost their storage. The shard never serves again."),
+      .describe("Present if all nodes have lost their storage. The shard can never serve requests again."),
     ...growthOutput.shape,
     configuration: configurationOutput
       .or(z.null())
-      .describe("The newest known configuration; null if no node can be reached."),
-    members: z.array(memberOutput).describe("Its members, with only the facts that can show trouble."),
+      .describe("The newest known configuration, or null if no node can be reached."),
+    members: z.array(memberOutput).describe("The shard's members, with only the fields about their health."),
   })
   .meta(z.named("ShardSummary"));
 
@@ -323,17 +360,22 @@ export const statusOutput = z
     jurisdiction: z
       .enum(["eu", "us"])
       .optional()
-      .describe("Only if it has one: its Durable Objects run and store their data only there."),
+      .describe(
+        "The jurisdiction in which the cluster's Durable Objects run and store their data, if one is set.",
+      ),
     shard: z
       .string()
       .optional()
-      .describe("Only with several shards: the shard whose nodes this status shows."),
+      .describe("The shard that this status describes, if the cluster has several."),
     ...shardOutput.omit({ id: true, configuration: true, members: true }).shape,
     account_limit: z
       .object({
         name: z.enum(accountLimits).describe("`spending`, or a daily limit of the free plan."),
-        until: z.int().nullable().describe("Its end, ms since the epoch; null: not known."),
-        detail: z.string().describe("The limit in words."),
+        until: z
+          .int()
+          .nullable()
+          .describe("When the limit resets, in ms since the epoch, or null if that is unknown."),
+        detail: z.string().describe("A human-readable explanation."),
       })
       .optional()
       .describe("The limit of the Cloudflare account that keeps nodes from answering."),
@@ -341,11 +383,11 @@ export const statusOutput = z
     follows_writers: z.boolean().describe("Whether leadership moves to the region where most appends enter."),
     last_transfer: z
       .object({
-        to: z.int().describe("The node that is to lead."),
+        to: z.int().describe("The target of the transfer."),
         cause: z
           .enum(["writers", "request"])
           .describe("`writers`: most appends entered near that node. `request`: someone asked for it."),
-        at: z.int().describe("When it began, ms since the epoch."),
+        at: z.int().describe("When the transfer began, in ms since the epoch."),
       })
       .nullable()
       .describe("The last transfer of leadership that a running node remembers. It may have failed."),
@@ -353,11 +395,14 @@ export const statusOutput = z
     shards: z
       .array(shardOutput)
       .optional()
-      .describe("Only with several shards, and if the request names none: a summary of each shard."),
+      .describe("A summary of each shard. Present if there are several, and the request did not select one."),
     handlers: z
       .array(handlerSummary)
       .optional()
-      .describe("Only if there are handlers: how far each is, in the shards that this status covers."),
+      .describe(
+        "The progress of each handler in the shards that this status covers. Absent if there are no " +
+          "handlers.",
+      ),
   })
   .meta({
     ...z.named("ClusterStatus"),
@@ -379,15 +424,19 @@ export const statusOutput = z
 
 /** `GET /v1/cluster`. */
 export const clusterStatus = route({
-  summary: "The status of the cluster",
+  summary: "Get the cluster's status",
   allows: "read",
   problems: ["cluster-not-found", "shard-not-found"],
   query: queryWith({
-    shard: shardQuery.shard.unwrap().optional().meta({
-      description:
-        "Only for a cluster with several shards: show only the shard with this id. Without it, the status shows the first shard, and a summary of each shard.",
-      example: "8",
-    }),
+    shard: shardQuery.shard
+      .unwrap()
+      .optional()
+      .meta({
+        description:
+          "Show only the shard with this id. By default, the status shows the first shard, and a " +
+          "summary of each shard.",
+        example: "8",
+      }),
   }),
   responses: { 200: json("Its status.", statusOutput) },
   handle: async ({ c, query, context }) => c.json(await statusOf(await context(), query.shard)),

@@ -1,3 +1,6 @@
+// Finds out what is left of a shard, for a salvage: which nodes still have a log, and which slots the shard
+// owned. An unreachable node is not assumed to be lost, because it may hold acknowledged records.
+
 import { firstSlotOf, SHARDS_MAX, SLOTS, type Slots } from "../../../core/log/slot.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
 import type { Salvaged } from "../../../protocol/transport/salvage.ts";
@@ -9,8 +12,8 @@ import type { ShardStatus } from "../../../routing/shard-status.ts";
 import { countShards, shardsKnown } from "./cluster-status.ts";
 
 /**
- * The shard with this id, found without the shard that it was split from: that one may be lost. The end of
- * the previous shard has named it, so its objects are placed already.
+ * Finds a shard without asking the one that it was split from, which may be lost. The previous shard's `end`
+ * section has named it, so its objects already exist, and their location hints don't matter.
  */
 export async function shardWith(ctx: RequestContext, id: string): Promise<Shard> {
   const { api, shard } = ctx;
@@ -34,7 +37,8 @@ export interface Survivors {
 
 /**
  * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the
- * problem `no-leader` if only a silent node may have a log, because silence is no loss.
+ * problem `no-leader` if no reachable node has a log but some node is unreachable, because that node may
+ * still have one.
  */
 export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
   const { statuses, found } = await shardStatusOf(ctx);
@@ -64,10 +68,10 @@ export function possibleSplits(regions: readonly string[]): readonly Candidate[]
 }
 
 /**
- * Where a shard's slots end: at the first of these splits whose new shard has them. The newer shard wins as
- * soon as one of its nodes is initialized, because it may have acknowledged records. Otherwise the old shard
- * keeps the slots, unless it has released the split, and so deletes the logs. Throws the problem `no-leader`
- * if no node of such a shard answers.
+ * Finds where a shard's slots end, which is at the first split whose new shard has taken over. The newer
+ * shard wins as soon as one of its nodes is initialized, because it may have acknowledged records. Otherwise
+ * the old shard keeps the slots, unless it has released the split, and so deletes the logs. Throws the
+ * problem `no-leader` if no node of such a shard answers.
  */
 export async function endOfSlots(
   ctx: RequestContext,

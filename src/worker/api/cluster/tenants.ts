@@ -1,3 +1,6 @@
+// The routes for tenants' usage and limits. A tenant is a prefix of log names. Its limits are a metadata
+// entry of a system log, and every shard keeps its own copy. Usage is counted on demand.
+
 import { TENANTS_LOG } from "../../../core/log/limits.ts";
 import { decodeLimits, encodeLimits, hasLimits, noLimits } from "../../../core/log/metadata.ts";
 import { firstSlotOf, shardIdOf } from "../../../core/log/slot.ts";
@@ -23,15 +26,17 @@ import { json, queryWith, route } from "../../http/api-route.ts";
 import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
 import { countShards, statusOfCluster } from "./cluster-status.ts";
 
-/** The most tenants in a page. The number is small, because the logs of each tenant are counted. */
+/**
+ * The maximum number of tenants in a page. The number is small, because the logs of each tenant are counted.
+ */
 const PAGE_MAX = 20;
 
-/** How long the members may take to report on the tenants, ms. */
+/** How long the members may take to report on the tenants, in ms. */
 const ACTIVITY_MS = 2_000;
 
 const tenantParams = z.object({
   prefix: logPrefix.meta({
-    description: "The prefix of its tokens; a slash in it is written %2F.",
+    description: "The prefix of the tenant's tokens. Encode slashes as %2F.",
     example: "acme:",
   }),
 });
@@ -49,21 +54,24 @@ const example = {
 
 const tenantOutput = z
   .object({
-    prefix: z.string().describe("The prefix of its tokens. Empty: the tokens for all logs."),
+    prefix: z
+      .string()
+      .describe("The prefix of the tenant's tokens. It is empty for tokens that cover all logs."),
     limits: limitsSchema,
-    logs: count("Logs whose names begin with the prefix."),
-    bytes: count("What these logs hold, as `limits.bytes` counts it."),
-    complete: z.boolean().describe("False: it has more logs than were counted."),
+    logs: count("The number of logs whose names begin with the prefix."),
+    bytes: count("The size of these logs, counted in the same way as `limits.bytes`."),
+    complete: z.boolean().describe("False if the tenant has too many logs to count them all."),
     activity: z
       .object({
-        work_ms: count("The estimated processor time of its work since the nodes last started."),
-        requests: count("Its requests in flight."),
-        waiting: count("Its work that waits because it has used its quota of a node's time."),
-        sockets: count("Its WebSockets and event streams."),
+        work_ms: count("The estimated CPU time that the tenant has used since the nodes last started."),
+        requests: count("The tenant's requests in flight."),
+        waiting: count("Work that is waiting because the tenant has used up its quota of a node's time."),
+        sockets: count("The tenant's WebSockets and event streams."),
       })
       .nullable()
       .describe(
-        "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, or if the token is not for all logs.",
+        "The sum over all nodes. Null if the tenant is not among the 20 busiest tenants of any node, " +
+          "or if the token is not for all logs.",
       ),
   })
   .meta({ ...z.named("Tenant"), example });
@@ -76,7 +84,7 @@ const tenantsOutput = z
 
 /** `GET /v1/cluster/tenants`. */
 export const listTenants = route({
-  summary: "Who uses what",
+  summary: "List tenants and their usage",
   description: "The tenants that have stored limits, and the busiest ones of each node.",
   allows: "read",
   query: queryWith({ cursor: listQuery("tenants", logPrefix.min(1)).cursor }),
@@ -102,9 +110,9 @@ export const listTenants = route({
 
 /** `GET …/tenants/{prefix}`. */
 export const getTenant = route({
-  summary: "What a tenant uses, and its stored limits",
+  summary: "Get a tenant's usage and stored limits",
   description:
-    "A tenant may ask this about itself. The limits of a shorter prefix and the limits in a token hold too.",
+    "A tenant can request its own usage. The limits of shorter prefixes and those in a token also apply.",
   allows: (c) => authorize(c, "read", c.req.param("prefix") ?? ""),
   security: [{ bearer: ["read"] }],
   params: tenantParams,
@@ -121,12 +129,15 @@ export const getTenant = route({
 export const limitTenant = route({
   summary: "Set the limits of a tenant",
   description:
-    "The new limits replace the stored ones, and hold at once for all tokens whose prefixes begin with this one. `{}` lifts them. Nothing is deleted if the tenant is beyond them already. If the cluster has several shards, each one stores the limits and keeps to them alone. After a failure, send the same request again.",
+    "The new limits replace the stored ones, and apply immediately to all tokens whose prefixes " +
+    "begin with this one. Send `{}` to remove them. Nothing is deleted if the tenant is already over " +
+    "a limit. If the cluster has several shards, each one enforces the limits separately. After a " +
+    "failure, send the same request again.",
   allows: "admin",
   problems: ["storage-full", "cluster-incomplete"],
   params: tenantParams,
   body: limitsSchema,
-  responses: { 200: json("Its limits now.", limitsSchema) },
+  responses: { 200: json("The new limits.", limitsSchema) },
   async handle({ c, params: { prefix }, body, context }) {
     await storeLimits(await context(), prefix, encodeLimits(limitsIn(body)));
     return c.json(body);
@@ -135,7 +146,8 @@ export const limitTenant = route({
 
 /** Stores a tenant's limits in every shard. A shard that fails does not keep the others from storing them. */
 async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array): Promise<void> {
-  // Otherwise a new isolate asks the first shard first, which takes all the time if that shard has no leader.
+  // Learn the shards first. A new isolate would otherwise begin with shard 0 alone, and spend all its time
+  // there if that shard has no leader.
   if (ctx.shard.shards > 1) await countShards(ctx);
   const results = await inEachShard(ctx, async (there) => {
     try {
@@ -150,10 +162,12 @@ async function storeLimits(ctx: RequestContext, key: string, value: Uint8Array):
   const problem = failed[0]?.problem;
   if (problem === undefined) return;
   if (results.length === 1) throw problem;
-  // These two problems speak of one write, but other shards may have stored the limits.
+  // These two problems describe a single write, but other shards may have stored the limits.
   const kind = ["no-leader", "outcome-unknown"].includes(problem.kind) ? "cluster-incomplete" : problem.kind;
   const ids = failed.map(({ id }) => id).join(", ");
-  const detail = `${problem.message} These shards may still have the old limits: ${ids}. Send the same request again.`;
+  const detail =
+    `${problem.message} These shards may still have the old limits: ${ids}. ` +
+    "Send the same request again.";
   throw new ProblemError(kind, detail, problem.options);
 }
 
@@ -163,14 +177,15 @@ async function storeIn(there: RequestContext, key: string, value: Uint8Array): P
     await execute(there, { kind: "metadata", name: TENANTS_LOG, key, value, expectedVersion: null });
   } catch (error) {
     if (!(error instanceof ProblemError && error.kind === "overtaken" && there.shard.isSplitOff)) throw error;
-    // The newer change may be this one: a shard inherits what was stored just before its split.
+    // Suppose that the old shard stored our limits and then split. The new shard has inherited them, and
+    // refuses our write as overtaken by that very change. So check whether it already has the value.
     const { stored } = await storedIn(there, key, newest);
     if (String(stored) !== String(value)) throw error;
   }
 }
 
 /**
- * The encoded limits of exactly this prefix in the context's shard, and the index as of which they are true.
+ * The encoded limits of exactly this prefix in the context's shard, and the index at which they were read.
  */
 async function storedIn(there: RequestContext, prefix: string, fresh: Freshness) {
   const first = { kind: "metadata-list", name: TENANTS_LOG, prefix, after: null, limit: 1 } as const;
@@ -200,16 +215,13 @@ function tenantOf(usage: TenantUsage, measures: readonly TenantMeasures[]): Tena
   return { ...usage, activity: own.length === 0 ? null : activity };
 }
 
-/**
- * What the logs of a cluster hold for a prefix, and the limits that an administrator has set for exactly this
- * prefix.
- */
+/** The usage of a prefix across the cluster, and the limits that are stored for exactly this prefix. */
 export type TenantUsage = Omit<TenantOutput, "activity">;
 
 /**
- * How many times nodes are asked to count logs for one request. A Worker may make only 1,000 calls on the
- * free plan. It is enough for one call for each tenant of a page in each of 16 shards. Only the first call to
- * a shard is made even beyond this number.
+ * The budget of calls for counting logs in one request. A Worker may make only 1,000 calls on the free plan.
+ * This allows one call per tenant and shard, for a full page and 16 shards. Each shard is asked at least
+ * once, even if the budget is used up.
  */
 const CALLS_MAX = 400;
 
@@ -222,7 +234,7 @@ export function fetchUsage(
   return Promise.all(prefixes.map((prefix) => counted(ctx, prefix, CALLS_MAX / prefixes.length, fresh)));
 }
 
-/** The limits are those of the first shard: all shards have the same. */
+/** Counts one prefix in all shards. The limits are read from the first shard, since all have the same. */
 async function counted(
   ctx: RequestContext,
   prefix: string,
@@ -237,7 +249,7 @@ async function counted(
   const once = await inEachShard(ctx, (there) =>
     usedIn(there, prefix, calls, there.shard.name === ctx.shard.name ? notOlderThan(index) : fresh),
   );
-  // A shard that has split since its count began has also counted logs of the next shard.
+  // If a shard split after its count began, both halves have counted the moved logs. Count it again.
   const used = await Promise.all(
     once.map((one, nth) => {
       const next = once[nth + 1]?.there.shard;
@@ -252,11 +264,13 @@ async function counted(
 }
 
 /**
- * What the logs with a prefix hold in one shard, and the splits that came before. All shards share the
- * `calls` that are left.
+ * Counts a prefix in one shard, and returns the splits that were known when the count began. All shards share
+ * the `calls` that are left.
  */
 async function usedIn(there: RequestContext, prefix: string, calls: { left: number }, first: Freshness) {
-  let [logs, bytes, fresh] = [0, 0, first];
+  let logs = 0;
+  let bytes = 0;
+  let fresh = first;
   let after: string | null = "";
   let splitPoints: Answer["splitPoints"];
   do {

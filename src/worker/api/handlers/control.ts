@@ -1,3 +1,6 @@
+// The routes that pause, resume, replay and delete a handler. Every shard keeps its own state of a handler,
+// so each change goes to all leaders: see `operations.ts`.
+
 import type { Replay } from "../../../core/handlers/state.ts";
 import { firstSlotOf } from "../../../core/log/slot.ts";
 import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
@@ -25,7 +28,7 @@ const switchRoute = (kind: "pause" | "resume", summary: string, description: str
     allows: "admin",
     problems: ["handler-not-found", "overtaken"],
     params: handlerParams,
-    responses: { 204: { description: "All shards have taken the change." } },
+    responses: { 204: { description: "All shards have applied the change." } },
     async handle({ c, params: { handler }, context }) {
       const ctx = await context();
       const { at, isDeclared } = await describeHandler(ctx, handler);
@@ -48,18 +51,20 @@ export const pauseHandler = switchRoute(
 export const resumeHandler = switchRoute(
   "resume",
   "Resume a handler",
-  "Ends a pause, and tries failing and stopped logs again at once.",
+  "Unpauses the handler, and immediately retries its failing and stopped logs.",
 );
 
 /** Which records a replay repeats. `natural` is the type of a number in a query, or in a body. */
 const rangeFields = (natural: z.ZodType<number>) => ({
   log: logName.optional().meta({
-    description: "Only this log. It may also move forward, to skip records. Without it, logs only move back.",
+    description:
+      "Replay only this log. A single log can also move forward, to skip records. Otherwise, positions " +
+      "only move back.",
   }),
-  seq: natural.optional().describe("Only with `log`: begin at this sequence number."),
+  seq: natural.optional().describe("Begin at this sequence number. Requires `log`."),
   timestamp: natural
     .optional()
-    .describe("Begin at this time, ms since the epoch. The default is the earliest record."),
+    .describe("Begin at this time, in ms since the epoch. The default is the earliest record."),
 });
 
 type Range = z.infer<z.ZodObject<ReturnType<typeof rangeFields>>>;
@@ -81,9 +86,10 @@ const replayInput = z
 
 /** `POST /v1/handlers/{handler}/replay`. */
 export const replayHandler = route({
-  summary: "Give records to a handler again",
+  summary: "Replay records to a handler",
   description:
-    "The records keep their ids. A paused handler stays paused. Each request starts a replay, so check the handler's state before you send one again.",
+    "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
+    "check the handler's state before you send one again.",
   allows: "admin",
   problems: ["handler-not-found", "log-not-found", "overtaken"],
   params: handlerParams,
@@ -107,16 +113,20 @@ const countOutput = z
   })
   .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
 
-/** Where a count goes on: a shard's first slot, and the last log that was counted there, if any. */
+/** Where a count resumes: a shard's first slot, and the last log that was counted there, if any. */
 const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
 
-/** The most steps of a count in one request. Each is a call to a leader, for some hundred logs. */
+/**
+ * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
+ */
 const STEPS_MAX = 20;
 
 /** `GET /v1/handlers/{handler}/replay`. */
 export const countReplay = route({
   summary: "Count the records that a replay would repeat",
-  description: "Changes nothing. With many logs, the count comes in pages: add them up.",
+  description:
+    "This request changes nothing. If there are many logs, the result is paginated, so add up the " +
+    "counts of all pages.",
   allows: "read",
   problems: ["handler-not-found", "log-not-found"],
   params: handlerParams,
@@ -159,7 +169,7 @@ async function countPage(
 }
 
 const deletionOutput = z
-  .object({ done: z.boolean().describe("False: some state is left. Send the request again.") })
+  .object({ done: z.boolean().describe("False if some state is left. Send the request again.") })
   .meta({ ...z.named("HandlerDeletion"), example: { done: true } });
 
 /** `DELETE /v1/handlers/{handler}`. */

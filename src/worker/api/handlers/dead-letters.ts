@@ -1,3 +1,6 @@
+// The routes that list, retry and dismiss dead letters: records that a handler has given up on. A retry or
+// dismissal first lists a page, and then acts on exactly those letters.
+
 import { type Letter, letterId, letterPrefix } from "../../../core/handlers/state.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
@@ -20,19 +23,21 @@ import {
   send,
 } from "./operations.ts";
 
-/** The most letters in a page, and that a request reads from all shards together. One takes up to 10 kB. */
+/**
+ * Limits on the letters in a page, and on those read from all shards together. A letter takes up to 10 kB.
+ */
 const PAGE_MAX = 100;
 const READ_MAX = 400;
 
 const selectionFields = {
-  log: logName.optional().meta({ description: "Only the letters of this log." }),
+  log: logName.optional().meta({ description: "Select only the dead letters of this log." }),
   cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \d+$/)).cursor,
 };
 
 const selectionInput = z
   .strictObject({
     ...selectionFields,
-    seq: z.int().min(0).optional().describe("Only with `log`: only the letter of this record."),
+    seq: z.int().min(0).optional().describe("Select only the dead letter of this record. Requires `log`."),
   })
   .refine(({ log, seq }) => seq === undefined || log !== undefined, { path: ["seq"], message: "needs log" })
   .meta({ ...z.named("DeadLetterSelection"), example: { log: "orders" } });
@@ -46,8 +51,9 @@ interface LetterPage {
 }
 
 /**
- * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may
- * have more letters right there. Throws `handler-not-found`, `log-not-found` and `dead-letter-not-found`.
+ * Merges the lists of all shards. The page ends at the lowest id where any list was cut off. That shard may
+ * have more letters just after it, and a later cursor would skip them. Throws `handler-not-found`,
+ * `log-not-found` and `dead-letter-not-found`.
  */
 async function pageOf(
   ctx: RequestContext,
@@ -101,12 +107,19 @@ const example = {
 export const letterOutput = z
   .object({
     log: z.string().describe("The record's log."),
-    seq: z.int().min(0).describe("Its sequence number."),
-    count: z.int().min(1).describe("More than 1 only for records that were gone before they were handled."),
+    seq: z.int().min(0).describe("The record's sequence number."),
+    count: z
+      .int()
+      .min(1)
+      .describe(
+        "The number of records. It is more than 1 only for records that were gone before they were handled.",
+      ),
     error: z.string().describe("The last error. Its first line is a summary, and the stack follows."),
     attempts: z.int().min(0).describe("How often the record has failed."),
-    failed_at: z.int().describe("The last failure, ms since the epoch."),
-    record: recordOutput.or(z.null()).describe("A copy of the record. Null: it was gone, or is over 8 KiB."),
+    failed_at: z.int().describe("The last failure, in ms since the epoch."),
+    record: recordOutput
+      .or(z.null())
+      .describe("A copy of the record. Null if it was gone, or is over 8 KiB."),
   })
   .meta({ ...z.named("DeadLetter"), example });
 
@@ -126,7 +139,7 @@ function letterJson({ log, seq, count, error, attempts, failedAt, timestamp, rec
 
 /** `GET /v1/handlers/{handler}/dead-letters`. */
 export const listDeadLetters = route({
-  summary: "A handler's open dead letters",
+  summary: "List a handler's open dead letters",
   description: "A page may be short or empty, and still have a `cursor`.",
   allows: "read",
   problems: ["handler-not-found", "log-not-found"],
@@ -135,7 +148,7 @@ export const listDeadLetters = route({
     ...selectionFields,
     limit: naturalParameter(1, PAGE_MAX)
       .default(PAGE_MAX)
-      .meta({ description: "The most letters in a page.", default: PAGE_MAX }),
+      .meta({ description: "The maximum number of letters in a page.", default: PAGE_MAX }),
   }),
   responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
   async handle({ c, params: { handler }, query, context }) {
@@ -152,19 +165,21 @@ const selectedOutput = z
 const selectionRoute = (kind: "redrive" | "dismiss", summary: string, description: string) =>
   route({
     summary,
-    description: `${description} The body \`{}\` selects all letters. One request takes up to ${PAGE_MAX}: send it again with its \`cursor\`.`,
+    description:
+      `${description} The body \`{}\` selects all letters. One request handles up to ${PAGE_MAX}. To ` +
+      "continue, send it again with the returned `cursor`.",
     allows: "admin",
     problems: ["handler-not-found", "log-not-found", "dead-letter-not-found"],
     params: handlerParams,
     body: selectionInput,
-    responses: { 200: json("The leaders have taken the request.", selectedOutput) },
+    responses: { 200: json("The leaders have accepted the request.", selectedOutput) },
     async handle({ c, params: { handler }, body, context }) {
       const ctx = await context();
       const { letters, cursor, listed, isDeclared } = await pageOf(ctx, handler, body, PAGE_MAX);
       if (kind === "redrive" && !isDeclared) throw handlerNotFound(handler);
       const inPage = new Set(letters.map(letterId));
       await changeEachShard(ctx, (there) => {
-        // A shard that has split off since the list may have taken any of the letters with it.
+        // A shard that has split off since we listed the letters may have taken any of the letters with it.
         const ids = (listed.get(there.shard.name) ?? letters).map(letterId).filter((id) => inPage.has(id));
         return ids.length === 0 ? null : send(there, handler, { kind, ids });
       });
@@ -176,7 +191,8 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
 export const retryDeadLetters = selectionRoute(
   "redrive",
   "Retry dead letters",
-  "Calls the handler once for each letter's record, in the background. A success closes the letter. A failure leaves it open, with the new error. A paused handler does this when it is resumed.",
+  "Calls the handler once for each letter's record, in the background. A success closes the letter. " +
+    "A failure leaves it open, with the new error. A paused handler does this when it is resumed.",
 );
 
 /** `POST /v1/handlers/{handler}/dead-letters/dismiss`. */

@@ -5,29 +5,33 @@ import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
 import { withoutDoubt } from "./operations.ts";
 
-/** The most times that one request asks each leader. A Worker may make only so many calls. */
+/** How often one request asks each leader at most, to stay within the Worker's limit on subrequests. */
 const ROUNDS_MAX = 16;
 
 const DEFAULT_WAIT_MS = 20_000;
 
 const idleOutput = z
-  .object({ idle: z.boolean().describe("False: they are still at work. Ask again.") })
+  .object({
+    idle: z
+      .boolean()
+      .describe("False if the handlers are still working. Send the request again to keep waiting."),
+  })
   .meta({ ...z.named("HandlersIdle"), example: { idle: true } });
 
 /** `GET /v1/handlers-idle`. */
 export const handlersIdle = route({
   summary: "Wait until all handlers are idle",
   description:
-    "Answers once the handlers have handled all records so far, and all that they have emitted in turn. " +
-    "Paused handlers and dead letters don't count. It wakes all shards.",
+    "Responds once the handlers have processed all records so far, including those that they " +
+    "emitted. Paused handlers and dead letters are ignored. This request wakes all shards.",
   allows: "read",
   problems: ["handler-failed"],
   query: queryWith({
     wait: naturalParameter(0, 60_000)
       .default(DEFAULT_WAIT_MS)
-      .meta({ description: "The longest wait, ms.", default: DEFAULT_WAIT_MS }),
+      .meta({ description: "The longest wait, in ms.", default: DEFAULT_WAIT_MS }),
   }),
-  responses: { 200: json("Whether they are idle.", idleOutput) },
+  responses: { 200: json("Whether the handlers are idle.", idleOutput) },
   async handle({ c, api, query: { wait, timeout_ms }, context }) {
     const ctx = await context(wait + timeout_ms);
     return c.json({ idle: await becomeIdle(ctx, api.world.now() + wait) });
@@ -35,8 +39,9 @@ export const handlersIdle = route({
 });
 
 /**
- * A shard that has answered may get outputs from one that has not. So the leaders are asked until none has
- * worked between two rounds: then all were idle at the same moment (Mattern's termination detection).
+ * Waits until all shards are idle at the same moment. One round is not enough: shard A reports idle, then
+ * shard B emits a record to A, and reports idle too. So we ask until no shard has made progress between two
+ * rounds (Mattern's termination detection).
  */
 async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> {
   let previous = "";
@@ -49,7 +54,10 @@ async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> 
   return false;
 }
 
-/** Null: the shard's handlers are still at work at `until`. Throws the problem `handler-failed`. */
+/**
+ * Returns the shard's progress index once it is idle, or null if it is still busy at `until`. Throws the
+ * problem `handler-failed`.
+ */
 async function progressWhenIdle(ctx: RequestContext, until: number): Promise<number | null> {
   const { api, call, shard } = ctx;
   const request = { kind: "idle", waitMs: Math.max(0, until - api.world.now()) } as const;

@@ -1,4 +1,6 @@
-/** Sends an operator's request to the leaders of all shards. Each answers for its own logs. */
+// Sends an operator's request about a handler to the leaders of all shards. Each leader answers for its own
+// logs. There is no transaction across shards, so a change may reach only some of them.
+
 import type { Replay } from "../../../core/handlers/state.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -43,11 +45,14 @@ export async function send<O extends HandlerOperation>(
   if (answer.reason === "handler-not-found") throw handlerNotFound(handler);
   if (answer.reason === "handler-in-use") throw handlerInUse(handler);
   if (answer.reason === "too-many-redrives")
-    throw new ProblemError("too-many-requests", `Too many retries wait in one log. Is ${handler} paused?`);
+    throw new ProblemError(
+      "too-many-requests",
+      `Too many retries are waiting in one log. Is ${handler} paused?`,
+    );
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 
-/** As `send`, for an operation that changes nothing. So a lost answer leaves no doubt. */
+/** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
 export function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" }>(
   ctx: RequestContext,
   handler: string,
@@ -66,22 +71,25 @@ export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): 
   }
 }
 
-/** For `catch`: null if a shard has nothing of the handler, as after an interrupted deletion. */
+/**
+ * A `catch` callback that returns null if a shard does not know the handler, as after an interrupted
+ * deletion.
+ */
 export function nullIfUnknown(error: unknown): null {
   if (error instanceof ProblemError && error.kind === "handler-not-found") return null;
   throw error;
 }
 
 interface Described {
-  /** The stamp for the next change. */
+  /** The timestamp for the next change, which is later than all earlier changes. */
   readonly at: number;
-  /** False: the handler is no longer in the code. */
+  /** False if the handler is no longer in the code. */
   readonly isDeclared: boolean;
 }
 
 /**
- * Asks all leaders before a change, so that a shard without one leaves the others unchanged too. Throws
- * `handler-not-found`, and `unavailable` while a deployment adds or removes the handler.
+ * Asks all leaders before a change. If a shard has no leader, the request fails here, before any shard has
+ * changed. Throws `handler-not-found`, and `unavailable` while a deployment adds or removes the handler.
  */
 export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
   const answers = await inEachShard(ctx, (shard) =>
@@ -97,7 +105,7 @@ export async function describeHandler(ctx: RequestContext, handler: string): Pro
 
 /**
  * Makes a change in each shard. `change` returns null for a shard that needs none. Once any shard may have
- * taken the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
+ * applied the change, each failure is `outcome-unknown`: another problem would say that nothing was written.
  */
 export async function changeEachShard<T>(
   ctx: RequestContext,
@@ -117,7 +125,7 @@ export async function changeEachShard<T>(
   const problem = problems.find(({ kind }) => kind === "outcome-unknown") ?? problems[0];
   if (problem === undefined) return results;
   if (results.length === 0) throw problem;
-  const detail = `Some shards have taken the change, but not all have confirmed it (${problem.kind}).`;
+  const detail = `Some shards have applied the change, but not all have confirmed it (${problem.kind}).`;
   throw new ProblemError("outcome-unknown", detail, { cause: problem });
 }
 

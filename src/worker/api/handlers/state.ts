@@ -1,4 +1,5 @@
-/** The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard. */
+// The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard.
+
 import { declarations } from "../../../protocol/handlers/declarations.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -8,17 +9,20 @@ import { json, route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
-/** The most logs that a handler's state lists. */
+/** The maximum number of logs that a handler's state lists. */
 const LISTED_MAX = 20;
 
 const errorOutput = z
   .object({
-    log: z.string().describe("The log that is held up."),
-    seq: z.int().min(0).describe("The record at which it waits."),
-    message: z.string().describe("Its first line is a summary, and the stack follows."),
-    at: z.int().describe("When it happened, ms since the epoch."),
+    log: z.string().describe("The log that is blocked."),
+    seq: z.int().min(0).describe("The record at which the log is blocked."),
+    message: z.string().describe("The error. Its first line is a summary, and the stack follows."),
+    at: z.int().describe("When the error happened, in ms since the epoch."),
     attempts: z.int().min(0).describe("The failures that count against the record."),
-    retry_at: z.int().nullable().describe("The next attempt, ms since the epoch. Null: the log has stopped."),
+    retry_at: z
+      .int()
+      .nullable()
+      .describe("The next attempt, in ms since the epoch. Null if the log has stopped."),
   })
   .meta(z.named("HandlerError"));
 
@@ -27,8 +31,10 @@ const progressFields = {
   lag_age_ms: z
     .int()
     .min(0)
-    .describe("How long the oldest unhandled record or undelivered output has waited. 0: nothing waits."),
-  last_error: errorOutput.or(z.null()).describe("The newest failure that still holds up a log."),
+    .describe(
+      "How long the oldest unhandled record or undelivered output has waited, or 0 if there is none.",
+    ),
+  last_error: errorOutput.or(z.null()).describe("The newest failure that still blocks a log."),
 };
 
 const logOutput = z
@@ -43,18 +49,24 @@ const logOutput = z
   .meta(z.named("HandlerLog"));
 
 const summaryFields = {
-  name: z.string().describe("The name in its declaration."),
-  pattern: z.string().nullable().describe("The names of its logs. Null: it is removed."),
+  name: z.string().describe("The name in the handler's declaration."),
+  pattern: z
+    .string()
+    .nullable()
+    .describe("The pattern that selects the handler's logs, or null if the handler was removed."),
   status: z
     .enum(["active", "failing", "stopped", "paused", "removed"])
-    .describe("`removed`: it is no longer in the code. Otherwise `paused`, or the status of its worst log."),
+    .describe(
+      "`removed` if the handler is no longer in the code. Otherwise `paused`, or the status of its " +
+        "worst log.",
+    ),
   ...progressFields,
   dead_letters: z.int().min(0).describe("How many dead letters are open."),
   failing_logs: z.int().min(0).describe("How many logs wait for a retry."),
   stopped_logs: z.int().min(0).describe("How many logs wait for an operator."),
   complete: z
     .boolean()
-    .describe("False: the numbers may be too low. A shard has no leader, or has not counted all its logs."),
+    .describe("False if the numbers may be too low. A shard has no leader, or has not counted all its logs."),
 };
 
 export const handlerSummary = z.object(summaryFields).meta(z.named("HandlerSummary"));
@@ -152,8 +164,8 @@ const handlersOutput = z
 
 /** `GET /v1/handlers`. */
 export const listHandlers = route({
-  summary: "All handlers, and how far they are",
-  description: "It wakes no shard. All routes for handlers need a token for all logs.",
+  summary: "List handlers and their progress",
+  description: "This request wakes no shard. All handler routes require a token that covers all logs.",
   allows: "read",
   responses: { 200: json("The handlers, in the order of their names.", handlersOutput) },
   handle: async ({ c, context }) => c.json({ handlers: knownHandlers(await reportsOf(await context())) }),
@@ -161,7 +173,7 @@ export const listHandlers = route({
 
 /** `GET /v1/handlers/{handler}`. */
 export const getHandler = route({
-  summary: "A handler, and how far it is",
+  summary: "Get a handler and its progress",
   allows: "read",
   problems: ["handler-not-found"],
   params: handlerParams,

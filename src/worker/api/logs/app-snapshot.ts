@@ -1,3 +1,6 @@
+// The routes for a log's snapshot: an application's state at a position in the log, so that readers need not
+// start from the first record. It has nothing to do with Raft's snapshots.
+
 import { APP_SNAPSHOT_BYTES_MAX } from "../../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../../core/log/metadata.ts";
 import { encodeRecords, type RawRecord } from "../../../core/log/records.ts";
@@ -20,11 +23,11 @@ import { purgeCachedPages } from "../../reading/page-cache.ts";
 
 const putQuery = queryWith({
   before: naturalParameter().meta({
-    description: "The body is the state that the records before this one result in.",
+    description: "The snapshot covers all records before this sequence number.",
     example: 1,
   }),
   trim: z.enum(["true", "false"]).default("false").meta({
-    description: "Then drop the records before `before`. That can't be undone.",
+    description: "Also trim the records that the snapshot covers. This can't be undone.",
     default: "false",
   }),
 });
@@ -32,7 +35,9 @@ const putQuery = queryWith({
 const savedOutput = z
   .object({
     before: z.int().min(0).describe("The position of the log's snapshot now."),
-    stored: z.boolean().describe("False: the log had a snapshot at this position or later, and keeps it."),
+    stored: z
+      .boolean()
+      .describe("False if the log already had a snapshot at this position or later, and kept it."),
   })
   .meta({ ...z.named("SnapshotSaved"), example: { before: 1, stored: true } });
 
@@ -43,7 +48,9 @@ const savedOutput = z
 export const putSnapshot = route({
   summary: "Store a snapshot",
   description:
-    "A log keeps one snapshot: the state of an application at a position in the log. Only a snapshot at a later position replaces it, so the request can be sent again. The records from `before` on must not be trimmed.",
+    "A log keeps one snapshot: the state of an application at a position in the log. Only a snapshot " +
+    "at a later position replaces it, so the request can be sent again. The records from `before` on " +
+    "must not be trimmed.",
   allows: "admin",
   problems: [...noWrite, "beyond-tail", "trimmed", "too-large", "storage-full", "quota-exceeded"],
   params: logParams,
@@ -53,7 +60,9 @@ export const putSnapshot = route({
     content: {
       [mediaTypes.json]: { schema: { description: "Any JSON value.", example: { count: 1 } } },
       [mediaTypes.raw]: binary("Bytes."),
-      "*/*": binary("Any other type: a text if the body is UTF-8, else bytes."),
+      "*/*": binary(
+        "With any other type, the body is stored as text if it is UTF-8, and as bytes otherwise.",
+      ),
     },
   },
   responses: { 200: json("The log has a snapshot at `before`, or a later one.", savedOutput) },
@@ -77,7 +86,7 @@ export const putSnapshot = route({
 async function stateIn(request: Request): Promise<RawRecord> {
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
   const body = await readBody(request, APP_SNAPSHOT_BYTES_MAX);
-  // A forgotten body must not take the place of trimmed records.
+  // If someone forgets the body and sends `trim=true`, an empty snapshot would replace the records for good.
   if (body.length === 0) throw new ProblemError("invalid-body", "The body is empty.");
   if (essence === mediaTypes.raw) return { format: "binary", headers: [], value: body };
   if (essence !== mediaTypes.json) return bytesRecord(body);
@@ -93,7 +102,7 @@ async function stateIn(request: Request): Promise<RawRecord> {
 
 const foundOutput = z
   .object({
-    snapshot: z.union([snapshotOutput, z.null()]).describe("Null: the log has none."),
+    snapshot: z.union([snapshotOutput, z.null()]).describe("The snapshot, or null if the log has none."),
     streamOffset: z
       .string()
       .describe(
@@ -110,9 +119,10 @@ const foundOutput = z
 
 /** `GET …/logs/{log}/snapshot`. */
 export const getSnapshot = route({
-  summary: "A log's snapshot",
+  summary: "Get a log's snapshot",
   description:
-    "To get the records after it too, read them with `from=snapshot`. Only that read needs no token for a public log.",
+    "To get the snapshot together with the records after it, read the log with `from=snapshot`. " +
+    "Unlike that read, this route needs a token even for a public log.",
   allows: "read",
   problems: noLog,
   params: logParams,
@@ -124,9 +134,10 @@ export const getSnapshot = route({
     const answer = await ask(ctx, { kind: "page", name, from: { at: "snapshot" }, ...noRecords }, query);
     const { snapshot = null, state, from } = found(answer, name);
     await renew(ctx, name, state, false);
+    const snapshotText = snapshot && snapshotJson(snapshot, false);
     // Without a snapshot, `from` is the first record that the log ever had. The offset -1 would skip trimmed
     // records silently.
-    const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshot && snapshotJson(snapshot, false)}}`;
+    const text = `{"streamOffset":"${formatOffset(from)}","snapshot":${snapshotText}}`;
     const body = new TextEncoder().encode(text);
     const headers = { "Content-Type": mediaTypes.json, "Cache-Control": "no-store" };
     return new Response(paidBody(c.req.raw, body as Uint8Array<ArrayBuffer>), { headers });

@@ -28,11 +28,15 @@ const appendQuery = queryWith({
     .enum(["true", "false"])
     .default("false")
     .meta({ description: "Close the log with this batch. That can't be undone.", default: "false" }),
-  create: z.enum(["true", "false", "untyped"]).default("true").meta({
-    description:
-      "Whether this append may create the log. With `untyped`, a new log gets no media type, so it takes records of all forms.",
-    default: "true",
-  }),
+  create: z
+    .enum(["true", "false", "untyped"])
+    .default("true")
+    .meta({
+      description:
+        "Whether this append may create the log. With `untyped`, a new log gets no media type, so it " +
+        "accepts any kind of record.",
+      default: "true",
+    }),
 });
 
 const appendHeaders = z.object({
@@ -49,7 +53,7 @@ const appendHeaders = z.object({
 /** What each value of the parameter `create` adds to the command. */
 const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
 
-/** As `refusalProblem`, but says why a missing log was not created. */
+/** Like `refusalProblem`, but explains that the token may not create the missing log. */
 function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
   const problem = refusalProblem(refusal, log);
   if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
@@ -65,9 +69,11 @@ function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
  * retries.
  */
 export const appendRecords = route({
-  summary: "Append records, all or none",
+  summary: "Append records atomically",
   description:
-    "The first append to a new name creates the log, if the token also allows `admin`. If all its records are JSON values, the log gets the type `application/json`. An append that expects earlier records creates no log, and no append brings a deleted log back.",
+    "The first append to a new name creates the log, if the token also allows `admin`. If all its " +
+    "records are JSON values, the log gets the type `application/json`. An append that expects " +
+    "earlier records creates no log, and no append brings a deleted log back.",
   allows: "append",
   problems: [
     ...noWrite,
@@ -89,9 +95,10 @@ export const appendRecords = route({
     required: true,
     content: {
       [mediaTypes.json]: { schema: batchInput },
-      [mediaTypes.ndjson]: { schema: recordInput.meta({ description: "One record in each line." }) },
+      [mediaTypes.ndjson]: { schema: recordInput.meta({ description: "One record per line." }) },
       [mediaTypes.framed]: binary(
-        "For each record its length (4 bytes, big-endian) and its bytes: the fastest way to append many.",
+        "Each record is preceded by its length (4 bytes, big-endian). This is the fastest way to " +
+          "append many records.",
       ),
       "*/*": binary("Any other type: the body is one record."),
     },
@@ -100,7 +107,11 @@ export const appendRecords = route({
   async handle({ c, params: { log: name }, query, headers, grant, context }) {
     const tail = headers["if-match"];
     if (tail !== undefined && query.expected_seq !== undefined)
-      throw invalidParameter("header", "if-match", "has the same meaning as expected_seq: give one");
+      throw invalidParameter(
+        "header",
+        "if-match",
+        "can't be combined with expected_seq, which means the same",
+      );
     const conditions = {
       expectedSeq: query.expected_seq ?? tail ?? null,
       producer: producerOf(headers),

@@ -26,9 +26,9 @@ const exportedRecord = recordOutput
     producer: z
       .object({ id: z.string(), epoch: z.int(), seq: z.int() })
       .optional()
-      .describe("The producer, and its batch that the record belongs to."),
+      .describe("The producer and the batch that the record came from."),
   })
-  .meta({ ...recordOutput.meta(), ...z.named("ExportedRecord"), description: "One record in each line." });
+  .meta({ ...recordOutput.meta(), ...z.named("ExportedRecord"), description: "One record per line." });
 
 /** `GET …/logs/{log}/export`. */
 export const exportRecords = route({
@@ -41,7 +41,7 @@ export const exportRecords = route({
     from: naturalParameter()
       .optional()
       .describe("The first sequence number. By default, the earliest record."),
-    until: naturalParameter().optional().describe("No record at or after this sequence number."),
+    until: naturalParameter().optional().describe("Stop before this sequence number."),
   }),
   responses: {
     200: { description: "Records.", headers, content: { [mediaTypes.ndjson]: { schema: exportedRecord } } },

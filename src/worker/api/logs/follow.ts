@@ -1,3 +1,9 @@
+// Live reads of one log in the native API. A WebSocket goes straight to a node. Server-sent events are
+// relayed from a node's socket, or built from long polls through the cache.
+//
+// An event stream may end at any time. Every event id is the position to resume from, so a client that
+// reconnects with `Last-Event-ID` neither skips nor repeats a record.
+
 import type { Context } from "hono";
 import { concat } from "../../../core/log/bytes.ts";
 import type { Settings } from "../../../core/log/settings.ts";
@@ -23,12 +29,12 @@ import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders, streamOf } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
 
-/** The longest delay that a timer gets here, ms. Timers overflow at 2^31. */
+/** The longest delay that a timer gets here, in ms. Timers overflow at 2^31. */
 const TIMER_MS_MAX = 86_400_000;
 
 /**
- * The shortest time between keep-alives that a reader can ask for, ms. They cost the Worker time that no
- * tenant pays for.
+ * The shortest time between keep-alives that a reader can ask for, in ms. Keep-alives cost the Worker time
+ * that no tenant pays for.
  */
 const IDLE_MS_MIN = 1_000;
 
@@ -39,7 +45,7 @@ interface Followed {
   readonly log: string;
   readonly reader: PageReader;
   readonly query: ReadQuery;
-  /** When the token expires, ms since the epoch; null: never. */
+  /** When the token expires, in ms since the epoch, or null if it never does. */
   readonly expiresAt: number | null;
 }
 
@@ -74,18 +80,18 @@ export function followByEvents(followed: Followed): Promise<Response> {
 type Paged = Pick<Followed, "c" | "query" | "expiresAt"> & { readonly reader: Pages };
 
 /**
- * As `followByEvents`, by long polls through the cache. The events end when a poll fails: a new request then
- * learns why.
+ * Like `followByEvents`, but uses long polls through the cache. If a poll fails, the stream just ends, and
+ * the client gets the error when it reconnects.
  */
 export function followThroughCache(followed: Paged, world: World): Promise<Response> {
   const { c, reader, expiresAt } = followed;
   return eventsResponse(followed, ({ page: first }, idleMs, firstId) => {
     let { log } = first;
     let catchUpTo: number | undefined = first.tail;
-    // No page is kept once it is sent: the tenant's quota of the memory counts only bytes that wait for their
-    // reader.
+    // Keep only the encoded events, not their page. The tenant's memory quota counts only bytes that wait for
+    // a reader, so a page that we kept would go uncounted.
     const ready: Uint8Array[] = [utf8.encode(preamble(firstId))];
-    /** Makes the events of a page. Returns where the next page begins; null: the events end. */
+    /** Queues the events of a page. Returns where the next page begins, or null if the stream should end. */
     const add = (page: PageResult | null): number | null => {
       if (page !== null && log === MISSING_LOG) log = page.log;
       if (page?.log !== log) return null;
@@ -126,22 +132,22 @@ async function eventsResponse(
   const first = await firstPage(followed, lastEvent);
   const { page, index } = first;
   const ofPage = pageHeaders(page, index);
-  if (lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page))
-    return new Response(null, { status: 204, headers: ofPage });
+  const hasSeenAll = lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page);
+  if (hasSeenAll) return new Response(null, { status: 204, headers: ofPage });
   const headers = { ...ofPage, "Content-Type": mediaTypes.events };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time
   // to live.
   const idleMs = waitWithin(page.state, Math.max(IDLE_MS_MIN, followed.query.wait || IDLE_MS));
-  // Without an id, a reader that reconnects before its first record would look for the tail again, and skip
-  // records.
+  // Send an id up front. Suppose that a reader starts at the tail, and is disconnected before its first
+  // record. Without an id, it would reconnect at the new tail, and miss what was appended in between.
   const firstId = ["tail", "last"].includes((lastEvent ?? followed.query.from).at) ? page.from : null;
   return new Response(await events(first, idleMs, firstId), { headers });
 }
 
 /**
- * The first page of an event stream. If a reader from the snapshot comes back to trimmed records, it gets the
- * newer snapshot.
+ * The first page of an event stream. If a reader that began with `from=snapshot` reconnects, and its next
+ * records were trimmed meanwhile, it gets the newer snapshot.
  */
 async function firstPage(
   { reader, query: { from } }: Paged,
@@ -152,17 +158,16 @@ async function firstPage(
   } catch (error) {
     const isPassed = lastEvent !== null && error instanceof ProblemError && error.kind === "trimmed";
     const again = isPassed && from.at === "snapshot" ? await reader.page(from, 0) : null;
-    // Without a snapshot, these are the records of the name's next incarnation. They don't continue the
-    // reader's state.
+    // Without a snapshot, the log was deleted and recreated. Its records don't continue the reader's state.
     if (!again?.page.snapshot) throw error;
     return again;
   }
 }
 
 /**
- * How long an event stream may last; null: without end. It ends when the token expires, because the node then
- * sends nothing more. It also ends when it has used up its renewals of the log's time to live. Its reader
- * then connects again.
+ * How long an event stream may last, or null for no limit. It ends when the token expires, because the node
+ * then sends nothing more. It also ends when it has used up its renewals of the log's time to live. Its
+ * reader then connects again.
  */
 function lastsMs({ ctx, expiresAt }: Followed, state: Settings): number | null {
   if (expiresAt === null && state.ttlS === null) return null;
@@ -207,7 +212,7 @@ function lastEventId({ c, query }: Paged): PageStart | null {
   throw invalidParameter(part, name, "must be the id of an event");
 }
 
-/** An event stream sends a keep-alive after a silence of between this time and twice this time, ms. */
+/** An event stream sends a keep-alive after a silence of between this time and twice this time, in ms. */
 const IDLE_MS = 15_000;
 
 const RECONNECT_AFTER_MS = 500;
@@ -221,9 +226,9 @@ const KEEP_ALIVE_COMMENT = ": nothing yet\n\n";
 export type NodeSocket = Pick<WebSocket, "accept" | "addEventListener" | "binaryType" | "send" | "close">;
 
 interface EventOptions {
-  /** The silence after which a keep-alive is due, ms. */
+  /** The silence after which a keep-alive is due, in ms. */
   readonly idleMs: number;
-  /** The time between two pings of the node, ms. The stream ends if they get no answer. */
+  /** The time between two pings of the node, in ms. The stream ends if they get no answer. */
   readonly pingMs: number;
   /** The id that the stream has before its first event. */
   readonly firstId?: number | null;
@@ -234,10 +239,10 @@ interface EventOptions {
 }
 
 /**
- * Server-sent events (HTML Standard §9.2): passes on the events that a node has made, as fast as the reader
- * takes them. The bytes that wait here are at most the live reader's credit plus one batch. The stream ends
- * when the live reader ends, after `lastsMs` (null: never), or when `account` has no room left. A new request
- * then learns the reason, or continues at another node.
+ * Relays server-sent events (HTML Standard §9.2) from a node, as fast as the client reads them. The bytes
+ * that wait here are at most the live reader's credit plus one batch. The stream ends when the live reader
+ * ends, after `lastsMs` if that is set, or when `account` has no room left. A new request then learns the
+ * reason, or continues at another node.
  */
 export function eventStream(socket: NodeSocket, options: EventOptions): ReadableStream<Uint8Array> {
   return new ReadableStream<Uint8Array>(new EventRelay(socket, options), { highWaterMark: 0 });
@@ -251,7 +256,7 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
   #isIdle = false;
   #isOver = false;
   #wake: () => void = () => {};
-  /** Credit of the live reader that was used and not given back yet, bytes. */
+  /** Credit of the live reader that was used and not given back yet, in bytes. */
   #taken = 0;
 
   constructor(socket: NodeSocket, options: EventOptions) {
@@ -336,4 +341,5 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
 
 /** The messages of a WebSocket, described in the operations that open one: OpenAPI has no place for them. */
 export const socketMessageDocs =
-  "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a `#/components/schemas/SessionServerMessage` from the node.";
+  "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a " +
+  "`#/components/schemas/SessionServerMessage` from the node.";

@@ -1,3 +1,6 @@
+// The routes that manage logs: create, describe, list, delete, trim, fence and close. They validate the
+// request and build a command. Every check that depends on the log's state is left to the leader.
+
 import type { Context } from "hono";
 import { camelCased } from "../../../client/errors.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
@@ -42,7 +45,10 @@ import { createdOutput, type LogInput, logExample, logInput, logOf, logOutput } 
 export const createLog = route({
   summary: "Create a log, or change its settings",
   description:
-    "Idempotent. An existing log keeps its records and settings, except `retention`, `archive` and `public`, which are set if they are given. A log that was deleted continues where it ended: no sequence number is used twice, unless it comes back as a fork. With `fork`, an existing log must be this same fork, and still open (`log-exists`).",
+    "Idempotent. An existing log keeps its records and settings, except `retention`, `archive` and " +
+    "`public`, which are updated if you send them. A deleted log continues from its old tail, so " +
+    "sequence numbers are never reused, unless you recreate it as a fork. With `fork`, an existing " +
+    "log must be this same fork, and still open (`log-exists`).",
   allows: "admin",
   problems: [
     "log-exists",
@@ -60,7 +66,10 @@ export const createLog = route({
   ],
   params: logParams,
   body: logInput.optional(),
-  responses: { 200: json("It existed already.", createdOutput), 201: json("It was created.", createdOutput) },
+  responses: {
+    200: json("The log already existed.", createdOutput),
+    201: json("The log was created.", createdOutput),
+  },
   async handle({ c, api, params: { log: name }, body = {}, grant, context }) {
     if (body.fork !== undefined) assertMayFork(grant, body.fork.source);
     if (body.public === true) assertMayPublish(c, grant, name);
@@ -89,7 +98,8 @@ async function create(
   const sets = settingKeys.filter((key) => key in given && settingsTable[key].isChangeable);
   const wanted = { settings: { ...plainSettings, ...given }, fork, sets };
   if (fork !== null) {
-    // If a different log has this name, the request is refused before any of that log's settings change.
+    // First require a match. If an unrelated log has this name, going straight to "set" would change its
+    // settings.
     const outcome = await execute(ctx, createCommand(name, { ...wanted, existing: "match" }));
     if (outcome.fresh || sets.length === 0) return outcome;
   }
@@ -99,7 +109,7 @@ async function create(
 const tailHeaders = {
   ETag: header("string", "The tail token, for `If-Match` of an append."),
   "Timberline-Tail": header("integer", "The next sequence number."),
-  "Timberline-Index": header("integer", "The committed index as of which this is true."),
+  "Timberline-Index": header("integer", "The commit index at which the log was read."),
 };
 
 function describing(summary: string, answer: ReturnType<typeof json>): Route {
@@ -124,12 +134,12 @@ function describing(summary: string, answer: ReturnType<typeof json>): Route {
 
 /** `GET` and `HEAD` of `…/logs/{log}`. */
 export const describeLog = describing("Describe a log", json("The log.", logOutput));
-export const headLog = describing("A log's tail, in headers", { description: "The log." });
+export const headLog = describing("Get a log's tail from the headers", { description: "The log." });
 
 /** The name in a cursor. A search may pause at a system log. */
 const lastName = z.union([logName, z.enum(systemLogs)]);
 
-/** The most queries for one page. */
+/** The maximum number of queries for one page. */
 const STEPS_MAX = 10;
 
 const logsQuery = z.strictObject({
@@ -141,7 +151,7 @@ const logsQuery = z.strictObject({
     .string()
     .max(LOG_NAME_LENGTH_MAX)
     .default("")
-    .describe("Only logs whose name contains this, in upper or lower case."),
+    .describe("Only logs whose name contains this text, ignoring case."),
   forks_of: logName.optional().describe("Only the forks of this log. Only the newest 1,000 forks are found."),
   ...listQuery("logs", lastName),
 });
@@ -149,11 +159,13 @@ const logsQuery = z.strictObject({
 const logsOutput = z
   .object({
     logs: z.array(logOutput),
-    prefix: z.string().describe("The names of all logs that were asked for begin with this."),
+    prefix: z.string().describe("The prefix that was used to filter the list."),
     cursor: z
       .string()
       .nullable()
-      .describe("Asks for the next page; null on the last one. An earlier page may have few logs, or none."),
+      .describe(
+        "The cursor for the next page, or null on the last page. Earlier pages may be short or empty.",
+      ),
   })
   .meta({ ...z.named("Logs"), example: { logs: [logExample], prefix: "", cursor: null } });
 
@@ -183,8 +195,9 @@ type Listing = Omit<LogsQuery, "limit">;
 type Listed = Pick<LogsResult, "logs" | "next">;
 
 /**
- * Merges the lists of all shards. The page ends where the first of them is cut off, because that shard may
- * have more logs right there. Each shard is asked for a little more than its share.
+ * Merges the lists of all shards. The page ends at the lowest name where any list was cut off. That shard may
+ * have more logs just after it, and a later cursor would skip them. Each shard is asked for a little more
+ * than its share.
  */
 async function listed(
   ctx: RequestContext,
@@ -227,7 +240,7 @@ async function listedIn(
   return { logs, next };
 }
 
-/** Without a prefix, the list has the logs that the token is for. */
+/** Without a prefix, the list shows all logs that the token covers. */
 async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialInHeader(c));
   assertAllowed(grant, "read", c.req.query("prefix") || grant.prefix);
@@ -240,7 +253,7 @@ export const deleteLog = route({
   allows: "admin",
   problems: noLog,
   params: logParams,
-  responses: { 204: { description: "It is deleted." } },
+  responses: { 204: { description: "The log is deleted." } },
   async handle({ c, params, context }) {
     await execute(await context(), { kind: "delete", name: params.log });
     purgeCachedPages(c, params.log);
@@ -253,14 +266,14 @@ export const changedOutput = z
     ...logOutput.pick({ earliest: true, tail: true, closed: true, fencing_token: true }).shape,
     duplicate: z
       .boolean()
-      .describe("The producer had closed the log already, or an earlier fence had set this token."),
+      .describe("True if the producer had already closed the log, or an earlier fence had set this token."),
   })
   .meta({
     ...z.named("LogChanged"),
     example: { earliest: 1, tail: 2, closed: false, fencing_token: null, duplicate: false },
   });
 
-const changed = { 200: json("The log has this state.", changedOutput) };
+const changed = { 200: json("The log's state after the change.", changedOutput) };
 
 const trimInput = z
   .strictObject({ before: z.int().min(0).describe("Records before this sequence number are dropped.") })
@@ -268,7 +281,7 @@ const trimInput = z
 
 /** `POST …/logs/{log}/trim`. */
 export const trimLog = route({
-  summary: "Drop the first records",
+  summary: "Trim the oldest records",
   description: "A trim can't be undone. Idempotent.",
   allows: "admin",
   problems: [...noWrite, "beyond-tail"],
@@ -286,11 +299,13 @@ const fenceInput = z
   .strictObject({
     token: fencingToken
       .nullable()
-      .describe("From now on an append with another token is refused; null removes the token."),
+      .describe(
+        "The new token, or null to remove it. Appends with a different token are refused from now on.",
+      ),
     expected: fencingToken
       .nullable()
       .optional()
-      .describe("Only if this is the token in force; null: only if there is none."),
+      .describe("Change the token only if this is the current one. Use null to require that there is none."),
   })
   .meta({ ...z.named("FenceInput"), example: { token: "writer-2" } });
 
@@ -298,7 +313,8 @@ const fenceInput = z
 export const fenceLog = route({
   summary: "Set the fencing token",
   description:
-    "Writers that send another token are refused from now on. Writers that send none are not. The answer shows the log at the moment when the token took effect, also if the fence is repeated.",
+    "Writers that send another token are refused from now on. Writers that send none are not. The " +
+    "answer shows the log at the moment when the token took effect, even if the fence is repeated.",
   allows: "append",
   problems: [...noWrite, "fenced"],
   params: logParams,
@@ -318,12 +334,14 @@ export const fenceLog = route({
 export const closeLog = route({
   summary: "Close a log",
   description:
-    "The log never takes records again, and its readers learn that it ends. Idempotent. With a producer's headers, the close is that producer's next batch: if another client has closed the log, the answer is `log-closed`.",
+    "The log permanently stops accepting records, and its readers learn that it has ended. " +
+    "Idempotent. With a producer's headers, the close is that producer's next batch: if another " +
+    "client has closed the log, the answer is `log-closed`.",
   allows: "append",
   problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-trimmed"],
   params: logParams,
   headers: z.object(producerHeaders),
-  // A body is refused: its sender probably means a condition, and closing can't be undone.
+  // Refuse any field in the body. The sender probably meant a condition, and a close can't be undone.
   body: z.strictObject({}).optional(),
   responses: changed,
   async handle({ params: { log: name }, headers, context }) {
@@ -332,7 +350,7 @@ export const closeLog = route({
   },
 });
 
-/** Carries a change out, and answers with the log's state after it. */
+/** Executes a change, and answers with the log's state after it. */
 async function change(
   ctx: RequestContext,
   command: TrimCommand | CloseCommand | FenceCommand,

@@ -18,13 +18,17 @@ import { socketMessageDocs } from "./follow.ts";
 
 const sessionLog = logName.optional().meta({
   description:
-    "A log that the session is for; it need not exist. In a cluster with several shards, the session reaches only the logs of this log's shard, or without it those of the first shard.",
+    "In a cluster with several shards, a session can only reach the logs of one shard. Name a log to " +
+    "select its shard. The log need not exist. The default is the first shard.",
 });
 
 /** `GET …/sessions`: a WebSocket that appends to many logs and follows many. */
 export const openSession = route({
   summary: "Append to many logs and follow many over one WebSocket",
-  description: `Appends are pipelined and acknowledged in their order; live readers have credit. The sub-protocol is \`timberline.v1\`; a second sub-protocol, \`timberline.bearer.\` followed by a token in base64url, can replace \`Authorization\`. ${socketMessageDocs}`,
+  description:
+    "Appends are pipelined and acknowledged in order. Live readers use credit for flow control. The " +
+    "sub-protocol is `timberline.v1`. A second sub-protocol, `timberline.bearer.` followed by a token " +
+    `in base64url, can replace \`Authorization\`. ${socketMessageDocs}`,
   allows: grantOf,
   security: [{ bearer: ["read", "append"] }],
   problems: ["upgrade-required"],
@@ -35,7 +39,8 @@ export const openSession = route({
     if (!isUpgrade(c)) throw upgradeRequired("A session is a WebSocket.");
     const protocol = protocolOf(c);
     const ctx = await context();
-    // A tenant must not learn where the logs of others are.
+    // Ignore a log outside the token's prefix, so that a tenant can't learn which shard has another tenant's
+    // log.
     const log = query.log?.startsWith(grant.prefix) ? query.log : null;
     const { shard, alias: slot } = await locate(ctx, log);
     const alias = log === null || slot === null ? {} : { alias: { log, slot } };
@@ -47,8 +52,8 @@ export const openSession = route({
 });
 
 /**
- * The shard of a log, or else the first shard. Its query also creates the cluster if it does not exist yet,
- * and finds out the members.
+ * Finds the shard of a log, or the first shard if `log` is null. As a side effect, the query bootstraps the
+ * cluster if necessary, and discovers its members.
  */
 async function locate(ctx: RequestContext, log: string | null): Promise<LogLocation> {
   if (log === null) {
@@ -58,8 +63,8 @@ async function locate(ctx: RequestContext, log: string | null): Promise<LogLocat
   const query = { kind: "describe", name: log } as const;
   const found = await ask(ctx, query, notOlderThan(0));
   if (found.result.kind !== "log-not-found" || !ctx.api.membership.hasSeveral(found.shard)) return found;
-  // A node that lags may not know an alias. A client that was told `moved` would then come back to the same
-  // shard.
+  // A lagging node may not know the log's alias yet. A client that got `moved` would then reconnect to the
+  // same wrong shard. So confirm with a linearizable read.
   return ask(ctx, query, newest);
 }
 

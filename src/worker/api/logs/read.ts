@@ -1,3 +1,9 @@
+// The one route for reading records. `Accept` and `Upgrade` select a page, an event stream or a WebSocket,
+// and `consistency` selects the nodes or the cache.
+//
+// If the context variable `refusal` is set, the caller is an anonymous reader. It may only make cached reads
+// of public logs, and gets that refusal for everything else.
+
 import type { Context } from "hono";
 import { mediaTypes, type ReadFormat } from "../../../protocol/http/media-type.ts";
 import { logParams } from "../../../protocol/http/parameters.ts";
@@ -47,9 +53,14 @@ const pageOutput = z
     snapshot: snapshotOfPage,
     records: z.array(recordOutput),
     next: z.int().min(0).describe("Where the next page begins."),
-    tail: z.int().min(0).describe("The log's next sequence number; in a cached page, at that time."),
-    complete: z.boolean().describe("False if a limit cut the page."),
-    closed: z.boolean().describe("The log is closed, and ends here: nothing follows `next`."),
+    tail: z
+      .int()
+      .min(0)
+      .describe(
+        "The log's next sequence number. For a cached page, this is the value when the page was cached.",
+      ),
+    complete: z.boolean().describe("False if a limit cut the page short."),
+    closed: z.boolean().describe("True if the log is closed and this page reaches its end."),
   })
   .meta({
     ...z.named("Page"),
@@ -66,7 +77,9 @@ const pageOutput = z
 export const readRecords = route({
   summary: "Read records",
   description:
-    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a long read.",
+    "A page never changes if it begins at a sequence number, and a limit or `until` ends it before " +
+    "the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a " +
+    "long read.",
   // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
   allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
@@ -83,14 +96,17 @@ export const readRecords = route({
       headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
       content: {
         [mediaTypes.json]: { schema: pageOutput },
-        [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record in each line." }) },
+        [mediaTypes.ndjson]: { schema: recordOutput.meta({ description: "One record per line." }) },
         [mediaTypes.raw]: binary("The bytes of one record."),
-        [mediaTypes.framed]: binary("For each record its length (4 bytes, big-endian) and its bytes."),
+        [mediaTypes.framed]: binary("Each record is preceded by its length (4 bytes, big-endian)."),
         [mediaTypes.events]: {
           schema: {
             type: "string",
             description:
-              "The log is followed, with an event `record` for each record. With `from=snapshot`, an event `snapshot` comes first, if there is one. One event `caught-up` follows the records that the log had at the start. An event `closed`, `deleted` or `trimmed` is the last one. If the events end without one of these, connect again.",
+              "Follows the log, with one `record` event per record. With `from=snapshot`, a " +
+              "`snapshot` event comes first if the log has one. A `caught-up` event follows the " +
+              "records that the log had at the start. The last event is `closed`, `deleted` or " +
+              "`trimmed`. If the stream ends without one of these, reconnect.",
           },
         },
       },
@@ -106,11 +122,11 @@ export const readRecords = route({
     const format = readingForm(c);
     const limit = query.limit ?? (format === "raw" ? 1 : LIMIT_DEFAULT);
     if (format === "raw" && limit !== 1) {
-      const message = `is 1 for raw bytes; for more, accept ${mediaTypes.framed}`;
+      const message = `must be 1 for raw bytes; for more records, accept ${mediaTypes.framed}`;
       throw invalidParameter("query", "limit", message);
     }
     const consistency = consistencyOf(c, query);
-    // A larger page may not fit into the quota of one address.
+    // Cap the pages of anonymous readers, because a larger one may not fit into the quota of one IP address.
     const bytesMax = c.get("refusal") === undefined ? Infinity : PAGE_BYTES_DEFAULT;
     const max_bytes = Math.min(query.max_bytes ?? PAGE_BYTES_DEFAULT, bytesMax);
     // An anonymous reader must not learn which names are free, nor wait on them.
@@ -142,8 +158,8 @@ export const readRecords = route({
 });
 
 /**
- * The consistency of a read. What the cache can't serve is linearizable. An anonymous reader gets its refusal
- * for such a read.
+ * Chooses the consistency of a read. A `cached` read that the cache can't serve becomes linearizable. An
+ * anonymous reader is refused instead.
  */
 function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }: ReadQuery) {
   const refusal = c.get("refusal");
@@ -153,7 +169,7 @@ function consistencyOf(c: Context<AppEnv>, { consistency, min_index, limit = 0 }
   return needsNode && chosen === "cached" ? "linearizable" : chosen;
 }
 
-/** The answer with one page. It tells the reader if it should follow the log through the cache. */
+/** Responds with one page. `Timberline-Crowded` asks the client to follow the log through the cache. */
 function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPage): Response {
   const response = pageResponse(c.req.raw, asked, page, index);
   if (c.get("refusal") !== undefined || (page.isCrowded && cacheOf(c) !== null))
@@ -165,7 +181,7 @@ function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPag
  * The parameters that each form refuses. `If-None-Match` is not among them, because caches add it by
  * themselves.
  */
-const foreign = {
+const unsupported = {
   page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
   events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
   socket: {
@@ -182,14 +198,14 @@ const foreign = {
 function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
   const format = negotiate(c);
   const form = isUpgrade(c) ? "socket" : format;
-  const { called, query, header } = foreign[form === "socket" || form === "events" ? form : "page"];
+  const { called, query, header } = unsupported[form === "socket" || form === "events" ? form : "page"];
   if ((form === "raw" || form === "framed") && c.req.query("from") === "snapshot")
     throw invalidParameter(
       "query",
       "from",
-      "is not for raw or framed bytes, which have no place for a snapshot",
+      "can't be snapshot for raw or framed bytes, which have no place for a snapshot",
     );
-  const issueOf = (name: string) => ({ path: [name], message: `is not for ${called}` });
+  const issueOf = (name: string) => ({ path: [name], message: `can't be used with ${called}` });
   const parameters = query.filter((name) => c.req.query(name) !== undefined);
   if (parameters.length > 0) throw invalidRequest("query", parameters.map(issueOf));
   // An empty header counts as absent.

@@ -19,16 +19,18 @@ const bound = z.int().min(1).nullable().default(null);
 
 const retention = z
   .strictObject({
-    age_ms: bound.describe("Older records are trimmed, ms."),
-    bytes: bound.describe("The stored bytes that are kept, at least."),
-    records: bound.describe("The number of records that are kept."),
+    age_ms: bound.describe("Trim records that are older than this, in ms."),
+    bytes: bound.describe("Keep at least this many bytes of the newest records."),
+    records: bound.describe("Keep this many of the newest records."),
   })
   .meta({ ...z.named("Retention"), description: settingsTable.retention.help });
 
 const archive = z
   .strictObject({
-    after_bytes: bound.describe("The newest records stay, up to this number of stored bytes."),
-    after_age_ms: bound.describe("Older records move, ms."),
+    after_bytes: bound.describe(
+      "Keep this many bytes of the newest records on the nodes, and archive the rest.",
+    ),
+    after_age_ms: bound.describe("Archive records that are older than this, in ms."),
   })
   .meta({ ...z.named("ArchiveRule"), description: settingsTable.archive.help });
 
@@ -62,7 +64,7 @@ const shapeOf = (schemaOf: (setting: Setting) => z.ZodType) =>
 
 const settingsInput = shapeOf(({ type, help, isChangeable }) =>
   settingInputs[type]
-    .meta({ description: isChangeable ? `${help} Also set if the log exists already.` : help })
+    .meta({ description: isChangeable ? `${help} You can change this on an existing log.` : help })
     .optional(),
 );
 
@@ -70,7 +72,7 @@ const settingsOutput = shapeOf(({ type, help, default: unset }) => {
   // A stream can have a time to live of 0.
   const schema = { ...settingInputs, seconds: z.int(), time: z.int(), mediaType: z.string() }[type];
   return unset === null
-    ? schema.nullable().describe(`${help} Null: not set.`)
+    ? schema.nullable().describe(`${help} Null if not set.`)
     : schema.meta({ description: help });
 });
 
@@ -89,35 +91,40 @@ export const logOutput = z
     tail: natural.describe("The next sequence number."),
     earliest: natural.describe("The first record that is not trimmed."),
     bytes: natural.describe(
-      "The stored size of its records, in whole batches. A fork's source is not counted.",
+      "The stored size of the log's records, in whole batches. A fork's source is not counted.",
     ),
-    closed: z.boolean().describe("Whether the log is closed. It never takes records again."),
-    fencing_token: z.string().nullable().describe("An append with another token is refused."),
+    closed: z.boolean().describe("Whether the log is closed. A closed log never accepts records again."),
+    fencing_token: z
+      .string()
+      .nullable()
+      .describe("The current fencing token. Appends with a different token are refused."),
     ...settingsOutput,
     archived: natural.describe(
-      "Its own records before this one are in the archive, unless they were trimmed.",
+      "The log's own records before this sequence number are in the archive, unless they were trimmed.",
     ),
     fork: z
       .object({
         source: z.string().describe("The log that it was forked from."),
-        until: natural.describe("The records before this one are the source's. Later ones are its own."),
+        until: natural.describe(
+          "Records before this sequence number come from the source. Later ones belong to the fork.",
+        ),
       })
       .nullable()
       .describe("Null if the log is not a fork."),
-    created_at: z.int().describe("When the log was created, ms since the epoch."),
-    timestamp: z.int().describe("The time of its last append or change, ms since the epoch."),
+    created_at: z.int().describe("When the log was created, in ms since the epoch."),
+    timestamp: z.int().describe("The time of the log's last append or change, in ms since the epoch."),
     restored: z
       .object({
         from: z.string().describe("The name of the backup or the file."),
-        whole: z.boolean().describe("False: its records are still being restored."),
+        whole: z.boolean().describe("False while records are still being restored."),
       })
       .optional()
-      .describe("Only a log that was restored or imported has this."),
+      .describe("Present if the log was restored or imported."),
   })
   .meta({ ...z.named("Log"), example: logExample });
 
 export const createdOutput = z
-  .object({ ...logOutput.shape, created: z.boolean().describe("False: the log existed already.") })
+  .object({ ...logOutput.shape, created: z.boolean().describe("False if the log already existed.") })
   .meta({ ...z.named("LogCreated"), example: { ...logExample, tail: 0, bytes: 0, created: true } });
 
 export function logOf(log: Omit<Description, "kind" | "log">): z.infer<typeof logOutput> {
@@ -150,10 +157,12 @@ export const logInput = z
         }),
         until: natural
           .optional()
-          .describe("The fork has the records before this one. By default it has all."),
+          .describe(
+            "The fork inherits the records before this sequence number. By default, it inherits all of them.",
+          ),
       })
       .optional()
-      .describe("The log begins with the records of another log, which are not copied."),
+      .describe("Create the log as a fork, which shares another log's records without copying them."),
   })
   .meta({ ...z.named("LogInput"), example: { retention: { age_ms: 604800000 } } });
 

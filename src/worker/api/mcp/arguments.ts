@@ -1,3 +1,5 @@
+// Extracts the arguments of an MCP tool call, and tolerates the blank values that language models often add.
+
 import { BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
 import {
   CLOSE_ARRAY,
@@ -20,9 +22,9 @@ const decoder = new TextDecoder();
 const isBlank = ([, json]: Member): boolean => json === "null" || json === '""';
 
 /**
- * The arguments of the tool call in `message`, which is valid JSON, without the blank ones. `records` stays a
- * text: parsed, it would lose the digits of large numbers, and take much more memory. Throws the problem
- * `invalid-body`.
+ * The arguments of the tool call in `message`, which is valid JSON, without the blank ones. `records` stays
+ * JSON text, because parsing it would lose the digits of large numbers, and take much more memory. Throws the
+ * problem `invalid-body`.
  */
 export function argumentsIn(message: string): Readonly<Record<string, unknown>> {
   const params = filledIn(message).get("params") ?? "{}";
@@ -59,7 +61,10 @@ function withoutBlanks(json: string): string {
   return end === NONE ? json : `[${records}]`;
 }
 
-/** The members of a record that count. An empty text or JSON's null is its value only if it has no other. */
+/**
+ * Drops the blank members of a record. An empty string or a JSON null is kept only if the record has no other
+ * value.
+ */
 function meant(members: readonly Member[]): readonly Member[] {
   const hasValue = members.some((member) => member[0] !== "headers" && !isBlank(member));
   const canBeValue = ([name, json]: Member): boolean =>

@@ -1,7 +1,5 @@
-/**
- * The Model Context Protocol over HTTP, as far as a server with tools and without state needs it: one message
- * in each POST, and one answer in JSON. Decision 29 says why no library does this.
- */
+// A minimal, stateless server for the Model Context Protocol over HTTP. It only offers tools. Each POST
+// carries one message, and gets one JSON response. Decision 29 explains why we use no library.
 
 import type { Context, Hono } from "hono";
 import type { Grant } from "../../../protocol/auth/grant.ts";
@@ -31,7 +29,7 @@ const VERSION_KEY = "io.modelcontextprotocol/protocolVersion";
 const serverInfo = { name: "timberline", version: VERSION };
 const capabilities = { tools: {} };
 /** The tools depend on the token, so no cache may share them. */
-const kept = { ttlMs: 60_000, cacheScope: "private" };
+const cachePolicy = { ttlMs: 60_000, cacheScope: "private" };
 
 const mcpQuery = z.strictObject({});
 const short = z.string().max(256);
@@ -65,8 +63,8 @@ class JsonRpcError extends Error {
 }
 
 /**
- * `POST /mcp`. Its tools ask `app`. Throws problems until the body is read; after that, errors are those of
- * the protocol.
+ * `POST /mcp`. The tools call `app`. Errors are problems until the body has been read, and JSON-RPC errors
+ * after that.
  */
 export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<Response> {
   assertServed(c);
@@ -75,7 +73,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
   if (parseMediaType(c.req.header("Content-Type") ?? null).essence !== mediaTypes.json)
     throw new ProblemError("unsupported-media-type", "The body must be application/json.");
   const text = decodeText(await readBody(c.req.raw, BODY_BYTES_MAX));
-  // A call may wait for long, and keeps its text meanwhile. An append makes two copies.
+  // Charge for the text, which stays in memory while the call waits. An append makes two copies of it.
   workingSets.get(c.req.raw)?.add(2 * text.length);
   let message: Message | undefined;
   try {
@@ -85,7 +83,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
     const isCurrent = hasCurrentVersion(c, message);
     const result =
       message.method === "tools/call"
-        ? await called(c, message, text, asker(c, app, grant))
+        ? await callTool(c, message, text, asker(c, app, grant))
         : resultOf(message, isCurrent, grant);
     const envelope = { resultType: "complete", _meta: { "io.modelcontextprotocol/serverInfo": serverInfo } };
     return answer(c, 200, { id: message.id, result: { ...result, ...(isCurrent && envelope) } });
@@ -111,7 +109,7 @@ function assertServed({ env, req }: Context<AppEnv>): void {
   if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
     throw new ProblemError(
       "origin-refused",
-      `The page is of ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`,
+      `The request comes from ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`,
     );
 }
 
@@ -123,8 +121,7 @@ function messageIn(text: string): Message {
     throw new JsonRpcError(400, -32700, "The body is not valid JSON.");
   }
   const { data } = messageInput.safeParse(value);
-  if (data === undefined)
-    throw new JsonRpcError(400, -32600, "The body must be one request of JSON-RPC 2.0.");
+  if (data === undefined) throw new JsonRpcError(400, -32600, "The body must be one JSON-RPC 2.0 request.");
   return data;
 }
 
@@ -143,7 +140,7 @@ function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message
       supported: [CURRENT, ...earlier],
       requested,
     });
-  // A proxy may trust these headers, so they must be true.
+  // A proxy may route or authorize by these headers, so they must match the body.
   const repeated = {
     "MCP-Protocol-Version": named,
     "Mcp-Method": method,
@@ -157,9 +154,9 @@ function hasCurrentVersion({ req }: Context<AppEnv>, { method, params }: Message
 
 /** The result of a request that calls no tool. */
 function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant): object {
-  if (method === "tools/list") return { tools: toolsFor(grant.actions), ...(isCurrent && kept) };
+  if (method === "tools/list") return { tools: toolsFor(grant.actions), ...(isCurrent && cachePolicy) };
   if (isCurrent && method === "server/discover")
-    return { supportedVersions: [CURRENT], capabilities, ...kept };
+    return { supportedVersions: [CURRENT], capabilities, ...cachePolicy };
   if (!isCurrent && method === "ping") return {};
   if (!isCurrent && method === "initialize") {
     const protocolVersion = earlier.find((one) => one === params.protocolVersion) ?? earlier[0];
@@ -169,8 +166,8 @@ function resultOf({ method, params }: Message, isCurrent: boolean, grant: Grant)
   throw new JsonRpcError(isCurrent ? 404 : 200, -32601, `There is no method ${method}.`);
 }
 
-/** The result of a tool. A problem is a result too, so that the model can read it. */
-async function called(
+/** Runs a tool. A problem is returned as a result, not as a JSON-RPC error, so that the model can read it. */
+async function callTool(
   c: Context<AppEnv>,
   { params: { name } }: Message,
   text: string,

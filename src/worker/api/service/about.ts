@@ -1,3 +1,5 @@
+// The health probes and the documentation of problems. None of these routes needs a token.
+
 import { reachedByMajority } from "../../../core/raft/progress.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
 import { ProblemError, problemType } from "../../../protocol/http/problem.ts";
@@ -12,9 +14,9 @@ import { statusOfCluster } from "../cluster/cluster-status.ts";
 /** The version of package.json. A test compares them. */
 export const VERSION = "1.0.0-rc.1";
 
-/** How long `/readyz` waits for the status of the nodes, ms. */
+/** How long `/readyz` waits for the status of the nodes, in ms. */
 const READY_TIMEOUT_MS = 2_000;
-/** How long `/readyz` repeats an answer without asking the nodes, ms. Anyone may call it. */
+/** How long `/readyz` caches its result. Anyone may call it, so it must not reach the nodes every time. */
 const keptMs = { ready: 1_000, notReady: 100 };
 
 const healthOutput = z
@@ -28,27 +30,28 @@ const runningOutput = z
 
 /** `GET /healthz`. */
 export const healthz = route({
-  summary: "Whether the Worker runs",
-  responses: { 200: json("It runs this version.", runningOutput) },
+  summary: "Check that the Worker is running",
+  responses: { 200: json("The Worker is running this version.", runningOutput) },
   neverFails: true,
   handle: ({ c }) => c.json(running),
 });
 
-/** The last answer of `/readyz` in each app, and until when it is repeated. */
+/** The cached result of `/readyz` for each app. */
 const readiness = new WeakMap<Api, { readonly isReady: boolean; readonly until: number }>();
 
 /** `GET /readyz`. */
 export const readyz = route({
-  summary: "Whether a leader serves",
+  summary: "Check that the cluster has a leader",
   description:
-    "Needs no token, wakes no node and creates nothing: it is not ready before the cluster is bootstrapped. If it has several shards, each needs a leader. An answer may be some seconds old.",
+    "This route needs no token, wakes no node and creates nothing. The cluster is ready once it is " +
+    "bootstrapped and every shard has a leader. The result may be a few seconds old.",
   responses: { 200: json("A majority of the voters knows the leader.", healthOutput) },
   async handle({ c, api, context }) {
     const now = api.world.now();
     let last = readiness.get(api);
     if (last === undefined || now >= last.until) {
-      // Nodes may hang. Meanwhile other requests get the last answer, and now and then one of them asks
-      // again.
+      // The check may hang. Extend the cached result first, so that concurrent requests don't all start their
+      // own.
       if (last !== undefined) readiness.set(api, { ...last, until: now + keptMs.notReady });
       const reports = await statusOfCluster(await context(READY_TIMEOUT_MS));
       const isReady = reports.every(({ status }) => hasLeader(status));
@@ -79,8 +82,8 @@ const kindOutput = z
 
 /** `GET /problems`. */
 export const listProblems = route({
-  summary: "All problems of the API",
-  responses: { 200: json("All of them.", z.object({ problems: z.array(kindOutput) })) },
+  summary: "List all problem types",
+  responses: { 200: json("All problem types.", z.object({ problems: z.array(kindOutput) })) },
   neverFails: true,
   handle({ c }) {
     const names = Object.keys(problemTable).filter(isProblemName);
@@ -90,7 +93,7 @@ export const listProblems = route({
 
 /** `GET /problems/{name}`: the meaning of a problem's `type`. */
 export const describeProblem = route({
-  summary: "The meaning of a problem",
+  summary: "Describe a problem type",
   params: z.object({ name: z.string().meta({ example: "no-leader" }) }),
   responses: { 200: json("The problem.", kindOutput) },
   handle({ c, params: { name } }) {

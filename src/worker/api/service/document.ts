@@ -17,7 +17,10 @@ const documentConfig = {
   security: [{ bearer: [] }],
 };
 
-/** The document of each app is made once, because that takes long. It lacks its first brace. */
+/**
+ * Caches each app's document, which is slow to generate. The opening brace is left off, so that `servers` can
+ * be prepended for each request.
+ */
 const documents = new WeakMap<LazyApp, string>();
 
 /** `GET /openapi.json`, made from the schemas that validate the requests. */
@@ -36,7 +39,8 @@ function documentOf(descriptions: readonly OpenApiPart[]): string {
     type: "http",
     scheme: "bearer",
     description:
-      "An admin token; or a JWT of a secret (HS256) or of an identity provider (RS256, ES256, EdDSA) with the claims `actions` and `prefix`.",
+      "The admin token, or a JWT with the claims `actions` and `prefix`, signed with your secret " +
+      "(HS256) or by your identity provider (RS256, ES256, EdDSA).",
   });
   const definitions = [...registry.definitions, ...descriptions.map((describe) => describe())];
   return JSON.stringify(new OpenApiGeneratorV31(definitions).generateDocument(documentConfig));

@@ -1,3 +1,5 @@
+// The metrics of a node, and the Prometheus text format in which all metrics are written.
+
 import type { Counts, Durations, Measures, TenantMeasures } from "../../../protocol/transport/status.ts";
 import { type MemberOutput, memberFacts } from "../cluster/status.ts";
 
@@ -11,7 +13,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   gauge("up", "Whether the member answers and takes part.", ({ member }) => member.state === "started"),
   gauge(
     "leader",
-    "Whether it reports itself as leader.",
+    "Whether the member reports itself as leader.",
     ({ member: { role } }) => role && role === "leader",
   ),
   ofStatus("asleep"),
@@ -20,7 +22,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   ofStatus("last_index"),
   ofStatus("snapshot_index"),
   gauge("lag_entries", memberFacts.lag.help, ({ member }) => member.lag),
-  gauge("needs_snapshot", "Whether the leader sends it a snapshot.", ({ member: { mode } }) =>
+  gauge("needs_snapshot", "Whether the leader is sending the member a snapshot.", ({ member: { mode } }) =>
     mode === undefined ? mode : mode === "snapshot",
   ),
   gauge("round_trip_seconds", memberFacts.round_trip_ms.help, ({ member }) => seconds(member.round_trip_ms)),
@@ -34,7 +36,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   gauge("tenant_requests", "A tenant's requests in flight.", byTenant("requests")),
   gauge(
     "tenant_waiting",
-    "Work that waits because its tenant has used its quota of the time.",
+    "Work that is waiting because its tenant has used up its time quota.",
     byTenant("waiting"),
   ),
   gauge("tenant_queued_bytes", "Bytes of a tenant's requests in flight.", byTenant("queuedBytes")),
@@ -44,11 +46,17 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   ofStatus("storage_bytes"),
   ofStatus("storage_limit_bytes"),
   ofStatus("storage_obsolete_bytes"),
-  gauge("storage_full", "Whether it refuses records, as the leader.", (node) => node.storageIsFull),
+  gauge(
+    "storage_full",
+    "Whether the member leads and refuses records for lack of storage.",
+    (node) => node.storageIsFull,
+  ),
   counter("broken_invariants", "Errors in the bookkeeping of its isolate", (node) => node.brokenInvariants),
   counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),
-  gauge("start_time_seconds", "When its object and its counters started, seconds since the epoch.", (node) =>
-    seconds(node.startedAt),
+  gauge(
+    "start_time_seconds",
+    "When the member's object started and its counters were reset, in seconds since the epoch.",
+    (node) => seconds(node.startedAt),
   ),
 
   // Service.
@@ -64,15 +72,19 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   ),
   counter("appended_records", "Records acknowledged as the leader", (node) => node.records),
   counter("appended_bytes", "Bytes of the records acknowledged as the leader", (node) => node.recordBytes),
-  counter("refusals", "Commands that the state of a log forbade, by reason,", (node) =>
+  counter("refusals", "Commands refused because of a log's state, by reason,", (node) =>
     by("reason", node.refusals),
   ),
-  counter("failures", "Requests that it could not serve, by reason,", (node) => by("reason", node.failures)),
+  counter("failures", "Requests that the member could not serve, by reason,", (node) =>
+    by("reason", node.failures),
+  ),
 
   // Consensus.
-  counter("elections", "Elections in which it was a candidate", (node) => node.elections),
-  counter("leader_changes", "New leaders that it has heard of", (node) => node.leaderChanges),
-  counter("leaderless_seconds", "Seconds in which it knew no leader", (node) => seconds(node.leaderlessMs)),
+  counter("elections", "Elections in which the member was a candidate", (node) => node.elections),
+  counter("leader_changes", "Leader changes that the member has seen", (node) => node.leaderChanges),
+  counter("leaderless_seconds", "Seconds in which the member knew no leader", (node) =>
+    seconds(node.leaderlessMs),
+  ),
   counter("peer_call_failures", "Calls without an answer, by peer,", (node) => by("peer", node.lostCalls)),
   counter("snapshot_chunks", "Snapshot chunks sent to peers", (node) => node.snapshotChunks),
   counter("corrupt_entries", "Entries that arrived damaged", ({ member }) => member.corrupt_entries),
@@ -81,13 +93,13 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("received_requests", "HTTP requests received", (node) => node.requests),
   counter("socket_messages", "WebSocket messages received", (node) => node.socketMessages),
   counter("alarms", "Alarms fired", ({ member }) => member.counters?.alarms),
-  counter("peer_calls", "Calls to peers made", ({ member }) => member.counters?.calls),
+  counter("peer_calls", "Calls made to peers", ({ member }) => member.counters?.calls),
   counter(
     "rows_written",
     "Rows written or removed, with index rows, and alarms set",
     (node) => node.rowsWritten,
   ),
-  counter("active_seconds", "Seconds in which it worked or waited for others", (node) =>
+  counter("active_seconds", "Seconds in which the member worked or waited for others", (node) =>
     seconds(node.activeMs),
   ),
 ];
@@ -113,7 +125,7 @@ const seconds = (ms: number | undefined): number | undefined => ms && ms / 1000;
 /** The text-based format of Prometheus, version 0.0.4. */
 export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
-/** One metric of things of one kind, such as nodes or consumers. */
+/** The definition of a metric for one kind of subject, such as nodes or consumers. */
 export interface Metric<T> {
   /** The name without the prefix of its kind. */
   readonly name: string;
@@ -122,7 +134,7 @@ export interface Metric<T> {
   readonly of: (thing: T) => Value;
 }
 
-/** A single value, or several samples. Undefined: the thing does not report it. */
+/** A single value, or several samples. Undefined if the thing does not report it. */
 type Value = number | boolean | readonly Sample[] | undefined;
 
 type Labels = Readonly<Record<string, string | number>>;
@@ -167,8 +179,8 @@ function durationSamples(durations: Durations | undefined): readonly Sample[] {
 }
 
 /**
- * The text of these metrics for these things; null: they are not known. `labelsOf` tells one thing from
- * another.
+ * Formats these metrics for each of `things`, which is null if they could not be fetched. `labelsOf`
+ * identifies each one.
  */
 export function exposition<T>(
   prefix: string,

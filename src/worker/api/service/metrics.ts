@@ -1,3 +1,6 @@
+// `GET /metrics`. A scrape must not wake a sleeping cluster, or monitoring alone would keep it billed. It
+// must also succeed during an outage, so values that can't be fetched are left out.
+
 import { CONSUMER_PREFIX, consumerIn } from "../../../core/log/metadata.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { logName, logPrefix, naturalParameter } from "../../../protocol/http/parameters.ts";
@@ -14,7 +17,7 @@ import { handlerMetrics } from "../handlers/metrics.ts";
 import { knownHandlers } from "../handlers/state.ts";
 import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
-/** The time limit for consumers and tenants once the members have answered, ms. */
+/** The time limit for consumers and tenants once the members have answered, in ms. */
 const OTHERS_MS_MAX = 2_000;
 
 /** A query parameter with at most ten names, separated by commas. */
@@ -29,7 +32,7 @@ const names = (name: z.ZodString, description: string, example: string) =>
 const metricsQuery = z.strictObject({
   // Prometheus gives up after ten seconds by default, and then it would have no metrics at all.
   timeout_ms: naturalParameter(1, 60_000).default(5_000).meta({
-    description: "How long to wait for members that do not answer, ms.",
+    description: "How long to wait for members that do not answer, in ms.",
     default: 5_000,
   }),
   consumers: names(
@@ -46,9 +49,10 @@ const metricsQuery = z.strictObject({
 
 /** `GET /metrics`. */
 export const metrics = route({
-  summary: "Metrics of the cluster, in the text format of Prometheus",
+  summary: "Get the cluster's metrics in the Prometheus text format",
   description:
-    "Asks each member, and wakes no member. A member that does not answer has only `up` and what the leader knows of it.",
+    "Queries every member without waking it. An unreachable member has only `up` and the values that " +
+    "the leader reports for it.",
   allows: "read",
   problems: ["cluster-not-found"],
   query: metricsQuery,
@@ -112,12 +116,12 @@ function nodesText(cluster: Shard, reports: readonly ShardReport[]): string {
 const replacements: Metric<ShardReport> = {
   type: "counter",
   name: "replacements_total",
-  help: "Replacements of damaged or empty members that leaders have begun by themselves.",
+  help: "Automatic replacements of damaged or empty members that leaders have started.",
   of: ({ status: { configuration } }) =>
     configuration === null ? undefined : (configuration.replacement?.count ?? 0),
 };
 
-const countMetrics = [gauge<number>("shards", "The shards of the cluster.", (count) => count)];
+const countMetrics = [gauge<number>("shards", "The number of shards in the cluster.", (count) => count)];
 
 const shardMetrics: readonly Metric<ReturnType<typeof growthOf>>[] = [
   gauge(
@@ -148,7 +152,7 @@ function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): 
 /** The nearest node's own rows are enough, so a cluster that sleeps is not woken. */
 const here = notOlderThan(0);
 
-/** The most consumers of one log that are reported. Reading them is work for a node. */
+/** The maximum number of consumers of one log that are reported. Reading them is work for a node. */
 const CONSUMERS_MAX = 200;
 
 interface Consumption {
@@ -158,7 +162,7 @@ interface Consumption {
 }
 
 const consumerMetrics: readonly Metric<Consumption>[] = [
-  gauge("position", "The next record that the consumer wants.", ({ position }) => position),
+  gauge("position", "The next record that the consumer will process.", ({ position }) => position),
   gauge("lag_records", "Records of the log that the consumer has not processed.", ({ lag }) => lag),
 ];
 

@@ -1,5 +1,5 @@
 import { accepts } from "hono/accepts";
-import { html } from "hono/html";
+import { html, raw } from "hono/html";
 import { files, script, style } from "#dashboard";
 import { constantBody } from "../../../protocol/http/constant-body.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -10,25 +10,29 @@ import { route } from "../../http/api-route.ts";
 /** Links for people and programs, below the prefix of the app. */
 const links = {
   "/openapi.json": "the API, as an OpenAPI document",
-  "/problems": "all its problems, and what to do about them",
+  "/problems": "all errors, and what to do about them",
   "/v1/cluster": "the status of the cluster",
   "/v1/logs": "its logs",
   "/metrics": "its metrics, for Prometheus",
-  "/readyz": "whether a leader serves",
+  "/readyz": "whether the cluster has a leader",
 };
 
 const rootOutput = z
   .object({ name: z.string(), links: z.record(z.string(), z.string()) })
   .meta(z.named("Root"));
 
-/** The frame that `src/dashboard/` fills. Without scripts it shows the links. */
+const ICON =
+  "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E" +
+  "%3Cpath fill='%232f7d5b' d='M8 1 15 14H1Z'/%3E%3C/svg%3E";
+
+/** The HTML shell that `src/dashboard/` fills. Without scripts it shows the links. */
 const frameOf = (prefix: string, shown: Readonly<Record<string, string>>) => html`<!doctype html>
 <html lang="en">
 <head>
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Timberline</title>
-<link rel="icon" href="data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E%3Cpath fill='%232f7d5b' d='M8 1 15 14H1Z'/%3E%3C/svg%3E">
+<link rel="icon" href="${raw(ICON)}">
 <link rel="stylesheet" href="${prefix}/dashboard/${style}">
 <script type="module" src="${prefix}/dashboard/${script}"></script>
 </head>
@@ -48,14 +52,15 @@ const headers = {
   Vary: "Accept",
   // The dashboard loads its own files, and asks this API.
   "Content-Security-Policy":
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; connect-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
   "Referrer-Policy": "no-referrer",
   "X-Content-Type-Options": "nosniff",
 };
 
 /** `GET /`: the dashboard for people, links for programs. Open to all. */
 export const root = route({
-  summary: "Where to go from here",
+  summary: "Get the dashboard or a list of links",
   responses: {
     200: {
       description: "The dashboard for people, or links as JSON.",
@@ -79,7 +84,7 @@ export const root = route({
  * `GET /dashboard/NAME`: the scripts and the style of the dashboard at `/`. Open to all. Ignores `Accept`.
  */
 export const dashboardFile = route({
-  summary: "A file of the dashboard at /",
+  summary: "Get a file of the dashboard",
   params: z.object({ file: z.string() }),
   responses: {
     200: {
