@@ -76,7 +76,7 @@ describe("append and read", () => {
     expect(wrong).toMatchObject({ code: 1, stdout: "" });
     expect(wrong.stderr).toMatch(/wrong: Line 2 is not JSON: .* With --format lines/);
     const half = await program.pipe('1\n"\\ud800"\n', "append", "json", "--format", "json");
-    expect(half).toMatchObject({ code: 1, stderr: expect.stringContaining("Line 2 has a string") });
+    expect(half).toMatchObject({ code: 1, stderr: expect.stringContaining("Line 2 has malformed") });
     const latin = await program.pipe(Buffer.from('"\xe9"\n', "latin1"), "append", "json", "--format", "json");
     expect(latin).toMatchObject({ code: 1, stderr: expect.stringContaining("Line 1 is not UTF-8") });
     expect((await program.run("read", "json")).stdout).toBe(read.stdout);
