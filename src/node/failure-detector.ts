@@ -18,6 +18,9 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | 
 /** While a request waits, a leader that has been silent for this fraction of `pingMs` gets a ping. */
 const SILENCE_SHARE = 0.8;
 
+/** For this many election timeouts after a false alarm, the pre-votes of others cause no ping. */
+const FALSE_ALARM_TIMEOUTS = 2;
+
 /** A ping in flight. */
 interface Ping {
   readonly leader: NodeId;
@@ -47,6 +50,8 @@ export class FailureDetector {
   #ignoreUntil = Number.NEGATIVE_INFINITY;
   /** When this detector last started a campaign. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
+  /** When a leader that had failed a ping last turned out to be alive. */
+  #falseAlarmAt = Number.NEGATIVE_INFINITY;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -143,9 +148,10 @@ export class FailureDetector {
   /** Called after Raft has handled a message and the effects have been written. */
   received(message: Message): void {
     const ping = this.#ping;
-    if (message.type === "PreVoteResponse" && message.from === this.#pinged)
+    if (message.type === "PreVoteResponse" && message.from === this.#pinged) {
       this.#ignoreUntil = Number.NEGATIVE_INFINITY;
-    else if (message.type === "PreVote") this.#preVoted(message);
+      if (this.isLeaderLost) this.#falseAlarmAt = this.#deps.now();
+    } else if (message.type === "PreVote") this.#preVoted(message);
     else if (message.type === "AppendEntries" && ping !== null) {
       ping.isHeard ||= message.from === ping.leader;
       if ((ping.isAnswered && ping.isHeard) || ping.term !== this.#deps.raft.state.currentTerm)
@@ -178,11 +184,23 @@ export class FailureDetector {
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
     const aheadBy = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
     if (leader !== null) {
-      if (raft.hasLiveLeader(now()) || aheadBy > 0) this.ping();
+      const isWorthPing = raft.hasLiveLeader(now()) ? !this.#hadFalseAlarm(leader) : aheadBy > 0;
+      if (isWorthPing) this.ping();
     } else if (aheadBy > 0) {
       // The sender's log is older, so it can't get this node's vote, but this node can get the sender's.
       if (role.name !== "candidate") this.#campaign();
     } else if (aheadBy < 0 || message.from < id) raft.withdraw(now());
+  }
+
+  /**
+   * Suppose that round trips take longer than `pingMs` for a while. One follower's pre-vote makes the others
+   * ping. Their pings time out, so they send pre-votes too, and the first follower pings again. That would go
+   * on without any client, and the shard would never sleep.
+   */
+  #hadFalseAlarm(leader: NodeId): boolean {
+    const { now, options } = this.#deps;
+    const isRecent = now() - this.#falseAlarmAt < FALSE_ALARM_TIMEOUTS * options.electionTimeoutMs;
+    return isRecent && leader === this.#pinged;
   }
 
   #campaign(): void {

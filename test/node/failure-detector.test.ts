@@ -46,6 +46,20 @@ test("two followers that suspect the leader at the same moment don't split the v
   ]);
 });
 
+test("one false alarm on a slow network does not keep the followers pinging", () => {
+  const cluster = filled(patient);
+  cluster.network.latencyMs = 0.6 * options.pingMs;
+  cluster.send("main/2", { kind: "leader", suspects: [1] });
+  cluster.pass(20 * options.pingMs);
+  const sent = new Set<string>();
+  cluster.network.passes = (_from, _to, messages) => {
+    for (const { type } of messages) sent.add(type);
+    return true;
+  };
+  cluster.pass(20 * options.pingMs);
+  expect([...sent].sort()).toEqual(["AppendEntries", "AppendEntriesAccepted"]);
+});
+
 test("the question who leads wakes nobody", () => {
   const cluster = filled();
   cluster.pass(2_000);
