@@ -27,7 +27,7 @@ const luck = fc.array(
   { maxLength: 40 },
 );
 
-/** No run of bad luck lasts this long. With less patience, a producer may give up. */
+/** No run of bad luck lasts this long. With a shorter retry period, a producer may give up. */
 const longRetries = { retryForMs: 3_600_000 };
 
 const world = fc.record({

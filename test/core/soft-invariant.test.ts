@@ -19,6 +19,6 @@ test("in production a broken one is counted in a node's measures, and only the f
   const pool = new PermitPool(10);
   pool.giveBack("a", 1);
   pool.giveBack("b", 1);
-  expect(new Leader([1]).node.measures?.brokenInvariants).toBe(2);
+  expect(new Leader().node.measures?.brokenInvariants).toBe(2);
   expect(logged).toHaveBeenCalledOnce();
 });

@@ -51,7 +51,7 @@ class Archived {
     return this;
   }
 
-  /** Carries out all calls to the bucket, and what follows from them. False: there were none. */
+  /** Carries out all calls to the bucket, and what follows from them. Returns false if there were none. */
   #work(): boolean {
     let rounds = 0;
     do {

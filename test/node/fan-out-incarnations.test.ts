@@ -44,7 +44,7 @@ const anyCommand = fc.oneof(
   { weight: 1, arbitrary: name.map((log): Command => ({ kind: "delete", name: log })) },
   { weight: 1, arbitrary: name.map((log): Command => ({ kind: "close", name: log, producer: null })) },
   { weight: 2, arbitrary: name.map((log): Command => ({ kind: "renew", name: log, touch: false })) },
-  { weight: 3, arbitrary: fc.tuple(name, settings).map(([log, told]) => making(log, told)) },
+  { weight: 3, arbitrary: fc.tuple(name, settings).map(([log, drawn]) => making(log, drawn)) },
   {
     weight: 3,
     arbitrary: fc.tuple(name, name, fc.option(fc.nat(12))).map(([from, to, at]) => forkOf(from, to, at)),

@@ -36,7 +36,7 @@ export class MemoryBucket implements ObjectStore {
     });
   }
 
-  /** Carries out the calls at hand. False: there were none. */
+  /** Carries out the pending calls. Returns false if there were none. */
   settle(): boolean {
     const calls = this.#calls;
     this.#calls = [];

@@ -77,12 +77,12 @@ describe("a commit", () => {
   it.each([
     ["at once where readers wait", true, 2],
     ["with the next entries or heartbeat where none do", false, 1],
-  ])("is told %s", (_, hasReaders, told) => {
+  ])("is told %s", (_, hasReaders, announced) => {
     const leader = new Leader({ voters: 3 });
     leader.acknowledge();
     leader.ask(create);
     leader.acknowledge(0, hasReaders);
-    expect(commits(leader).at(-1)).toBe(told);
+    expect(commits(leader).at(-1)).toBe(announced);
   });
 });
 

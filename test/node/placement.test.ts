@@ -26,7 +26,9 @@ function setUp(
     now: () => cluster.clock.now,
     host: { now: () => 1_700_000_000_000 },
   });
-  /** So many windows in which appends enter near `near`; heartbeats are answered meanwhile. */
+  /**
+   * Runs the given number of windows in which appends enter near `near`; heartbeats are answered meanwhile.
+   */
   const windows = (count: number, near: number | null): void => {
     for (let i = 0; i < count; i += 1) {
       for (let append = 0; append < 5; append += 1) placement.appended(near, cluster.clock.now);

@@ -90,8 +90,11 @@ test("a node that sleeps again by then sets no alarm, and has no timer that keep
   follower.send({ kind: "command", command: createCommand("b") });
   expect(follower.machine.pendingTimers).toBe(1);
   const rest = { configurationIndex: toIndex(0), prevIndex: toIndex(2), prevTerm: 1 };
-  const told = { entries: [], commitIndex: toIndex(2), round: 2, sleep: true };
-  follower.node.receive([{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...told }], () => {});
+  const sleepFields = { entries: [], commitIndex: toIndex(2), round: 2, sleep: true };
+  follower.node.receive(
+    [{ type: "AppendEntries", from: 1, to: 2, term: 1, ...rest, ...sleepFields }],
+    () => {},
+  );
   expect(follower.node.status()?.asleep).toBe(true);
   expect(follower.machine.pendingTimers).toBe(0);
   follower.pass(100_000);

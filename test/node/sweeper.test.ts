@@ -9,7 +9,7 @@ import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
-const told = (name: string, parts: Partial<Settings>): Request => ({
+const createWith = (name: string, parts: Partial<Settings>): Request => ({
   kind: "command",
   command: createCommand(name, { settings: { ...plainSettings, ...parts } }),
 });
@@ -21,7 +21,7 @@ const incarnationOf = ({ machine }: Leader, name: string): Incarnation | null =>
 
 it("a leader trims what retention does not keep, with its next alarms", () => {
   const leader = new Leader();
-  leader.send(told("a", keeping(3)));
+  leader.send(createWith("a", keeping(3)));
   leader.send(append("a"));
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(0);
   leader.fireAlarm(1_000);
@@ -30,7 +30,7 @@ it("a leader trims what retention does not keep, with its next alarms", () => {
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
   const leader = new Leader();
-  leader.send(told("a", { ttlS: 2 }));
+  leader.send(createWith("a", { ttlS: 2 }));
   leader.fireAlarm(1_000);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
@@ -42,7 +42,7 @@ it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () =>
   const leader = new Leader();
   leader.fireAlarm(1_000);
   expect(leader.machine.alarm.at).toBe(leader.machine.now() + 1_000);
-  leader.send(told("a", { ttlS: 1 }));
+  leader.send(createWith("a", { ttlS: 1 }));
   leader.flush();
   leader.fireAlarm(1_100);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: true });
@@ -52,7 +52,7 @@ it("a leader without peers, whom no heartbeat wakes, has an alarm for it", () =>
 it("a leader looks once more before its cluster sleeps, because no alarm fires after work that comes alone", () => {
   const cluster = new ScriptedCluster({ manual: true, options: { sleepAfterMs: 2_000 } });
   cluster.elect(1);
-  cluster.ask(1, told("a", keeping(3)));
+  cluster.ask(1, createWith("a", keeping(3)));
   for (let passed = 0; passed <= 2_000; passed += options.heartbeatMs) cluster.heartbeat(1);
   cluster.pass(100_000);
   const { counters } = cluster.node(1).status() ?? {};
@@ -66,7 +66,7 @@ it("a leader looks once more before its cluster sleeps, because no alarm fires a
 it("every log has its turn, however many there are", () => {
   const leader = new Leader();
   for (let i = 0; i < 130; i += 1) {
-    leader.ask(told(`log-${i}`, keeping(1)));
+    leader.ask(createWith(`log-${i}`, keeping(1)));
     leader.ask(append(`log-${i}`));
   }
   const trimmed = () =>
@@ -85,8 +85,8 @@ it("every log has its turn, however many there are", () => {
 it("a quiet log has its turn beside more busy ones than one look takes", () => {
   const leader = new Leader();
   const busy = Array.from({ length: 110 }, (_, i) => `busy-${i}`);
-  leader.ask(told("quiet", { ttlS: 5 }));
-  for (const name of busy) leader.ask(told(name, keeping(1)));
+  leader.ask(createWith("quiet", { ttlS: 5 }));
+  for (const name of busy) leader.ask(createWith(name, keeping(1)));
   for (let seconds = 0; seconds < 12; seconds += 1) {
     for (const name of busy) leader.ask(append(name));
     leader.fireAlarm(1_000);
@@ -97,7 +97,7 @@ it("a quiet log has its turn beside more busy ones than one look takes", () => {
 
 it("a node that does not lead writes nothing", () => {
   const leader = new Leader({ voters: 3 });
-  leader.send(told("a", { ttlS: 1 }));
+  leader.send(createWith("a", { ttlS: 1 }));
   const before = leader.machine.database.written;
   // No answer comes from the others: it steps down before the time is over.
   leader.fireAlarm(1_100);

@@ -88,7 +88,7 @@ beforeEach(() => {
   answered = [];
 });
 
-/** Asks for an append of so many records, which tells it from the others. */
+/** Asks for an append whose number of records distinguishes it from the others. */
 function append(count: number, log = "a"): void {
   void queue.append(appendTo(log, { count })).then((answer) => answered.push([count, answer]));
 }

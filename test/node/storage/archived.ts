@@ -27,7 +27,7 @@ export const segmentOf = (from: number, until: number, term = 1): Segment => {
   return { slot: slotOf("a"), term, from: toSeq(from), until: end, bytes, timestamp, blocks };
 };
 
-/** Writes the entry about a segment of that log. False: it is refused. */
+/** Writes the entry about a segment of that log. Returns false if it is refused. */
 export function archive(storage: Storage, segment: Segment, now = 200): boolean {
   const entry = archival(toIndex(1), segment, storage.view(everything), now);
   if (entry === null) return false;

@@ -30,7 +30,7 @@ export type Step =
   | { readonly kind: "collect garbage"; readonly rowsMax: number }
   /** A snapshot that ends this far after the log, with or without a new incarnation of a log in it. */
   | { readonly kind: "install"; readonly distance: number; readonly hasRow: boolean }
-  /** Removes this many of the last entries, if there are so many. */
+  /** Removes this many of the last entries, if there are enough. */
   | { readonly kind: "truncate"; readonly entries: number }
   | { readonly kind: "sleep"; readonly round: number }
   | { readonly kind: "wake" }

@@ -37,22 +37,22 @@ type CamelCased<T> = T extends readonly (infer Item)[]
     ? { readonly [Name in keyof T as Camel<Name>]: CamelCased<T[Name]> }
     : T;
 
-type Told<Schema extends z.ZodType> = CamelCased<z.infer<Schema>>;
+type ClientView<Schema extends z.ZodType> = CamelCased<z.infer<Schema>>;
 
 it("the client's types are those of the API's schemas", () => {
-  expectTypeOf<LogDescription>().toEqualTypeOf<Told<typeof logOutput>>();
-  expectTypeOf<LogCreated>().toEqualTypeOf<Told<typeof createdOutput>>();
-  expectTypeOf<Appended>().toEqualTypeOf<Told<typeof appendOutput>>();
-  expectTypeOf<LogChanged>().toEqualTypeOf<Omit<Told<typeof changedOutput>, "duplicate">>();
-  expectTypeOf<ConsumerState>().toEqualTypeOf<Told<typeof consumerOutput>>();
-  expectTypeOf<HandlerState>().toEqualTypeOf<Told<typeof handlerOutput>>();
-  expectTypeOf<Omit<DeadLetter, "record">>().toEqualTypeOf<Omit<Told<typeof letterOutput>, "record">>();
-  expectTypeOf<ClusterConfiguration>().toEqualTypeOf<Told<typeof configurationOutput>>();
-  expectTypeOf<ClusterStatus>().toEqualTypeOf<Told<typeof statusOutput>>();
-  expectTypeOf<MembersChanged>().toEqualTypeOf<Told<typeof membersOutput>>();
-  expectTypeOf<Leadership>().toEqualTypeOf<Told<typeof leaderOutput>>();
-  expectTypeOf<Purged>().toEqualTypeOf<Told<typeof purgeOutput>>();
-  expectTypeOf<SplitPlanned>().toEqualTypeOf<Told<typeof splitOutput>>();
+  expectTypeOf<LogDescription>().toEqualTypeOf<ClientView<typeof logOutput>>();
+  expectTypeOf<LogCreated>().toEqualTypeOf<ClientView<typeof createdOutput>>();
+  expectTypeOf<Appended>().toEqualTypeOf<ClientView<typeof appendOutput>>();
+  expectTypeOf<LogChanged>().toEqualTypeOf<Omit<ClientView<typeof changedOutput>, "duplicate">>();
+  expectTypeOf<ConsumerState>().toEqualTypeOf<ClientView<typeof consumerOutput>>();
+  expectTypeOf<HandlerState>().toEqualTypeOf<ClientView<typeof handlerOutput>>();
+  expectTypeOf<Omit<DeadLetter, "record">>().toEqualTypeOf<Omit<ClientView<typeof letterOutput>, "record">>();
+  expectTypeOf<ClusterConfiguration>().toEqualTypeOf<ClientView<typeof configurationOutput>>();
+  expectTypeOf<ClusterStatus>().toEqualTypeOf<ClientView<typeof statusOutput>>();
+  expectTypeOf<MembersChanged>().toEqualTypeOf<ClientView<typeof membersOutput>>();
+  expectTypeOf<Leadership>().toEqualTypeOf<ClientView<typeof leaderOutput>>();
+  expectTypeOf<Purged>().toEqualTypeOf<ClientView<typeof purgeOutput>>();
+  expectTypeOf<SplitPlanned>().toEqualTypeOf<ClientView<typeof splitOutput>>();
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
 });
 
@@ -123,9 +123,9 @@ it.each(Object.entries(refusals))(
   "the problem %s tells the client these facts",
   (reason, [refusal, facts]) => {
     const body = problemBody(refusalProblem({ reason, ...refusal } as Refusal, "orders"));
-    const { kind, status, detail, ...told } = problemIn(body, body.status) ?? {};
+    const { kind, status, detail, ...fields } = problemIn(body, body.status) ?? {};
     const name = reason === "batch-too-large" ? "too-large" : reason;
     expect({ kind, status, detail }).toEqual({ kind: name, status: body.status, detail: body.detail });
-    expect(told).toEqual({ title: body.title, ...facts });
+    expect(fields).toEqual({ title: body.title, ...facts });
   },
 );

@@ -20,7 +20,7 @@ type Act = (length: number) => unknown;
 /** A run with an end that no pattern of the API takes, so that each of them must give up. */
 const full = (run: string, length: number): string => `${run.repeat(length / run.length)}!\n`;
 
-/** The time that this thread works, ms. Other threads and programs do not count. */
+/** The time that this thread works, in milliseconds. Other threads and programs do not count. */
 async function timeOf(act: Act, length: number): Promise<number> {
   const before = process.threadCpuUsage();
   await act(length);

@@ -156,8 +156,10 @@ describe("what the document names", () => {
         const answer = await preflight(api, method.toUpperCase(), path.replaceAll(/\{\w+\}/g, "a"));
         const sent = parameters.filter((parameter) => parameter.in === "header").map(({ name }) => name);
         expect(listed(answer, "Access-Control-Allow-Headers")).toEqual(expect.arrayContaining(sent));
-        const told = Object.values(responses).flatMap(({ headers = {} }) => Object.keys(headers));
-        const own = told.map((name) => name.toLowerCase()).filter((name) => !name.startsWith("access-"));
+        const headerNames = Object.values(responses).flatMap(({ headers = {} }) => Object.keys(headers));
+        const own = headerNames
+          .map((name) => name.toLowerCase())
+          .filter((name) => !name.startsWith("access-"));
         expect([...safe, ...listed(answer, "Access-Control-Expose-Headers")]).toEqual(
           expect.arrayContaining(own),
         );

@@ -41,7 +41,7 @@ export function newNodes(options: Partial<NodeOptions> = {}): ScriptedNodes {
 export class Harness {
   readonly nodes: ScriptedNodes;
   readonly cluster: ScriptedCluster;
-  /** The length of each sleep that this isolate has begun, ms. */
+  /** The length of each sleep that this isolate has begun, in milliseconds. */
   readonly slept: number[] = [];
   /** The runtime's context of each request. */
   execution: ExecutionContext | undefined;

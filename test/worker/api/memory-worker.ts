@@ -13,7 +13,9 @@ import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 
-/** Does what a client may do, within the memory of this thread. First it says what; null: that was all. */
+/**
+ * Does what a client may do, within the memory of this thread. It announces each step, and null at the end.
+ */
 
 export interface MemoryTask {
   readonly isolateMb: number;

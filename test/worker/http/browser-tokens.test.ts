@@ -35,13 +35,13 @@ const readers: readonly (readonly [string, Record<string, string>])[] = [...sock
 
 let api: Harness;
 /** All that was told to anybody: answers and lines on the console. */
-let told: string;
+let output: string;
 
 beforeEach(async () => {
-  told = "";
+  output = "";
   for (const method of ["log", "warn", "error"] as const)
     vi.spyOn(console, method).mockImplementation((...line) => {
-      told += line.join(" ");
+      output += line.join(" ");
     });
   api = new Harness({ TIMBERLINE_ADMIN_TOKEN, TIMBERLINE_JWT_SECRET });
   await api.send("PUT", "/v1/logs/a", { headers: bearer(TIMBERLINE_ADMIN_TOKEN) });
@@ -55,7 +55,7 @@ const open = (path: string, headers: Record<string, string>) => api.request("GET
 
 async function refused(path: string, headers: Record<string, string>, method = "GET") {
   const answer = await api.send(method, path, { headers });
-  told += answer.text + JSON.stringify([...answer.headers]);
+  output += answer.text + JSON.stringify([...answer.headers]);
   return answer;
 }
 
@@ -93,7 +93,7 @@ describe("a token in a sub-protocol", () => {
     const token = await signed();
     const answer = await refused(path, offering(sealed(token)));
     expect(answer).toMatchObject(problem(426, "upgrade-required"));
-    expect(told).not.toContain(sealed(token));
+    expect(output).not.toContain(sealed(token));
     expect(api.nodes.sockets).toEqual([]);
   });
 
@@ -138,7 +138,7 @@ describe("a token in the query", () => {
       const answer = await refused(`${path}${query(token)}`, headers);
       expect(answer).toMatchObject(problem(403, "forbidden"));
       expect(answer.json.detail).toContain("must expire within an hour");
-      expect(told).not.toContain(token);
+      expect(output).not.toContain(token);
     }
     expect(api.nodes.sockets).toEqual([]);
   });
@@ -150,7 +150,7 @@ describe("a token in the query", () => {
       await sign({}, "another-secret", "HS256"),
     ]) {
       expect(await refused(`${path}${query(token)}`, headers)).toMatchObject(problem(401, "unauthorized"));
-      expect(told).not.toContain(token);
+      expect(output).not.toContain(token);
     }
     expect(await refused(path, headers)).toMatchObject(problem(401, "unauthorized"));
   });
@@ -172,7 +172,7 @@ describe("a token in the query", () => {
       const { status } = await refused(`${path}?${query(token)}`, bearer(TIMBERLINE_ADMIN_TOKEN), method);
       expect([method, path, status]).toEqual([method, path, 400]);
     }
-    expect(told).not.toContain(token);
+    expect(output).not.toContain(token);
   });
 
   test("is refused by reads that follow nothing, and is no token there", async () => {
@@ -202,7 +202,7 @@ describe("a token in more than one place", () => {
       [`/v1/stream/a?offset=-1&live=sse&${query(token)}`, bearer(token)],
     ] as const) {
       expect(await refused(path, headers)).toMatchObject(problem(400, "invalid-request"));
-      expect(told).not.toContain(token);
+      expect(output).not.toContain(token);
     }
     expect(api.nodes.sockets).toEqual([]);
   });

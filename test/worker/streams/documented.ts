@@ -24,8 +24,8 @@ export async function expectDocumented(method: string, url: string, answer: Answ
   const { status, headers } = answer;
   const response = operation.responses[status] ?? operation.responses.default;
   if (status < 400) expect(Object.keys(operation.responses)).toContain(String(status));
-  const told = Object.keys(headerDocs).filter((name) => headers.has(name) && !common.includes(name));
-  expect(Object.keys(response?.headers ?? {})).toEqual(expect.arrayContaining(told));
+  const headerNames = Object.keys(headerDocs).filter((name) => headers.has(name) && !common.includes(name));
+  expect(Object.keys(response?.headers ?? {})).toEqual(expect.arrayContaining(headerNames));
 }
 
 /** The operation of the path that a request matches, the most literal first (OpenAPI §4.8.8.2). */

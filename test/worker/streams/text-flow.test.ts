@@ -113,7 +113,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
         records.push(bytes(...whole.subarray(at, at + length)));
         at += length;
       }
-      let told = "";
+      let output = "";
       let position: StreamPosition = { seq: 0, byte: 0 };
       let seq = 0;
       let isWithin = false;
@@ -123,7 +123,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
         const isLast = seq + some.length === records.length;
         const page = pageOf(some, { from: seq, closed, ...(isLast ? {} : { tail: records.length }) });
         const { data, next } = read(events.of(page, 1));
-        told += data;
+        output += data;
         position = next ?? position;
         seq += some.length;
       };
@@ -136,7 +136,7 @@ test("in whichever way a text is cut into records and pages, a reader that recon
         seq = position.seq;
       }
       take(records.length, true);
-      expect(told).toBe(utf8.decode.decode(whole).replaceAll(/\r\n|\r/g, "\n"));
+      expect(output).toBe(utf8.decode.decode(whole).replaceAll(/\r\n|\r/g, "\n"));
       expect(position).toEqual({ seq: records.length, byte: 0 });
     }),
     { numRuns: 2_000 },

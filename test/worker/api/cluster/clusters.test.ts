@@ -292,10 +292,13 @@ describe("the status of a cluster", () => {
     await api.send("PUT", "/v1/logs/a");
     const status = api.nodes.status.bind(api.nodes);
     api.nodes.status = async (address) => {
-      const told = await status(address);
+      const reported = await status(address);
       const unknown = { matchIndex: toIndex(0), lag: 1, mode: "probe" } as const;
       return (
-        told && { ...told, peers: told.peers.map((peer) => (peer.id === 3 ? { ...peer, ...unknown } : peer)) }
+        reported && {
+          ...reported,
+          peers: reported.peers.map((peer) => (peer.id === 3 ? { ...peer, ...unknown } : peer)),
+        }
       );
     };
     const { json } = await api.send("GET", "/v1/cluster");
