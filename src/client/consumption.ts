@@ -176,7 +176,7 @@ class Lease {
     this.#next = seq + 1;
   }
 
-  /** Notes that the current record and all before it are done. */
+  /** Marks the current record and all earlier ones as done. */
   done(): void {
     this.#position = advanced(this.#position ?? 0, this.#next, "the position of a consumer");
     if (this.#unsaved >= UNSAVED_MAX) void this.#save(this.#ms);

@@ -82,7 +82,7 @@ export class Delivery {
   /** The first failure that was not thrown yet. */
   #failure: { readonly error: unknown } | null = null;
 
-  /** The signal ends the delivery at once. */
+  /** The signal ends the delivery immediately. */
   constructor(
     connection: Connection,
     log: string,

@@ -65,7 +65,7 @@ export function unread(answer: BufferedResponse, cause: unknown, isKnown: boolea
 
 /**
  * Classifies an attempt that got no response. A failure to connect is retried only if Timberline is known to
- * be at this URL (`isKnown`), so that a mistyped URL fails at once.
+ * be at this URL (`isKnown`), so that a mistyped URL fails immediately.
  */
 export function unanswered(url: string, cause: unknown, isKnown: boolean): AttemptFailure {
   const fate = !wasNotSent(cause) ? "unknown" : isKnown ? "later" : "refused";

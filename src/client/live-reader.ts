@@ -355,7 +355,7 @@ async function* followEvents(
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
   const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
-  // The server sends its first bytes at once, so the first timeout can be shorter.
+  // The server sends its first bytes immediately, so the first timeout can be shorter.
   let timer = setTimeout(lose, BEAT_MS);
   try {
     const request = connection.requestOf(call, await connection.token(lost.signal));

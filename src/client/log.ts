@@ -142,7 +142,7 @@ export class Log<In = unknown, Out = In> {
    * connection).
    *
    * The loop throws `log-not-found` if the log is deleted, and `trimmed` if its next records are gone. It
-   * also throws if the token may not read the log.
+   * also throws if the token isn't allowed to read the log.
    * @example for await (const { seq, json } of log.tail({ from: "earliest" })) console.log(seq, json);
    */
   tail(options?: TailOptions): Records<Out>;

@@ -34,7 +34,8 @@ class Stops extends Set<() => void> {
 const stopsOf = new WeakMap<AbortSignal, Stops>();
 
 /**
- * Calls `stop` when the signal aborts, or at once if it already has. Returns a function that unsubscribes.
+ * Calls `stop` when the signal aborts, or immediately if it already has. Returns a function that
+ * unsubscribes.
  *
  * A signal may live for months and serve many requests at a time, so they all share one listener. Node warns
  * about more than ten listeners, and Node 20 leaks memory with each `AbortSignal.any` on such a signal.

@@ -8,7 +8,7 @@ import { Delivery } from "./delivery.ts";
 /** The options of `Log.producer`. */
 export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
   /**
-   * Ends the producer at once. Records that were sent and have no answer yet fail with an
+   * Ends the producer immediately. Records that were sent and have no answer yet fail with an
    * `OutcomeUnknownError`.
    * @default none
    */

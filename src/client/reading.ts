@@ -248,7 +248,7 @@ export async function* readPages<
   }
 }
 
-/** A source of pages. Aborting the signal ends it at once, and closes its connection. */
+/** A source of pages. Aborting the signal ends it immediately, and closes its connection. */
 type Pages<Item> = (signal: AbortSignal) => AsyncGenerator<readonly Item[], void, undefined>;
 
 /** Records to iterate with `for await`, or to read as a `ReadableStream`. Each use starts a new read. */

@@ -43,7 +43,7 @@ interface ClusterState extends QueryState<ClusterStatus> {
   readonly nodeHealth: Health | null;
   /** The recent lag of the handlers, which is collected whichever view is open. */
   readonly lags: readonly LagSample[];
-  /** The token is only for some logs, so it may not read the status. */
+  /** The token is only for some logs, so it isn't allowed to read the status. */
   readonly isForbidden: boolean;
   /** The id of the shard whose nodes the views show. */
   readonly shard: string;
@@ -120,7 +120,7 @@ export function ClusterPoller({ everyMs, children }: PollerProps) {
   );
 }
 
-/** Health according to `/readyz`, for tokens that may not read the status. It does not wake the cluster. */
+/** Health according to `/readyz`, for tokens that can't read the status. It does not wake the cluster. */
 async function readinessOf(signal: AbortSignal): Promise<Health> {
   const response = await fetch(new URL("readyz", url), { signal }).catch(() => null);
   return response?.ok

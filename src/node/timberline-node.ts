@@ -1,5 +1,6 @@
-// The Durable Object that hosts a node. It decodes the platform's events and passes them to `Node`. Objects
-// of this class that are not nodes store a shard's bootstrap record or a cluster's jurisdiction.
+// The Durable Object that hosts a node. It decodes the platform's events and passes them to `Node`. The class
+// has two other uses: an object can store a shard's bootstrap record, or a cluster's jurisdiction, instead of
+// hosting a node.
 //
 // Invariants:
 // - All lasting state is in storage or in socket attachments, so the object can be stopped at any moment.
@@ -58,7 +59,10 @@ const stoppedByLimit = new Set<string>();
 /** The key under which an object records the jurisdiction that its cluster is pinned to (decision 28). */
 const JURISDICTION_PIN = "jurisdiction";
 
-/** The key of a shard's bootstrap record, the only value in its object: see decision 3. */
+/**
+ * The key of a shard's bootstrap record, which shows that the shard exists even if its original nodes have
+ * lost their storage. The record has an object to itself (decision 3).
+ */
 const BOOTSTRAP_RECORD = "bootstrap-record";
 
 export interface NodeEnv extends NodeVars {
@@ -302,8 +306,11 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   #prepare(sent: Identity): Response {
     const name = `${sent.shard}/${sent.id}`;
+    // Peers find a node by its name, so an object must never take the identity of another.
     if (this.ctx.id.name !== undefined && this.ctx.id.name !== name)
       return new Response(null, { status: 400 });
+    // A pin means that the cluster lives in a jurisdiction. A Worker that was deployed without that setting
+    // must not bootstrap a second, empty cluster here.
     if (this.ctx.storage.kv.get(JURISDICTION_PIN) !== undefined) return Response.json(false);
     return Response.json(this.#run(() => this.#node.prepare(sent)));
   }
@@ -325,6 +332,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   /** Serves `jurisdictionAt`. Once a jurisdiction is pinned, later calls can't change it. */
   #jurisdiction(pin: string | null): string | null {
+    // This object is outside all jurisdictions. If a cluster uses it, that cluster has none, written as "".
     if (this.#node.identity !== null || this.#bootstrapRecord(null) !== null) return "";
     const { kv } = this.ctx.storage;
     const known = kv.get<string>(JURISDICTION_PIN);
@@ -369,7 +377,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
 
   /**
    * Like `#run`, for callbacks that have no caller to throw to. While a damaged instance is shutting down,
-   * they are dropped silently, so that sessions see the same as in a crash.
+   * they are dropped silently, so that the shutdown looks like a crash to sessions.
    */
   #guard(body: () => void): void {
     try {

@@ -151,7 +151,9 @@ export class Attempts {
     return true;
   }
 
-  /** Backs off, with jitter. If the first attempt was redirected to another node, it is retried at once. */
+  /**
+   * Backs off, with jitter. If the first attempt was redirected to another node, it is retried immediately.
+   */
   async pause(isRedirected: boolean): Promise<void> {
     this.#attempts++;
     if (isRedirected && this.#attempts === 1) return;

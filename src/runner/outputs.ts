@@ -19,7 +19,10 @@ import { describeIssues } from "./records.ts";
 /** The most logs that one call of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
 
-/** An invocation ends once its outputs reach this size. That leaves room in the entry for its last call. */
+/**
+ * An invocation ends once its outputs reach this size. The size is only checked between calls of the
+ * function, so the entry needs room for all that one more call may emit.
+ */
 const ENOUGH_BYTES = 262_144;
 
 const utf8 = new TextEncoder();
@@ -56,6 +59,7 @@ export class Outputs {
     this.#records.set(log, records);
     this.#count += 1;
     this.#bytes += recordBytes(record);
+    // MessagePack adds at most 9 bytes to a record, and 5 each to the name and the value of a header.
     this.#framingBytes += 9 + 10 * record.headers.length;
   }
 
@@ -90,6 +94,7 @@ function assertFits({ format, value }: RawRecord, schema: StandardSchemaV1, log:
   if (format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
   const result = schema["~standard"].validate(JSON.parse(decoder.decode(value)));
   if (result instanceof Promise) {
+    // `emit` is synchronous, so nothing awaits this promise. Avoid an unhandled rejection.
     result.catch(() => undefined);
     throw invalid(`the schema of ${log} is asynchronous or threw an error`);
   }
@@ -138,9 +143,11 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
 }
 
 /**
- * Serializes the value. A BigInt or a cycle would fail every retry while the log waits, so it fails for good.
+ * Serializes the value. A BigInt or a circular reference would fail in every retry and hold up the log, so
+ * the error is not retryable.
  */
 function jsonOf(input: Partial<ClientRecord>): string | undefined {
+  // After a forgotten `await`, the promise would silently be stored as `{}`.
   if (input.json instanceof Promise) throw invalid("json is a promise. Await it first");
   try {
     return jsonTextOf(input);

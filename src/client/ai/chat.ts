@@ -35,7 +35,7 @@ type Ask = (turn: {
 
 /**
  * Marks an answer as interrupted. If it is stopped right after a tool call, a page that uses
- * `sendAutomaticallyWhen` would otherwise continue it at once.
+ * `sendAutomaticallyWhen` would otherwise continue it immediately.
  */
 const interrupted = { type: "finish", finishReason: "interrupted" };
 

@@ -86,7 +86,7 @@ function withShownIds(prepare: Prepare): Prepare {
 const STALL_MS = 60_000;
 /**
  * A viewer gives up after this many connections in a row without a new event. That takes about a minute if
- * they fail at once.
+ * they fail immediately.
  */
 const ATTEMPTS_MAX = 30;
 

@@ -2,8 +2,8 @@
  * Whether a log's name matches a pattern (Durable Streams §6.2). `*` matches one segment, `**` matches zero
  * or more, and any other segment matches itself.
  *
- * After a mismatch, only the most recent `**` is extended. That is sufficient, and it keeps a pattern with
- * many wildcards from taking exponential time.
+ * After a mismatch, only the most recent `**` is extended. It can absorb any segments that an earlier `**`
+ * could, so no match is missed. This keeps a pattern with many wildcards from taking exponential time.
  */
 export function matchesGlob(pattern: string, path: string): boolean {
   const wanted = pattern.split("/");
@@ -34,6 +34,7 @@ export function literalPrefix(pattern: string): string {
   const wild = segments.findIndex(isWild);
   if (wild === -1) return pattern;
   const literal = segments.slice(0, wild).join("/");
+  // `a/**` also matches `a` itself, so its prefix has no trailing slash.
   return segments[wild] === "*" && wild > 0 ? `${literal}/` : literal;
 }
 

@@ -31,7 +31,7 @@ import {
 export interface RaftInit {
   readonly id: NodeId;
   readonly options: Options;
-  /** The configuration that precedes the log, and its index. */
+  /** The configuration with which this node joined, and its index. */
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
   /** Returns a uniformly distributed number in [0, 1). */

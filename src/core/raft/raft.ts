@@ -68,7 +68,7 @@ export class Raft {
   }
 
   /**
-   * Notes that the leader is needed, and wakes this node if it is asleep. Call it before `propose`, `read`,
+   * Records that the leader is needed, and wakes this node if it is asleep. Call it before `propose`, `read`,
    * `transfer` and `changeMembers`, and before such a request is forwarded to another node.
    */
   wake(now: number): void {

@@ -33,7 +33,11 @@ export interface State {
   readonly log: LogReader;
   /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
-  /** The configuration that precedes the log, and its index: 0 at a bootstrap. */
+  /**
+   * The configuration with which this node joined, at index 0 for a shard's original nodes. A node that joins
+   * later also receives older configurations as it catches up. It ignores them, because it isn't a member of
+   * those.
+   */
   readonly base: IndexedConfiguration;
 
   currentTerm: Term;
@@ -56,7 +60,7 @@ export interface State {
   leaderDurableIndex: Index;
   /** When this node will campaign, unless it hears from a leader first. */
   electionDeadline: number;
-  /** This node knows that it was removed. It no longer hears, asks or serves any other node. */
+  /** This node knows that it was removed. It takes no further part in consensus. */
   isRemoved: boolean;
   /**
    * Set while this node is asleep: nothing is due, and it sends nothing by itself. A leader still probes
@@ -94,8 +98,8 @@ export type Role =
 export interface Leader {
   readonly name: "leader";
   /**
-   * The no-op that opened the term, or a later committed entry of the term. Only entries from here on are
-   * committed by counting their copies (paper §5.4.2).
+   * The index of the no-op that opened the term. A leader that restarted while asleep uses the index at which
+   * it fell asleep. Only entries from here on are committed by counting their copies (paper §5.4.2).
    */
   readonly termStart: Index;
   /** The leader's own log is durable up to this index. */
@@ -142,7 +146,10 @@ export interface Transfer {
 
 /** The reads that wait for the leader to confirm its leadership. `reads.ts` explains the rounds. */
 export interface PendingReads {
-  /** The latest round that was sent. Never reused within a term, even if the leader restarts and resumes. */
+  /**
+   * The latest round that was sent. Never reused within a term, even if the leader restarts and resumes.
+   * Otherwise a delayed answer to an old round could confirm a new read.
+   */
   round: number;
   /** The latest round that a majority has answered. */
   confirmedRound: number;
@@ -156,9 +163,12 @@ export interface PendingRead {
   readonly context: number;
   readonly round: number;
   readonly index: Index;
-  /** The peer that asked for the read, if that peer was in this leader's term. Otherwise null. */
+  /**
+   * The peer that asked for the read, if that peer was in this leader's term. Otherwise null. Its request
+   * counts as its answer to the round, because it had not voted for a later leader.
+   */
   readonly follower: NodeId | null;
-  /** The end of the log when the read began. */
+  /** The end of the log when the read began. Committing any later entry confirms the read. */
   readonly lastIndex: Index;
   /** Whether the leader may append a no-op right away, so that the read needn't wait for a distant voter. */
   readonly mayWrite: boolean;
@@ -231,8 +241,9 @@ export function committedConfiguration(state: State): Configuration {
 /**
  * The lowest index that the current configuration, or any that replaces it, can have.
  *
- * The index of an uncommitted configuration proves nothing. Suppose that a partitioned leader appends many
- * entries, and then a configuration at index 100. Meanwhile the others commit a newer one at index 20.
+ * An uncommitted configuration can be replaced by one at a lower index. Suppose that a partitioned leader
+ * appends many entries, and then a configuration at index 100. Meanwhile the others commit a newer one at
+ * index 20. A Worker that had been told "100" would reject the newer one as outdated.
  */
 export function lowestConfigurationIndex(state: State): Index {
   const { configurationIndex, commitIndex, base } = state;
@@ -251,7 +262,7 @@ function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguratio
 export const hasPartialSnapshot = ({ lastIndex, snapshot }: State): boolean =>
   lastIndex < snapshot.readableIndex;
 
-/** Adds entries to the end of the log; a configuration among them is in force at once. */
+/** Adds entries to the end of the log; a configuration among them is in force immediately. */
 export function appendToLog(state: State, entries: readonly Entry[]): void {
   for (const entry of entries) {
     invariant(entry.index === state.lastIndex + 1, `entry ${entry.index} does not follow ${state.lastIndex}`);
@@ -310,6 +321,8 @@ export function becomeFollower(
   why: RoleReason,
 ): void {
   if (term > state.currentTerm) enterTerm(state, term, null, "newer-term-seen");
+  // A follower keeps its deadline. Otherwise a candidate with an outdated log could keep raising the term,
+  // and stop the nodes that can win from campaigning.
   if (state.role.name !== "follower") resetElectionDeadline(state, now);
   takeRole(state, { name: "follower" }, why);
   state.leader = leader;
@@ -328,7 +341,7 @@ export function addProposal(proposals: Proposals, index: Index, bytes: number): 
   proposals.bytes += bytes;
 }
 
-/** A single command always fits, however large. */
+/** A single command always fits. Otherwise one that exceeds the limit could never be proposed. */
 export function hasRoom(proposals: Proposals, bytes: number, bytesMax: number): boolean {
   return proposals.waiting.length === 0 || proposals.bytes + bytes <= bytesMax;
 }

@@ -9,7 +9,7 @@ import type { LogDescription } from "../../client/log-description.ts";
 import type { Position } from "../../client/reading.ts";
 import { type ShownRecord, shownOf } from "./record-item.tsx";
 
-/** How many records a page has, and how many older ones are shown with the live ones. */
+/** The number of records on a page. The live view also starts with at most this many. */
 export const PAGE_SIZE = 100;
 /** Limits on what the live view keeps in memory. The newest record is kept whatever its size. */
 const live = { records: 250, characters: 16_777_216 };
@@ -19,7 +19,7 @@ const BEGIN_BYTES = 2_097_152;
 const FLUSH_MS = 200;
 
 /**
- * What is shown: the end of the log as it grows, that end while it is paused, or a page at another position.
+ * What is shown: the newest records, either live or paused, or a page at a fixed position.
  */
 type Viewport = { readonly kind: "live" | "paused" } | PageViewport;
 
@@ -62,6 +62,7 @@ export function useRecords(log: Log, description: LogDescription, linked: number
     if (viewport.kind === "paused") return;
     const stop = new AbortController();
     const show: Show = (part) => {
+      // If the user has navigated away, a late answer must not overwrite the new viewport's records.
       if (!stop.signal.aborted) setShown((before) => ({ ...before, ...part, isLoaded: true }));
     };
     setShown((before) => ({ ...before, ...notLoaded }));
@@ -71,6 +72,7 @@ export function useRecords(log: Log, description: LogDescription, linked: number
         : followEnd(log, firstCount(description), stop.signal, show);
     reading.catch((error) => show({ error }));
     return () => stop.abort();
+    // `description` is not a dependency, or every poll would restart the read.
   }, [log.name, viewport]);
   return { ...shown, kind: viewport.kind, description: withUpdates(description, shown), go: setViewport };
 }

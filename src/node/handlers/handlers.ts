@@ -255,7 +255,7 @@ export class Handlers implements BackgroundTask {
       const entry = log && view.metadata(log.id, keys.due);
       this.#due = { sleep, delay: entry && decodeValue<Delay>(entry.value) };
     }
-    // A shard that was just split off starts asleep, but its logs may have work. So it is due at once.
+    // A shard that was just split off starts asleep, but its logs may have work. So it is due immediately.
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;
     return delay && { until: delay.until + graceMs, ms: delay.ms + 2 * graceMs };
@@ -270,7 +270,8 @@ export class Handlers implements BackgroundTask {
     const { host, raft, options } = this.#deps;
     if (raft.state.sleepState === null || this.#declared.length === 0) return null;
     if (this.#current?.mustWake) return host.now();
-    // Don't fire at once. A follower with a wrong clock finds the work overdue every time it falls asleep.
+    // Don't fire immediately. A follower with a wrong clock finds the work overdue every time it falls
+    // asleep.
     if (this.#isOverdue) return host.now() + 5 * options.electionTimeoutMs;
     return this.#sleepDelay?.until ?? null;
   }

@@ -23,7 +23,9 @@ import { byTimer } from "../../protocol/transport/time.ts";
 import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 
-/** A runner sends its response headers at once. If they take longer than this, it counts as unreachable. */
+/**
+ * A runner sends its response headers immediately. If they take longer than this, it counts as unreachable.
+ */
 const HEADERS_MS = 10_000;
 
 interface Deps {

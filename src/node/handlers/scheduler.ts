@@ -91,7 +91,7 @@ export class Scheduler {
     return Math.min(this.queue.dueAt, this.#discovery.revisitAt, ...ofTurns);
   }
 
-  /** Does a bounded part of the work. Returns whether more can be done at once. */
+  /** Does a bounded part of the work. Returns whether more can be done immediately. */
   run(): boolean {
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
     if (!this.#followControl()) return false;

@@ -1,5 +1,6 @@
 /**
- * The ways in which a turn can wait: for a write, a commit, or a call to another object.
+ * A turn is one round of a handler's work on one log. This file lets it wait for a write, a commit, or a call
+ * to another object.
  *
  * A node runs in synchronous cycles, so a turn is a generator instead of an async function. As with `await`,
  * anything may change across a `yield`, except for the term: a deposed leader drops its turns.
@@ -23,7 +24,10 @@ export interface TermContext {
   callsLeft: number;
   /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */
   sleptAt: number;
-  /** The last Raft index after the latest turn that had work. No result or output so far is beyond it. */
+  /**
+   * Where the Raft log ended when a turn last finished some work. The handlers don't count as idle until this
+   * index is committed, because their outputs may give another handler work.
+   */
   progressIndex: number;
   /** Wakes the shard, and runs a cycle. */
   readonly resume: () => void;
@@ -104,6 +108,7 @@ export class TurnContext {
   *confirmed(): Coroutine<void> {
     const { raft, write } = this.deps;
     while (raft.state.commitIndex <= this.#leadership.sleptAt) {
+      // Any new entry will do, so add one only if there is none.
       if (raft.state.lastIndex === this.#leadership.sleptAt) raft.appendNoop();
       write();
       yield;
@@ -123,6 +128,7 @@ export class TurnContext {
       start((result) => {
         results[at] = result;
         left -= 1;
+        // If the calls finish synchronously, this turn is still running and must not be resumed.
         if (left === 0 && isWaiting) leadership.resume();
       });
     isWaiting = true;

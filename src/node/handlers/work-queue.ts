@@ -59,7 +59,7 @@ export class WorkQueue {
     return [...this.#items.values()].sort((a, b) => a.index - b.index);
   }
 
-  /** Notes that the row at `index` has changed a log. */
+  /** Records that the row at `index` has changed a log. */
   add(log: string, index: number, lane: "fresh" | "backlog", isInDoubt = false): void {
     const known = this.#items.get(log);
     const item = known ?? { log, index, isInDoubt, isFailing: false, delivered: null, batchSize: 0 };

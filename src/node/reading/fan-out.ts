@@ -285,7 +285,8 @@ export class FanOut {
 
   /**
    * Fetches the archived records that a reader needs next. A throttled reader that has paid for the fetch is
-   * served at once. If it waited for its turn, the blocks could be evicted, and it would have to fetch again.
+   * served immediately. If it waited for its turn, the blocks could be evicted, and it would have to fetch
+   * again.
    */
   #fetch(reader: LogSubscriber, replica: Replica, missing: BlocksMissing): void {
     if (this.#fetching.has(reader)) return;

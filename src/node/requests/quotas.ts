@@ -171,7 +171,7 @@ export class Quotas implements BackgroundTask {
     for (const count of this.#counts.values()) this.#markStale(count);
   }
 
-  /** Notes that the true usage may be lower than a count. */
+  /** Records that the true usage may be lower than a count. */
   #markStale(count: Count): void {
     count.freedAt = Math.min(count.freedAt, this.#deps.raft.state.lastIndex);
   }

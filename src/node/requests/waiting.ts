@@ -169,7 +169,7 @@ export class PendingRequest {
     return this.#answer !== null;
   }
 
-  /** Runs `cleanUp` when the request gets any answer, or at once if it already has one. */
+  /** Runs `cleanUp` when the request gets any answer, or immediately if it already has one. */
   atEnd(cleanUp: (answer: Answer) => void): void {
     if (this.#answer !== null) cleanUp(this.#answer);
     else this.#atEnd.push(cleanUp);

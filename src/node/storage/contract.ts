@@ -19,7 +19,7 @@ import type {
 } from "../../core/raft/types.ts";
 
 /**
- * The durable state of one node. All methods are synchronous: the next read sees a write at once, and the
+ * The durable state of one node. All methods are synchronous: the next read sees a write immediately, and the
  * write reaches the disk later. Writes reach the disk in order.
  *
  * Reads verify the checksums of the rows that they return, and throw `StorageError` for a damaged one. The

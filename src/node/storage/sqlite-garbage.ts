@@ -368,7 +368,10 @@ export class CompactedRows {
 const readEmptied = (sql: Sql, log: LogId): number =>
   firstValue<number>(sql, "SELECT until FROM emptied WHERE log = ?", log) ?? 0;
 
-/** The most logs that one estimate covers. Each costs queries, and more rarely change at once. */
+/**
+ * The most logs that one estimate covers. Each costs queries, and it is rare for more logs to change
+ * together.
+ */
 const LOGS_MAX = 1_000;
 
 /**

@@ -90,7 +90,7 @@ export class StorageLimit implements BackgroundTask {
     if (this.#raft.state.leader === null) this.#keeper?.leaderless();
   }
 
-  /** Notes the size that a peer reports. */
+  /** Records the size that a peer reports. */
   heard(peer: NodeId, bytes: number): void {
     if (this.#exhausted.size === 0) this.#freedBytes = 0;
     if (bytes === this.#exhaustedBytes) this.#exhausted.add(peer);

@@ -100,7 +100,7 @@ const WRITERS_WINDOWS = 6;
 /** Two heartbeats in a row may be lost or late without an election: see decision 13. */
 const HEARTBEATS_PER_TIMEOUT = 4;
 
-/** More than the longest round trip between two regions: see decision 13. */
+/** Longer than any round trip between regions, so that distance alone can't fail a ping (decision 13). */
 const PING_MS_MIN = 500;
 
 /** Cloudflare's storage limits in bytes: for one object on each plan, and for a whole free account. */
@@ -164,7 +164,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
   };
 }
 
-/** The variable `TIMBERLINE_TENANT_QUOTA`. Throws the problem `misconfigured`. */
+/** The fraction of a node's time that one tenant may use. Throws the problem `misconfigured`. */
 export function tenantQuotaOf(vars: NodeVars): number {
   const text = vars.TIMBERLINE_TENANT_QUOTA ?? defaults.TIMBERLINE_TENANT_QUOTA;
   const quota = Number(text);

@@ -9,8 +9,9 @@ const switches = ["TIMBERLINE_TRACE", "TIMBERLINE_MCP", "TIMBERLINE_PUBLIC_LOGS"
 const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
 
 /**
- * Validates the variables that serving a request would not read. Without this check, a bad value would stop
- * the nodes or be ignored, and the caller would never learn why. Throws the problem `misconfigured`.
+ * Validates the variables that the Worker doesn't otherwise check during a request, such as the nodes'
+ * options. Without this check, a bad value would stop the nodes or be ignored, and the caller would never
+ * learn why. Throws the problem `misconfigured`.
  */
 export function checkVariables(env: Vars): void {
   for (const [name, value] of Object.entries(env))
@@ -38,7 +39,7 @@ function checkType(name: string, value: unknown): void {
  */
 const KEPT_MAX = 900;
 
-/** The variable `TIMBERLINE_BACKUPS_KEEP`. Throws the problem `misconfigured`. */
+/** How many scheduled backups to keep. Throws the problem `misconfigured`. */
 export function backupsKept({ TIMBERLINE_BACKUPS_KEEP: text = "30" }: Vars): number {
   const kept = Number(text);
   if (Number.isSafeInteger(kept) && kept > 0 && kept <= KEPT_MAX) return kept;
@@ -71,7 +72,7 @@ function checkedUrl(text: string, isOnOwnMachine: boolean): string {
   );
 }
 
-/** The variable `TIMBERLINE_LOG_REQUESTS`. Throws the problem `misconfigured`. */
+/** The fraction of requests to log. Throws the problem `misconfigured`. */
 export function loggedShare({ TIMBERLINE_LOG_REQUESTS: text = "0" }: Vars): number {
   const share = Number(text);
   if (String(text).trim() !== "" && share >= 0 && share <= 1) return share;

@@ -39,8 +39,8 @@ interface ReaderOutput {
 export interface ReaderFormat {
   records(reader: number, page: PageResult): ReaderOutput;
   /**
-   * Announces that all records that the log had when the reader began are sent. A format omits this if the
-   * client can tell from `log_tail`.
+   * Announces that the reader has caught up: it has every record that existed when it began. A format omits
+   * this if the client can tell from `log_tail`.
    */
   readonly caughtUp?: (next: number) => Uint8Array;
   /** The last message of a reader. Null if it ends without one. */
@@ -114,8 +114,8 @@ export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
- * Caches the complete message for each page, but only for the first reader number that asks. Most sessions
- * use the same number, and there could be thousands of others.
+ * Caches one complete message for each page. A message contains its reader's number, which is the same in
+ * most sessions. Only the first number is cached, because a copy for each could mean thousands of copies.
  */
 const messages = new WeakMap<PageResult, { readonly reader: number; readonly output: ReaderOutput }>();
 const texts = new WeakMap<PageResult, { readonly text: string; readonly bytes: number }>();

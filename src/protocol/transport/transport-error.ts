@@ -17,7 +17,7 @@ export class TransportError extends Error {
   readonly refusal: FailureReason | null;
   /**
    * The object was reset, or the connection was lost: maybe before the call. A new link may reach the object
-   * at once.
+   * immediately.
    */
   readonly linkBroke: boolean;
   /** The limit of the account that caused the error, if any. */
@@ -43,7 +43,7 @@ export function nullIfUnreachable(error: unknown): null {
 
 /** The flags that Cloudflare sets on the errors of a stub. */
 interface StubError {
-  /** The object has too much to do, or ran out of something. It must not be asked again at once. */
+  /** The object has too much to do, or ran out of something. It must not be asked again immediately. */
   readonly overloaded?: boolean;
   /** The connection was lost. */
   readonly retryable?: boolean;

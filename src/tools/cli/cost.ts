@@ -69,6 +69,7 @@ function awake({ appendsPerS, nodes, readers, handlers = 0 }: Workload): Rates {
   const distanceMs = 1_000 / appendsPerS;
   const heartbeats = distanceMs > heartbeatMs ? appendsPerS : 0;
   const alarms = heartbeats > 0 ? 2 * heartbeats : 1_000 / (heartbeatMs - distanceMs / 2);
+  // An election timeout is drawn from one to two times the minimum, so it averages 1.5 times.
   const elections = (followers * 1_000) / (1.5 * electionTimeoutMs);
   const notified = readersAtFollowers(nodes, readers);
   const requests = appendsPerS * (1 + followers + notified) + heartbeats * followers + alarms + elections;

@@ -27,7 +27,7 @@ export interface DataDirectory {
   readonly nodes: number;
   readonly shards: number;
   /**
-   * Records that its cluster serves at this address. From then on, its numbers of nodes and shards are fixed.
+   * Saves the running cluster's address. Later starts use the same number of nodes and initial shards.
    */
   markServing(url: string): void;
   unlock(): void;
@@ -60,6 +60,7 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
     );
   }
   const shards = stored === null || nodesBefore === null ? wantedShards : stored.shards;
+  // Save the size only once the cluster is up, so that a failed first start can be retried with another.
   let kept = nodesBefore;
   const save = (url: string | null): void =>
     replaceJson(file, { nodes: kept, shards, pid: process.pid, url } satisfies ClusterFile);
@@ -80,10 +81,14 @@ export function lockDataDirectory(directory: string, wanted: number | null, want
   };
 }
 
-/** The address of a data directory's cluster. Null if it is stopped, and undefined if there is none. */
+/**
+ * The address of a data directory's cluster. Null if it is stopped, and undefined if the directory holds no
+ * cluster.
+ */
 export function addressIn(directory: string): string | null | undefined {
   const stored = readJson<ClusterFile>(join(directory, "cluster.json"));
   if (stored === null || stored.nodes === null) return undefined;
+  // A process that was killed leaves its address in the file.
   return stored.url !== null && isRunning(stored.pid) ? stored.url : null;
 }
 

@@ -123,7 +123,7 @@ export class Platform extends Control<BilledUsage> {
     return this.ask("GET", "usage");
   }
 
-  /** Sets all of the usage to 0, which renews the budgets. */
+  /** Sets all of the usage to 0, which restores the budgets. */
   async beginDay(): Promise<void> {
     await this.ask("DELETE", "usage");
   }

@@ -29,7 +29,7 @@ export const slowHandler = {
 /** A request of a client, whose latency is measured. */
 export type TimedOperation = "append" | "first" | "linearizable" | "local";
 
-/** For a while, all calls to a node and from it hang, or fail at once. */
+/** For a while, all calls to a node and from it hang, or fail immediately. */
 export interface Outage {
   readonly node: number;
   readonly fault: "hang" | "fail";

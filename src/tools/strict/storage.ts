@@ -9,7 +9,7 @@ import { limits } from "./rules.ts";
  */
 export type StorageAccess = "select" | "write" | "other";
 
-/** Throws if this instance of the object may not use the storage any more. */
+/** Throws if this instance of the object isn't allowed to use the storage any more. */
 type Touch = (access: StorageAccess) => void;
 
 const growing = /^\s*(INSERT|REPLACE|UPDATE)\b|\)\s*(INSERT|UPDATE)\s/i;

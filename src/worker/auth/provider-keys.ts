@@ -83,7 +83,7 @@ export class ProviderKeys {
     );
   }
 
-  /** Renews the keys, or waits up to `fetchMs` while another request renews them. */
+  /** Refreshes the keys, or waits up to `fetchMs` while another request does so. */
   async #renewed(): Promise<void> {
     await this.#renew();
     while (this.#isFetching()) await this.#deps.sleep(keyTimes.pollMs);

@@ -207,8 +207,8 @@ export function paidBody(request: Request, bytes: Bytes): Bytes | ReadableStream
 }
 
 /**
- * Like `paidBody`, for a stream with one chunk for each page. The stream must have a first page at once, and
- * must not read ahead. Later pages wait for the tenant's time quota. If a later page gets no permit,
+ * Like `paidBody`, for a stream with one chunk for each page. The stream must have a first page immediately,
+ * and must not read ahead. Later pages wait for the tenant's time quota. If a later page gets no permit,
  * `whenFull` says what happens.
  */
 export async function paidPages(

@@ -42,8 +42,8 @@ export const nativeCors: CorsPolicy = {
 };
 
 /**
- * CORS (Fetch Standard §3.3), configured by the variable `TIMBERLINE_CORS_ORIGINS`. All responses
- * carry its headers, including problems, and a preflight is answered at once. Tokens are in headers, never in
+ * CORS (Fetch Standard §3.3), configured by the variable `TIMBERLINE_CORS_ORIGINS`. All responses carry its
+ * headers, including problems, and a preflight is answered immediately. Tokens are in headers, never in
  * cookies, so credentials are not allowed. Throws the problem `misconfigured`.
  */
 export function crossOrigin(app: Hono<AppEnv>, policy: CorsPolicy): MiddlewareHandler<AppEnv> {

@@ -108,8 +108,8 @@ export class CachedReader implements Pages {
     const { limit, max_bytes, allowMissing, until = Infinity } = this.#options;
     const now = world.now();
     const latest = now + waitMs;
-    // A window is shorter than the wait, so a reader that asks again at once gets the next window, even if
-    // clocks differ.
+    // A window is shorter than the wait, so a reader that asks again immediately gets the next window, even
+    // if clocks differ.
     const windowMs = windowsMs.find((ms) => ms <= 0.8 * waitMs);
     const endsAt = from.at === "snapshot" ? undefined : windowMs && latest - (latest % windowMs);
     // Readers of a growing log each have a different `until`. Leave it out of the key if the page ends before

@@ -59,7 +59,7 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 
-/** The logs that exist after a restore. Expired logs are deleted at once. */
+/** The logs that exist after a restore. Expired logs are deleted immediately. */
 function survivingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
   const now = Date.now();
   const lasting = targets.filter(

@@ -72,7 +72,7 @@ async function show(log: Log, consumer: ConsumerState): Promise<void> {
     const worker = lease === null ? "No worker holds its lease." : `Its worker is ${leaseText(lease)}.`;
     return `${name} continues at record ${position}. ${worker}`;
   });
-  // The command has succeeded, even if its token may not read the log.
+  // The command has succeeded, even if its token isn't allowed to read the log.
   const described = await log.describe().catch(() => null);
   say(trimmedText([consumer], described?.earliest ?? 0));
 }

@@ -132,7 +132,7 @@ async function appendOnce(
 
 /**
  * Whether the log contains these records from `start` on. Assumes that it does if they were trimmed, or if
- * the token may not read them.
+ * the token isn't allowed to read them.
  */
 async function wasAppended(
   records: readonly string[],

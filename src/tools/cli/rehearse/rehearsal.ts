@@ -139,7 +139,7 @@ async function bill(trial: Trial, deployment: Deployment): Promise<readonly Find
     return billFindings(await deployment.billed(steadyAppends(trial), trial.signal), model);
   } catch (error) {
     trial.signal.throwIfAborted();
-    // The cluster is not at fault if a login may not read the analytics.
+    // The cluster is not at fault if a login isn't allowed to read the analytics.
     return [notRun("billed", sentenceOf(error))];
   }
 }

@@ -53,7 +53,7 @@ const appendHeaders = z.object({
 /** What each value of the parameter `create` adds to the command. */
 const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
 
-/** Like `refusalProblem`, but explains that the token may not create the missing log. */
+/** Like `refusalProblem`, but explains that the token isn't allowed to create the missing log. */
 function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
   const problem = refusalProblem(refusal, log);
   if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;

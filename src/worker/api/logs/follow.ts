@@ -57,7 +57,7 @@ export async function followBySocket(followed: Followed): Promise<Response> {
 }
 
 /**
- * Follows a log by server-sent events. A reader that comes back to the end of a closed log gets 204, which
+ * Follows a log by server-sent events. A reader that reconnects at the end of a closed log gets 204, which
  * ends the reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
 export function followByEvents(followed: Followed): Promise<Response> {

@@ -136,10 +136,13 @@ function describing(summary: string, answer: ReturnType<typeof json>): Route {
 export const describeLog = describing("Describe a log", json("The log.", logOutput));
 export const headLog = describing("Get a log's tail from the headers", { description: "The log." });
 
-/** The name in a cursor. A search may pause at a system log. */
+/** A cursor holds the last name that was scanned. That can be a system log, although lists hide those. */
 const lastName = z.union([logName, z.enum(systemLogs)]);
 
-/** The maximum number of queries for one page. */
+/**
+ * The most queries to each shard for one page. A search with few matches returns a short page, rather than
+ * scanning all logs in one request.
+ */
 const STEPS_MAX = 10;
 
 const logsQuery = z.strictObject({
@@ -195,9 +198,9 @@ type Listing = Omit<LogsQuery, "limit">;
 type Listed = Pick<LogsResult, "logs" | "next">;
 
 /**
- * Merges the lists of all shards. The page ends at the lowest name where any list was cut off. That shard may
- * have more logs just after it, and a later cursor would skip them. Each shard is asked for a little more
- * than its share.
+ * Merges the lists of all shards. The page ends at the lowest name where any list was cut off. Suppose that
+ * one shard's list stops at "f" and another's at "m". If the next page began after "m", it would skip the
+ * first shard's log "g".
  */
 async function listed(
   ctx: RequestContext,
@@ -206,10 +209,12 @@ async function listed(
   options: Freshness,
 ): Promise<Listed> {
   const shards = ctx.api.membership.shards(ctx.shard)?.length ?? 1;
+  // Names are not spread evenly over the shards. Ask each for some extra, so that most pages are full.
   const share = Math.min(limit, Math.ceil((1.5 * limit) / shards) + 10);
   const lists = await inEachShard(ctx, (shard) => listedIn(shard, query, share, options));
   const [next = null] = lists.flatMap(({ next }) => next ?? []).sort();
-  // A log that a split has just moved may be in two lists. The later shard has its newer state.
+  // A log that a split has just moved may be in two lists. The new shard's list comes later, so its newer
+  // description wins.
   const byName = new Map(lists.flatMap(({ logs }) => logs).map((log) => [log.name, log]));
   const logs = [...byName.values()].filter(({ name }) => next === null || name <= next);
   return { logs: logs.sort((a, b) => (a.name < b.name ? -1 : 1)), next };
@@ -234,7 +239,7 @@ async function listedIn(
     logs.push(...result.logs.filter(({ name }) => !systemLogs.includes(name)));
     next = result.next;
     if (next === null) break;
-    // Later steps see at least as much, and need not ask the leader again.
+    // Any node that has committed this index is fresh enough for the next step, without asking the leader.
     freshness = notOlderThan(index);
   }
   return { logs, next };
