@@ -51,7 +51,7 @@ export class FailureDetector {
   /** When this detector last started a campaign. */
   #campaignedAt = Number.NEGATIVE_INFINITY;
   /** When a leader that had failed a ping last turned out to be alive. */
-  #falseAlarmAt = Number.NEGATIVE_INFINITY;
+  #falseAlarm: { readonly term: Term; readonly at: number } | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -150,7 +150,8 @@ export class FailureDetector {
     const ping = this.#ping;
     if (message.type === "PreVoteResponse" && message.from === this.#pinged) {
       this.#ignoreUntil = Number.NEGATIVE_INFINITY;
-      if (this.isLeaderLost) this.#falseAlarmAt = this.#deps.now();
+      if (!message.granted && this.isLeaderLost)
+        this.#falseAlarm = { term: message.term, at: this.#deps.now() };
     } else if (message.type === "PreVote") this.#preVoted(message);
     else if (message.type === "AppendEntries" && ping !== null) {
       ping.isHeard ||= message.from === ping.leader;
@@ -184,7 +185,7 @@ export class FailureDetector {
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
     const aheadBy = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
     if (leader !== null) {
-      const isWorthPing = raft.hasLiveLeader(now()) ? !this.#hadFalseAlarm(leader) : aheadBy > 0;
+      const isWorthPing = raft.hasLiveLeader(now()) ? !this.#expectsFalseAlarm() : aheadBy > 0;
       if (isWorthPing) this.ping();
     } else if (aheadBy > 0) {
       // The sender's log is older, so it can't get this node's vote, but this node can get the sender's.
@@ -197,10 +198,12 @@ export class FailureDetector {
    * ping. Their pings time out, so they send pre-votes too, and the first follower pings again. That would go
    * on without any client, and the shard would never sleep.
    */
-  #hadFalseAlarm(leader: NodeId): boolean {
-    const { now, options } = this.#deps;
-    const isRecent = now() - this.#falseAlarmAt < FALSE_ALARM_TIMEOUTS * options.electionTimeoutMs;
-    return isRecent && leader === this.#pinged;
+  #expectsFalseAlarm(): boolean {
+    const { raft, now, options } = this.#deps;
+    if (this.#falseAlarm?.term !== raft.state.currentTerm) return false;
+    const isRecent = now() - this.#falseAlarm.at < FALSE_ALARM_TIMEOUTS * options.electionTimeoutMs;
+    const hearsHeartbeats = now() - raft.state.leaderHeardAt < 2 * options.heartbeatMs;
+    return isRecent && hearsHeartbeats;
   }
 
   #campaign(): void {

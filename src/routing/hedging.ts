@@ -163,26 +163,26 @@ export class SilentNodes {
    */
   watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
-    const patienceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
+    const silenceMaxMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     const notify = (): number => {
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
-      const quietInMs = leftAfter(Math.max(liveness.servedAt, confirmedAt), patienceMs);
+      const quietInMs = leftAfter(Math.max(liveness.servedAt, confirmedAt), silenceMaxMs);
       if (quietInMs > 0) return quietInMs;
-      if (probe !== undefined && leftAfter(liveness.probedAt, patienceMs) <= 0) {
+      if (probe !== undefined && leftAfter(liveness.probedAt, silenceMaxMs) <= 0) {
         liveness.probedAt = now();
         void probe().then((isAlive) => {
           if (isAlive) liveness.confirmedAt = now();
         });
       }
-      const silentInMs = leftAfter(confirmedAt, 2 * patienceMs);
-      if (silentInMs > 0) return Math.min(silentInMs, patienceMs / 2);
+      const silentInMs = leftAfter(confirmedAt, 2 * silenceMaxMs);
+      if (silentInMs > 0) return Math.min(silentInMs, silenceMaxMs / 2);
       this.#silence(node, now());
       onSlow();
-      return patienceMs;
+      return silenceMaxMs;
     };
-    return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : patienceMs), notify };
+    return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : silenceMaxMs), notify };
   }
 
   #livenessOf(node: NodeAddress): Liveness {

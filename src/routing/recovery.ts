@@ -93,11 +93,11 @@ export async function checkStatus(
   };
   const { members } = calls.present;
   // If we know only one node, don't wait long for it: no other node can name the members added since.
-  const patienceMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
+  const silenceMaxMs = Math.min(timeoutMs / 2, members.length === 1 ? hedgeMsOf(call.env) : timeoutMs);
   // The known nodes may be lost or uninitialized, or may have missed their own removal. In each case the data
   // is on nodes that we don't know yet.
   const discover: NodeDiscovery = async (ask, asked, found) => {
-    await orElse(patienceMs, asked, null);
+    await orElse(silenceMaxMs, asked, null);
     if (isLed(found)) return;
     const record = await tryBootstrapRecord(call.nodes, shard, null, (until - world.now()) / 2);
     await ask([...shard.members, ...nodesSeenBy(record, shard)], until - world.now());

@@ -49,15 +49,29 @@ test("two followers that suspect the leader at the same moment don't split the v
 test("one false alarm on a slow network does not keep the followers pinging", () => {
   const cluster = filled(patient);
   cluster.network.latencyMs = 0.6 * options.pingMs;
-  cluster.send("main/2", { kind: "leader", suspects: [1] });
-  cluster.pass(20 * options.pingMs);
   const sent = new Set<string>();
   cluster.network.passes = (_from, _to, messages) => {
     for (const { type } of messages) sent.add(type);
     return true;
   };
+  cluster.send("main/2", { kind: "leader", suspects: [1] });
+  cluster.pass(20 * options.pingMs);
+  expect(sent).toContain("PreVote");
+  sent.clear();
   cluster.pass(20 * options.pingMs);
   expect([...sent].sort()).toEqual(["AppendEntries", "AppendEntriesAccepted"]);
+});
+
+test("a leader that fails soon after false alarms is still replaced before the election timeout", () => {
+  const cluster = filled(patient);
+  cluster.network.latencyMs = 0.6 * options.pingMs;
+  cluster.send("main/2", { kind: "leader", suspects: [1] });
+  cluster.pass(20 * options.pingMs);
+  cluster.network.latencyMs = 0;
+  cluster.isolate("main/1");
+  cluster.send("main/2", batch(low, 3));
+  cluster.pass(2 * options.heartbeatMs + 3 * options.pingMs);
+  expect([2, 3]).toContain(cluster.leader());
 });
 
 test("the question who leads wakes nobody", () => {

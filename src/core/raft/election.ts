@@ -112,8 +112,9 @@ function isUpToDate(state: State, lastIndex: Index, lastTerm: Term): boolean {
 }
 
 /**
- * Whether this node has heard from a leader within an election timeout. If so, it supports no candidate, so
- * that one node with a bad link can't depose a leader that the others can reach (thesis §4.2.3).
+ * Whether this node has heard from a leader within an election timeout. If so, it supports no candidate
+ * except in a leadership transfer, so that one node with a bad link can't depose a leader that the others can
+ * reach (thesis §4.2.3).
  */
 export function hasLiveLeader(state: State, now: number): boolean {
   const heardAt = state.role.name === "leader" ? quorumHeardAt(state, state.role, now) : state.leaderHeardAt;

@@ -2,8 +2,9 @@
  * The entry point to consensus: Raft as a pure state machine, without I/O or a clock of its own.
  *
  * The host (`node/member.ts`) feeds in messages, proposals and the time. After each input it calls `ready`,
- * writes what that returns, and sends the messages once the write is durable. It then reports back with
- * `durable`. Times are in milliseconds, on any clock that never goes back.
+ * writes what that returns, and sends the messages once the write is durable. (A leader's new entries may
+ * leave earlier: see `mayTrail`.) It then reports back with `durable`. Times are in milliseconds, on any
+ * clock that never goes back.
  *
  * Comments in this folder cite three sources:
  * - "paper": Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm (Extended Version)".

@@ -163,8 +163,8 @@ function followSender(state: State, { from }: Message, now: number): void {
 /**
  * Whether this node listens to the sender of a message (decision 4).
  *
- * Non-members are ignored, so that a removed node can't depose the leader (thesis §4.2.3). There are two main
- * exceptions:
+ * Non-members are ignored, so that a removed node can't depose the leader. Thesis §4.2.3 describes that
+ * problem, but this remedy is ours. There are two main exceptions:
  * - The sender shows a newer configuration. Suppose that this node missed the change that added the sender,
  *   and then the leader fails. The sender may be unable to win without this node's vote.
  * - The sender is a leader that is removing itself. It has to keep replicating until that is committed,

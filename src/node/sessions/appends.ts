@@ -20,7 +20,7 @@ import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../../protocol/transport/requests.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { queuedBytesOf } from "../requests/load.ts";
-import { type AskableNode, answered, isUndone, mayHaveHappened, PATIENCE_MS, RETRY_MS } from "./ask.ts";
+import { type AskableNode, answered, isUndone, LEADER_TIMEOUT_MS, mayHaveHappened, RETRY_MS } from "./ask.ts";
 import { FirstBatches } from "./first-batches.ts";
 
 /**
@@ -220,7 +220,7 @@ export class AppendQueue {
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
-    const deadline = node.now() + PATIENCE_MS;
+    const deadline = node.now() + LEADER_TIMEOUT_MS;
     for (;;) {
       const results = (await Promise.all(pipeline.calls.splice(0).map((call) => call.results))).flat();
       const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(results);

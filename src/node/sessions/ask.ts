@@ -81,15 +81,15 @@ export function mayHaveHappened(answer: Answer): boolean {
 }
 
 /** How long to keep looking for a leader, since an election may be in progress. */
-export const PATIENCE_MS = 10_000;
+export const LEADER_TIMEOUT_MS = 10_000;
 export const RETRY_MS = 50;
 
 /**
- * Repeats a request until a leader accepts it, or `PATIENCE_MS` has passed. A node that has just woken up may
- * not know the leader before the next heartbeat.
+ * Repeats a request until a leader accepts it, or `LEADER_TIMEOUT_MS` has passed. A node that has just woken
+ * up may not know the leader before the next heartbeat.
  */
 async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
-  const deadline = node.now() + PATIENCE_MS;
+  const deadline = node.now() + LEADER_TIMEOUT_MS;
   for (;;) {
     const answer = await node.ask(request);
     if (!isUndone(answer) || node.now() >= deadline) return answer;

@@ -120,7 +120,7 @@ test("a file that is no backup is left alone", async () => {
 test("a file that can't continue the earlier backup is closed again", async () => {
   const path = join(directory, "file");
   writeFileSync(path, encodeSection(head(2)));
-  await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("of another cluster");
+  await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("from another cluster");
   await expect.poll(() => isOpen(path)).toBe(false);
 });
 

@@ -183,7 +183,7 @@ describe("a log that another log of its name hides", () => {
   test("is named by `restore --verify`, so that an operator can restore it alone", async () => {
     const file = await fileWith(a);
     const { stdout } = await new Program(dirname(file)).run("restore", file, "--verify");
-    const [, second = ""] = /second name.*: (.*)\./.exec(stdout) ?? [];
+    const [, second = ""] = /are renamed.*: (.*)\./.exec(stdout) ?? [];
     expect(await fillsOf(await restore(clusterWith(1), [file], second), "copy")).toEqual([1, 2]);
   });
 

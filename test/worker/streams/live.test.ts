@@ -162,7 +162,9 @@ test.each([
   const headers = { Authorization: `Bearer ${token}` };
   await api.put("a", { ...plain, ...headers }, "x");
   api.cluster.pass(exp * 1_000 - 10_000 - api.cluster.now);
-  const { status, text } = await api.get("a", `?offset=${offset}&access_token=${token}`);
+  const { status, text } = offset.endsWith("sse")
+    ? await api.get("a", `?offset=${offset}&access_token=${token}`)
+    : await api.get("a", `?offset=${offset}`, headers);
   expect([status, text.match(/^data:x$/gm)]).toEqual([expectedStatus, data]);
   expect(api.cluster.now).toBe((exp + CLOCK_TOLERANCE_S) * 1_000);
 });

@@ -5,7 +5,7 @@ import { leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
 /** How long to wait for the handler calls to start, and to finish once they are released. */
-const PATIENCE_MS = 30_000;
+const HANDLER_TIMEOUT_MS = 30_000;
 
 /**
  * Times appends while the leader has more calls to a runner open than Cloudflare allows connections. If such
@@ -35,7 +35,7 @@ export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
 
 /** Waits a while for one record from each call. Returns how many the log has. */
 async function recordsIn({ client, signal }: Trial, log: string): Promise<number> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + HANDLER_TIMEOUT_MS;
   for (;;) {
     const { tail } = await client.log(log).page({ signal });
     if (tail >= slowHandler.calls || performance.now() > deadline) return tail;

@@ -57,10 +57,10 @@ export const transferLeadership = route({
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
   const { api, call, shard } = ctx;
   const { router, world } = api;
-  const patienceMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
+  const transferTimeoutMs = Number(call.env.TIMBERLINE_ELECTION_TIMEOUT_MS ?? ELECTION_TIMEOUT_MS);
   for (let asked = 0; asked < ASKS_MAX && world.now() < call.deadline; asked += 1) {
     await router.toLeader(call, shard, { kind: "transfer", to });
-    const term = await termLed(ctx, to, Math.min(world.now() + patienceMs, call.deadline));
+    const term = await termLed(ctx, to, Math.min(world.now() + transferTimeoutMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
   throw new ProblemError("transfer-failed", `Node ${to} did not become the leader.`);
