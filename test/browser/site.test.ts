@@ -21,7 +21,7 @@ test("the site has every page that its links lead to", async () => {
 test("a link in the docs opens a story, which plays to its end, and can be changed and set back", async () => {
   const opened = await browser.open(`${site.url}/docs/explanation/leader-death.html`);
   const { page } = opened;
-  await page.getByRole("link", { name: "with the record on itself alone" }).click();
+  await page.getByRole("link", { name: "while it has the only copy" }).click();
   const button = (name: string | RegExp) => page.getByRole("button", { name });
   const entries = (node: number) =>
     page.getByRole("list", { name: `Log of node ${node}` }).getByRole("listitem");

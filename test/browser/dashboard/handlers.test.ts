@@ -109,9 +109,11 @@ test("a failing handler is listed first, the warning links to it, and a chart fo
   await chart.filter({ hasText: "highest 3 records 3" }).waitFor();
   await page.getByRole("link", { name: "record 0" }).click();
   expect(await page.locator(".records pre").textContent()).toBe("-1");
-  await act(page.getByRole("article", { name: "invoicing" }), "Replay", (dialog) =>
-    dialog.getByLabel("From record").fill("1"),
-  );
+  await act(page.getByRole("article", { name: "invoicing" }), "Replay", async (dialog) => {
+    await dialog.getByLabel("From record").fill("1");
+    // The dialog refuses a replay until it has shown how many records that repeats.
+    await dialog.locator('input[name="counted"][value="1"]').waitFor({ state: "attached" });
+  });
   await page.goBack();
   await chart.filter({ hasText: "highest 3 records 0" }).waitFor();
   await page.close();
