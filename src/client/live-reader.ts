@@ -60,8 +60,8 @@ const PAGE_BYTES = 65_536;
 /** The longest wait of a long poll, in milliseconds. */
 const POLL_MS = 30_000;
 /**
- * A connection or an empty long poll that ends sooner than this counts as a failure. The server always waits
- * longer, even if the log's time to live is only a second.
+ * A connection or an empty long poll that ends sooner than this counts as a failure. The server's shortest
+ * wait is 500 ms, which is half of a one-second time to live.
  */
 const SHORT_MS = 400;
 /** How long to wait before trying a better transport again, in case the network has changed. */
@@ -69,7 +69,7 @@ const RETRY_MS = 600_000;
 /** The ping interval on a WebSocket. The runtime answers pings without waking the node. */
 const PING_MS = 1_000;
 
-/** Follows a log until it is closed. Throws a problem that a retry can't fix, or the signal's reason. */
+/** Follows a log until it is closed. Throws if the signal aborts, or on an error that a retry can't fix. */
 export class LiveReader {
   readonly #connection: Connection;
   readonly #path: string;
@@ -137,11 +137,15 @@ export class LiveReader {
    */
   get #consistency(): ReadOptions["consistency"] {
     const { consistency, via } = this.#options;
+    // The cache can't serve a WebSocket, so a reader that is forced to use one ignores the hint.
     const isCrowded = via !== "websocket" && performance.now() - this.#crowdedAt < RETRY_MS;
     return consistency ?? (isCrowded ? "cached" : undefined);
   }
 
-  /** The parameter is dropped once the log is known to exist, so that all readers share cached pages. */
+  /**
+   * `allow_missing` is part of the cache key. Stop sending it once the log is known to exist, so that this
+   * reader shares cached pages with the others.
+   */
   get #allowMissing(): boolean {
     return this.#options.allowMissing === true && this.#next === 0;
   }
@@ -301,6 +305,8 @@ async function* followSocket(
       if (isLogEnd(kind)) yield kind;
       if (kind !== "following" && kind !== "records") return;
       yield records;
+      // The server starts with a small credit, so top it up to the full window. After that, give back what
+      // the caller has consumed, once it adds up to a quarter of the window.
       due += credit === undefined ? bytes : WINDOW_BYTES - credit;
       if (due < WINDOW_BYTES / 4) continue;
       socket.send(`{"kind":"credit","reader":0,"bytes":${due}}`);
@@ -339,7 +345,7 @@ function keepRenewing(connection: Connection, path: string, ttlS: number, signal
   return () => over.abort();
 }
 
-/** The keep-alive interval that we request for an idle event stream. A gap may be twice as long. */
+/** The keep-alive interval that we request for an idle event stream. The server may take twice as long. */
 const BEAT_MS = 10_000;
 /** An event stream that is silent for this long has been lost, or is being buffered by a proxy. */
 const SILENCE_MS = 25_000;

@@ -234,7 +234,7 @@ export class ObjectCounters {
     this.#callsMs.delete(peer);
   }
 
-  /** Counts the object as active until the work is done. */
+  /** Adds the wait for `work` to the Durable Object's active time, which Cloudflare bills. */
   async until<T>(work: Promise<T>): Promise<T> {
     this.#activeSince ??= this.#now();
     this.#inFlight += 1;

@@ -14,8 +14,8 @@ interface Append {
 
 /**
  * The least that three objects can do for an append, without Raft: each writes one row with one index, the
- * first calls the two others, and answers when its own disk and one copy are there. What came meanwhile is
- * the next shard.
+ * first calls the two others, and answers when its own disk and one copy are there. Appends that arrive
+ * meanwhile form the next group commit.
  */
 export class Skeleton extends DurableObject<Env> {
   readonly #sql: SqlStorage;
@@ -69,23 +69,23 @@ export class Skeleton extends DurableObject<Env> {
 
   #append(append: Append): void {
     this.#queue.push(append);
-    if (!this.#isWriting) void this.#writeShards();
+    if (!this.#isWriting) void this.#writeGroups();
   }
 
-  async #writeShards(): Promise<void> {
+  async #writeGroups(): Promise<void> {
     this.#isWriting = true;
     while (this.#queue.length > 0) {
-      const shard = this.#queue;
+      const group = this.#queue;
       this.#queue = [];
       const start = this.#next;
-      const bodies = shard.map(({ body }) => body);
+      const bodies = group.map(({ body }) => body);
       this.#write(bodies);
       const copies = framed(bodies);
       await Promise.all([
         this.ctx.storage.sync(),
         Promise.race([this.#copy("second", copies), this.#copy("third", copies)]),
       ]);
-      for (const [at, { answer }] of shard.entries()) answer(start + at);
+      for (const [at, { answer }] of group.entries()) answer(start + at);
     }
     this.#isWriting = false;
   }

@@ -13,18 +13,21 @@ export const ANSWER_HEADER = "Timberline-Answer";
  */
 export const POSITION_PARAMETER = "answer";
 
-/** The query parameter that addresses the chat's messages instead of an answer. */
+/** With this query parameter, GET and DELETE apply to the chat's messages instead of an answer. */
 export const MESSAGES_PARAMETER = "messages";
 
-/** The query parameter with the version of the last message that the page was loaded with. */
+/** The query parameter that says which message was last when the browser loaded the chat: see `versionOf`. */
 export const LAST_PARAMETER = "last";
 
-/** The field of a POST body that lists the ids of all messages that the page shows. */
+/**
+ * The field of a POST body that lists the ids of all messages that the browser shows. Without it, the server
+ * could not tell a message that was left out of the request from one that an edit has removed.
+ */
 export const SHOWN_IDS_FIELD = "timberlineShownIds";
 
 /**
- * Returns `ID:HASH`, where the hash is the 32-bit FNV-1a of the message's parts and metadata. Without a
- * message, it returns the empty string.
+ * Identifies a message and its content as `ID:HASH` (32-bit FNV-1a), or returns "" if there is none. An
+ * answer keeps its id while it grows, so only the hash tells the server whether the browser has all of it.
  */
 export function versionOf(message: ChatMessage | undefined): string {
   if (message === undefined) return "";

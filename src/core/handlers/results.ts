@@ -25,7 +25,7 @@ import {
   type RetryState,
 } from "./state.ts";
 
-/** A source, and what the leader knows when a result arrives. */
+/** A handler and its source log, plus what the leader knows when a result arrives. */
 export interface ResultContext extends HandlerSource {
   /** The leader's clock, in ms since the epoch. */
   readonly now: number;
@@ -95,7 +95,7 @@ function afterFailure(
 }
 
 /**
- * Gives up on the records before `next` and moves past them, in which case the caller writes the dead letter.
+ * Gives up on the records before `next`. If the cursor moves past them, the caller must write a dead letter.
  * The cursor stays where it is if the handler stops on failure, or has too many open dead letters.
  */
 function giveUp(cursor: Cursor, retry: RetryState, next: number, context: ResultContext): Cursor {
@@ -136,12 +136,13 @@ export const LOST_CALLS_MAX = 5;
 export const CRASHED = "The handler was reset during each call. It may have run out of memory or CPU time.";
 
 /**
- * Suppose that a record of another log crashes the isolate. This log's calls are lost with it, until jitter
- * has moved their retries apart. So a crash gets at least this many retries, whatever `maxRetries` says.
+ * Suppose that a record of another log crashes the isolate. This log's call is lost too, and that repeats for
+ * as long as both logs retry at the same time. Jitter needs a few retries to separate them. So a crash gets
+ * at least this many retries, whatever `maxRetries` says.
  */
 const CRASH_RETRIES_MIN = 10;
 
-/** Counts an invocation that may have been lost. `invocation` is the one that would repeat it. */
+/** Counts a call that may have been lost. `invocation` has the records that the call probably carried. */
 export function afterLostCall(before: Cursor, invocation: Invocation, context: ResultContext): Cursor {
   const lostCalls = before.lostCalls + 1;
   if (lostCalls < LOST_CALLS_SUSPECT) return { ...before, lostCalls };
@@ -151,6 +152,8 @@ export function afterLostCall(before: Cursor, invocation: Invocation, context: R
   const result = { kind: "handled", next: before.position, outputs: [], skipped: [], failure } as const;
   const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, CRASH_RETRIES_MIN) };
   const cursor = afterInvocation(suspect, invocation, result, { ...context, handler });
+  // `afterInvocation` resets `lostCalls`. Keep the count while we are still at the same record, so that each
+  // further lost call is another failed attempt.
   return cursor.position === before.position ? { ...cursor, lostCalls } : cursor;
 }
 
@@ -165,6 +168,7 @@ export function afterRedrive(
   context: ResultContext,
 ): Cursor {
   const id = letterId(letter);
+  // `redrives` is a queue of id ranges. Move the first range past this letter, and drop it once it is empty.
   const redrives = before.redrives.map((range, at) => (at === 0 ? { ...range, after: id } : range));
   const cursor = { ...before, lostCalls: 0, redrives: redrives.filter(({ after, last }) => after < last) };
   if ("outputs" in result) return { ...cursor, outbox: outboxOf(result.outputs, [[id, null]], context) };

@@ -8,6 +8,9 @@
  * Each step is an entry, so a new leader can continue a change from its log alone. A leader only appends a
  * step once the previous one is committed. Otherwise some nodes could still be using the old voters while
  * others use only the new ones, and each group could elect a leader.
+ *
+ * A new leader takes no step until it has committed an entry of its own term (`termStart`). Until then its
+ * commit index may lag, so it can't tell whether the previous step is committed.
  */
 import {
   type Configuration,
@@ -25,12 +28,12 @@ import type { Index, NodeId } from "./types.ts";
 
 /** A membership change. It takes effect as a whole, once the added nodes have caught up. */
 export interface ConfigurationChange {
-  /** The nodes to add. Their ids must never have been used. */
+  /** The nodes to add. Ids are never reused: a node that had forgotten its vote could vote twice. */
   readonly add: readonly { readonly id: NodeId; readonly region: string }[];
   readonly remove: readonly NodeId[];
   /** The index that the current configuration must have, or null to skip this check. */
   readonly expectedIndex: Index | null;
-  /** Set if the leader itself replaces a member. */
+  /** Set if the leader started this change automatically, to replace a faulty member. */
   readonly replacement?: Replacement;
 }
 
@@ -89,6 +92,7 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
   const isChanging = isJoint(configuration) || configuration.learners.length > 0;
   if (isChanging || commitIndex < Math.max(role.termStart, configurationIndex)) return null;
   const heardAt = reachedByMajority(configuration, (id) => {
+    // The leader has no entry in `peers`, and counts as having answered just now.
     const progress = role.peers.get(id);
     return progress?.fault ? Number.NEGATIVE_INFINITY : (progress?.answeredAt ?? now);
   });
@@ -99,7 +103,8 @@ export function dueReplacement(state: State, now: number): Pick<Replacement, "me
 
 /**
  * Whether a majority of `voters` has answered within an election timeout. With `ackedAt`, a peer also counts
- * if the leader has only just begun to wait for it, after an election or a sleep.
+ * if the leader has only just begun to wait for it, after an election or a sleep. The leader itself always
+ * counts.
  */
 function isAlive(
   { options }: State,
@@ -176,8 +181,8 @@ export function appendConfiguration(
 }
 
 /**
- * Permanently allows entries of a newer format. They come after the new configuration in the log, so an older
- * version meets that configuration first and stops there. Returns false if a member has not reported that it
+ * Appends a configuration that permanently allows entries of a newer format. It precedes all such entries, so
+ * a node with older code stops at it before it sees one. Returns false if a member has not reported that it
  * understands the format, or if a membership change is in progress.
  */
 export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
@@ -212,6 +217,7 @@ export function advanceMembership(state: State, leader: Leader, now: number): vo
   if (isJoint(configuration)) {
     appendConfiguration(state, leader, pruned({ ...configuration, outgoing: [] }), now);
   } else if (configuration.learners.length > 0) {
+    // The target of a leadership transfer needs the whole log, and a new entry would put it behind again.
     if (leader.transfer === null && haveCaughtUp(state, leader, now)) promote(state, leader, now);
   } else {
     dismiss(state, leader, now);

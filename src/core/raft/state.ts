@@ -114,6 +114,10 @@ export interface Leader {
   catchUps: ReadonlyMap<NodeId, CatchUp>;
   readonly reads: PendingReads;
   readonly proposals: Proposals;
+  /**
+   * The leadership transfer in progress (thesis §3.10). Its target needs the whole log, so the leader takes
+   * no proposals meanwhile, and doesn't fall asleep.
+   */
   transfer: Transfer | null;
   /** When the leader last had work. */
   workedAt: number;

@@ -46,6 +46,7 @@ function storageOf(member: ClusterMember): string | null {
 }
 
 function roleOf({ role, suffrage, state }: ClusterMember) {
+  // A damaged node takes no part in Raft. Its status says "follower" only because that is the default.
   if (state === "damaged") return null;
   if (role === "leader") return <strong>leader</strong>;
   return suffrage === "learner" ? "learner" : role;
@@ -62,7 +63,7 @@ export function roundTripOf({ state, roundTripMs }: ClusterMember): string | und
   return roundTripMs < 1 ? "< 1 ms" : `${roundTripMs} ms`;
 }
 
-/** The state of a node in words. If several findings apply, it is the worst one. */
+/** Describes a node's state. If it has several problems, the worst one is shown. */
 export function stateOf(member: ClusterMember): MemberState {
   const { state, suffrage, asleep, corruptEntries = 0 } = member;
   if (state === "unreachable") return { level: "bad", text: "does not answer" };
@@ -81,7 +82,7 @@ type Rates = ReadonlyMap<number, number>;
 /** How many samples are kept: about two minutes. */
 const RATES_MAX = 120;
 
-/** Adds how fast each node wrote between two polls. */
+/** Appends a sample: the entries per second that each node wrote between two polls. */
 export function withRates(
   rates: readonly Rates[],
   before: Polled<ClusterStatus>,

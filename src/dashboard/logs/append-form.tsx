@@ -73,6 +73,7 @@ function recordIn({ form, value = "", headers = "" }: FormValues): RecordInput {
   };
 }
 
+/** Returns the text itself, because parsing and serializing it again would round very large numbers. */
 function checkedJson(text: string): string {
   try {
     JSON.parse(text);

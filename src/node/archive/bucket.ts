@@ -1,15 +1,15 @@
 import type { After } from "../../protocol/transport/time.ts";
 import type { ObjectStore } from "../host.ts";
 
-/** What a bucket needs from the object that uses it. */
+/** What a bucket needs from the node's Durable Object. */
 interface BucketDeps {
   readonly bucket: R2Bucket;
   /** The prefix of the cluster's objects in the bucket. */
   prefix(): string;
   readonly after: After;
-  /** Runs a callback into the node, and restarts the object if it throws. */
+  /** Runs a callback into the node, and restarts the Durable Object if it throws. */
   guard(run: () => void): void;
-  /** Counts the object as active until the work is done. */
+  /** Adds the wait for `work` to the Durable Object's active time, which Cloudflare bills. */
   until<T>(work: Promise<T>): Promise<T>;
 }
 
@@ -34,6 +34,10 @@ export class Bucket implements ObjectStore {
     return Date.now() - this.#failedAt < 60_000;
   }
 
+  /**
+   * Never overwrites, so a late upload can't replace an object that has already been verified. `done` gets no
+   * result: the object may come from an earlier attempt, so the caller has to read it back anyway.
+   */
   put(name: string, bytes: Uint8Array, done: () => void): void {
     const { bucket, prefix } = this.#deps;
     const onlyIf = new Headers({ "If-None-Match": "*" });

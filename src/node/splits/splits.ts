@@ -3,7 +3,7 @@
 //
 // Each step of a split is an entry: `planned`, `split`, `released` and `cleared`, or `cancelled` instead of
 // `split`. The slots change owner exactly at the `split` step, and never come back once it has committed. A
-// shard that was split off also has its ancestors' earlier splits in its log.
+// shard that was split off also has the earlier splits of the shard that it came from in its log.
 
 import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../../core/log/slot.ts";

@@ -152,6 +152,7 @@ export class Splitter implements BackgroundTask {
     if (sleepState !== null) return;
     const split = this.#open ?? splits.uncleared;
     const lastStep = Math.max(...Object.values(split?.steps ?? {}).filter((index) => index !== NEVER));
+    // Act only on committed steps. Otherwise new nodes could start for a step that the next leader discards.
     if (split === null || commitIndex < Math.max(lastStep, role.termStart)) return;
     const isNew = this.#begin(split);
     if (split !== this.#open) this.#clear(split);

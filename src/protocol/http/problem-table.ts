@@ -60,8 +60,8 @@ export const logProblems = {
     status: 409,
     title: "A handler is blocked by an error",
     description:
-      "The handlers can't become idle, because a log is waiting for a retry or has stopped. `detail` " +
-      "has the error.",
+      "You asked to wait until the handlers are idle, but one of them is waiting to retry a record, " +
+      "or has stopped on it. `detail` has the error.",
   },
   "handler-in-use": {
     status: 409,
@@ -128,10 +128,10 @@ export const logProblems = {
     status: 409,
     title: "The name belongs to another shard",
     description:
-      "This only happens in a cluster with several shards. A fork lives in the shard of its source, " +
-      "and a name stays in the shard of its first log, even after a deletion. Even a refused fork " +
-      "can have reserved the name. Choose a name that was never used, or the source's name followed " +
-      "by `~` and a suffix. Nothing was written.",
+      "This only happens in a cluster with several shards. A fork lives in the shard of its source. " +
+      "Once a name has been used in a shard, it belongs to that shard, even if the log was deleted or " +
+      "the fork was refused. Choose a name that was never used, or the source's name followed by `~` " +
+      "and a suffix. Nothing was written.",
   },
   moved: {
     status: 421,
@@ -224,17 +224,17 @@ export const clusterProblems = {
     status: 404,
     title: "There is no such node",
     description:
-      "The cluster has no member with this number, or the member can't do this. `configuration` in " +
-      "the cluster's status lists the members. If you have just removed the member, the removal " +
-      "succeeded. Nothing happened.",
+      "The cluster has no member with this number, or you tried to transfer leadership to a member " +
+      "that is not a voter. `configuration` in the cluster's status lists the members. If you have " +
+      "just removed the member, the removal succeeded. Nothing happened.",
   },
   "split-refused": {
     status: 409,
-    title: "The shard can't do this now",
+    title: "The split can't be started or cancelled now",
     description:
-      "A shard runs one split at a time, and needs all of its members for it. It can't become " +
-      "smaller than a sixteenth of the cluster. `detail` gives the reason, and the cluster's status " +
-      "shows any split in progress. Nothing was changed.",
+      "A shard runs one split at a time, and needs all of its members to be up. A shard that covers " +
+      "only a sixteenth of the log names can't split again. `detail` gives the reason, and the " +
+      "cluster's status shows any split in progress. Nothing was changed.",
   },
   "members-change-in-progress": {
     status: 409,
@@ -447,7 +447,7 @@ export const problemTable = {
       "The nodes have no room for these records, or for this log. Nothing was written, and further " +
       "attempts are refused until there is room: trim or delete logs. If your account is on the paid " +
       "plan, check that the variable `TIMBERLINE_PLAN` says so. Smaller batches may still fit. " +
-      "Reads, trims and deletions still work, and existing consumers can still move. See " +
+      "Reads, trims and deletions still work, and existing consumers can save their positions. See " +
       "docs/guides/operating.md.",
   },
   "quota-exceeded": {
@@ -456,7 +456,7 @@ export const problemTable = {
     description:
       "This tenant has reached the limit on bytes or logs that its token or an administrator has " +
       "set. Nothing was written. Trim or delete some logs, or ask for a higher limit. Reads still " +
-      "work, and existing consumers can still move. See docs/guides/tenants.md.",
+      "work, and existing consumers can save their positions. See docs/guides/tenants.md.",
   },
   "account-limit": {
     status: 503,
@@ -484,9 +484,9 @@ export const problemTable = {
     status: 429,
     title: "The tenant is sending too many requests",
     description:
-      "The tenant has used its quota of a node or of the Worker: requests, uncommitted bytes, " +
-      "waiting reads, sockets, live readers, memory or time. Or it has reached its limit of appends " +
-      "per second. `detail` says which. Nothing was written. Try again.",
+      "The tenant has reached one of its quotas on a node or in the Worker: requests, uncommitted " +
+      "bytes, waiting reads, sockets, live readers, memory or time. Or it has reached its limit of " +
+      "appends per second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,
   },
   overtaken: {
@@ -494,9 +494,9 @@ export const problemTable = {
     title: "A newer change overtook the request",
     description:
       "The request was delayed for an unusually long time. Meanwhile, its log, consumer or handler " +
-      "was created, deleted or changed, or its producer started at 0, so the request may be out of " +
-      "date. Nothing was written. Check the current state, and send the request again if you still " +
-      "need it.",
+      "was created, deleted or changed, or its producer restarted from batch 0. So the request may " +
+      "be out of date. Nothing was written. Check the current state, and send the request again if " +
+      "you still need it.",
   },
   "outcome-unknown": {
     status: 503,

@@ -56,9 +56,9 @@ export const rehearse = command({
     local: option("--local", "run the trial cluster on this machine, without an account"),
     regions: option("--regions <A,B,C>", "the regions of its 3, 5 or 7 nodes", regionList, "wnam,enam,weur"),
     time: option("--time <TIME>", "how long writers and live readers run", time, "10m"),
-    // More writers could use up the free plan's daily limit, and so stop the account's other objects.
+    // The default is low, because exceeding the free plan's daily limit stops all of the account's objects.
     writers: option("--writers <N>", "the maximum number of concurrent appends", whole(8, 4_096), "128"),
-    suite: option("--suite <PATTERN>", "run only the tests of the public suite whose names match", pattern),
+    suite: option("--suite <PATTERN>", "run only the Durable Streams conformance tests that match", pattern),
     output: option("-o, --output <FILE>", "a new file for the report (default: rehearsal-TIME.md)", name),
   },
   async run(options) {

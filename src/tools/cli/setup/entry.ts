@@ -5,7 +5,10 @@ import { withLines } from "./documents.ts";
 import type { Draft, SetupIssue } from "./draft.ts";
 import { classNames } from "./objects.ts";
 
-/** A module's source without comments that start a line. A `/*` later in a line is often part of a route. */
+/**
+ * A module's source without its comments. Only comments at the start of a line are removed, because a later
+ * `/*` is often part of a route, such as "/api/*".
+ */
 export const codeOf = (draft: Draft, file: string): string =>
   draft.read(file).replaceAll(/^\s*(\/\/.*|\/\*[\s\S]*?\*\/)/gm, "");
 
@@ -42,12 +45,13 @@ function isGenerated(draft: Draft, file: string): boolean {
   return !draft.has(file) || isOutput || draft.isIgnored(file);
 }
 
-/** The Worker's entry must export both classes. */
+/** The Worker's entry must export `TimberlineNode` and `TimberlineRunner`. */
 export function* entryIssues(
   { file, name, own: { main } }: Environment,
   draft: Draft,
 ): Generator<SetupIssue> {
   if (main === undefined) {
+    // A named environment inherits `main` from the top level, which is checked separately.
     if (name === null) yield { file, text: "Timberline runs in a Worker. Set `main` to the Worker's entry." };
     return;
   }
@@ -85,6 +89,7 @@ const isFileName = (main: string): boolean => /\.[cm]?[jt]sx?$/.test(main) && !m
 
 function ownEntryAdvice(main: string, line: string): string {
   const specifier = isFileName(main) ? `./${main.replace(/^\.\//, "")}` : main;
+  // TanStack Start's `fetch` takes its own options as the second argument, so it must not be given `env`.
   const advice = `${main} is missing, generated or part of a package, so it can't export Timberline's classes.
 Set \`main\` to a new file worker.ts with these lines:
 import app from "${specifier}";

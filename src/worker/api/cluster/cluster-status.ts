@@ -126,15 +126,15 @@ export async function statusOfCluster(
 }
 
 /**
- * A context for the shard with this id. It needs no leader to find a shard that exists. A shard that was
- * split off needs one node of each ancestor, and a configured shard needs no node of another shard. Throws
- * the problems `shard-not-found` and `no-leader`.
+ * A context for the shard with this id. Finding it needs no leader. A split-off shard is found by following
+ * the chain of splits, so one node of each shard in that chain must answer. A configured shard is found
+ * directly. Throws the problems `shard-not-found` and `no-leader`.
  */
 export async function reachShard(ctx: RequestContext, id: string): Promise<RequestContext> {
   if (id === "0") return ctx;
   await countShards(ctx);
   const slot = firstSlotOf(`~${id}`);
-  // The nearest known shard before it is an ancestor, or has the slots that it would have.
+  // If the shard exists, its chain of splits passes through the nearest known shard before its slots.
   const nearest = () => shardsKnown(ctx).findLast(({ name }) => firstSlotOf(name) <= slot) ?? ctx.shard;
   for (;;) {
     const shard = nearest();

@@ -63,8 +63,9 @@ async function locate(ctx: RequestContext, log: string | null): Promise<LogLocat
   const query = { kind: "describe", name: log } as const;
   const found = await ask(ctx, query, notOlderThan(0));
   if (found.result.kind !== "log-not-found" || !ctx.api.membership.hasSeveral(found.shard)) return found;
-  // A lagging node may not know the log's alias yet. A client that got `moved` would then reconnect to the
-  // same wrong shard. So confirm with a linearizable read.
+  // A fork lives in its source's shard, and an alias points there. A lagging node may not have that alias
+  // yet, so a client that got `moved` would reconnect to the same wrong shard. Confirm with a linearizable
+  // read.
   return ask(ctx, query, newest);
 }
 
