@@ -126,17 +126,13 @@ export class CachedReader implements Pages {
     return { page, index: this.#subject.tenant === ANONYMOUS ? 0 : index };
   }
 
-  /**
-   * Throws the same problems as `page`, and `too-many-requests` once the calls or renewals are used up. A
-   * stream then ends.
-   */
-  async follow(seq: number, waitMs: number): Promise<PageResult> {
+  /** Like `PageReader.follow`. It also returns null once the request has used up its calls. */
+  async follow(seq: number, waitMs: number): Promise<PageResult | null> {
     const isAnonymous = this.#subject.tenant === ANONYMOUS;
     const isSpent = isAnonymous
       ? this.#calls >= anonymous.callsMax || this.#emptyPolls >= anonymous.emptyPollsMax
       : this.#calls >= CALLS_MAX;
-    if (isSpent) throw new ProblemError("too-many-requests", "The request can read no more pages.");
-    this.#renewals.assertLeft(this.#api.world.now());
+    if (isSpent || this.#renewals.areUsedUp(this.#api.world.now())) return null;
     const { page } = await this.page({ at: "seq", seq }, isAnonymous ? anonymous.waitMs : waitMs);
     // After a renewal, the request can't afford to wake the nodes a second time.
     if (isEmptyPage(page)) this.#emptyPolls += page.state.ttlS === null ? 1 : anonymous.emptyPollsMax;

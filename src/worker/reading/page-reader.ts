@@ -118,13 +118,15 @@ export class PageReader {
   }
 
   /**
-   * Reads a page after the first. At the tail it only waits, and does not wake the shard. After a wait, the
-   * caller must `close` the reader. Throws the same problems as `page`, and as `Renewals.assertLeft`.
+   * Reads the next page of a live read. At the tail it only waits, and does not wake the shard. The caller
+   * must `close` the reader afterwards. Throws the same problems as `page`.
+   *
+   * Returns null once the request has used up its renewals. That is no error: the live read ends as if its
+   * time were over, and the client sends a new request.
    */
-  async follow(seq: number, waitMs: number): Promise<PageResult> {
-    // A long read never waits, and must not end before its last record.
-    if (waitMs > 0) this.#renewals.assertLeft(this.#ctx.api.world.now());
-    const known = waitMs > 0 && this.#end?.page.from === seq ? this.#end : null;
+  async follow(seq: number, waitMs: number): Promise<PageResult | null> {
+    if (this.#renewals.areUsedUp(this.#ctx.api.world.now())) return null;
+    const known = this.#end?.page.from === seq ? this.#end : null;
     return (await this.#read({ at: "seq", seq }, waitMs, known)).page;
   }
 

@@ -1,5 +1,4 @@
 import type { Settings } from "../../core/log/settings.ts";
-import { ProblemError } from "../../protocol/http/problem.ts";
 
 /**
  * After a renewal, the same request does not renew again for this fraction of the time to live. A page waits
@@ -34,9 +33,8 @@ export class Renewals {
     this.#last = { at, ms: ttlS * 1_000 * COVERED_SHARE };
   }
 
-  /** Throws `too-many-requests` if the next page needs a renewal and none is left. A stream then ends. */
-  assertLeft(now: number): void {
-    if (this.#left <= 0 && !this.covers(now))
-      throw new ProblemError("too-many-requests", "The request has used up its renewals of the log.");
+  /** Whether a page that begins at `now` needs a renewal, and none is left. */
+  areUsedUp(now: number): boolean {
+    return this.#left <= 0 && !this.covers(now);
   }
 }

@@ -46,16 +46,17 @@ export async function longPoll(c: Context<AppEnv>, request: Live, waitMs: number
 }
 
 /**
- * The first page with records. The page is empty if the stream is closed, the poll times out, or the token
- * expires.
+ * The first page with records. The page is empty if the stream is closed, the poll times out or uses up its
+ * renewals, or the token expires.
  */
 async function nextRecords({ first, reader, world, expiresAt }: Live, waitMs: number): Promise<PageResult> {
   const deadline = deadlineOf(first, world.now(), waitMs, expiresAt);
   let page = first;
   while (isEmptyPage(page) && !isEnd(page)) {
     const leftMs = deadline - world.now();
-    if (leftMs <= 0) break;
-    page = await reader.follow(page.next, leftMs);
+    const next = leftMs > 0 ? await reader.follow(page.next, leftMs) : null;
+    if (next === null) break;
+    page = next;
   }
   return page;
 }
@@ -111,8 +112,9 @@ export interface EventSource {
   now(): number;
   /**
    * Reads the page from `seq` on, and waits up to `waitMs` if it is empty. It may return an empty page early.
+   * Returns null if the request can read no more pages.
    */
-  follow(seq: number, waitMs: number): Promise<PageResult>;
+  follow(seq: number, waitMs: number): Promise<PageResult | null>;
   eventsOf(page: PageResult): string;
   /** No more pages are needed. */
   close(): void;

@@ -1,6 +1,7 @@
 import { sign } from "hono/jwt";
 import { describe, expect, test } from "vitest";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
+import { RENEWALS_MAX } from "../../../src/routing/context.ts";
 import { CLOCK_TOLERANCE_S } from "../../../src/worker/auth/signed-token.ts";
 import { LONG_POLL_MS } from "../../../src/worker/streams/live.ts";
 import { problem } from "../api/harness.ts";
@@ -113,6 +114,20 @@ test.each([longPoll, "&live=sse"])(
     expect(api.nodes.asked.filter(({ request }) => request.kind === "command")).toHaveLength(9);
   },
 );
+
+test("a long poll that has used up its renewals ends like one that has timed out", async () => {
+  const api = await withStream({ ...plain, "Stream-TTL": "1" });
+  // Each renewal takes so long that the next page needs another one.
+  const ask = api.nodes.ask.bind(api.nodes);
+  api.nodes.ask = async (address, request, options) => {
+    const reply = await ask(address, request, options);
+    if (request.kind === "command") api.cluster.pass(120);
+    return reply;
+  };
+  api.nodes.asked.length = 0;
+  expect((await api.get("a", from(1, longPoll))).status).toBe(204);
+  expect(api.nodes.asked.filter(({ request }) => request.kind === "command")).toHaveLength(RENEWALS_MAX);
+});
 
 describe.each([
   ["an event stream", `/v1/stream/a${from(1, "&live=sse")}`, 60_000],

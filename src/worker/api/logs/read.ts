@@ -153,7 +153,8 @@ export const readRecords = route({
     // All records of the long page are committed, so no replica needs to ask the leader again.
     const rest = { ...options, until: wholePage(wanted, page).next, ...notOlderThan(index) };
     const later = new PageReader(c, ctx, log, rest, openWatch);
-    return longResponse(c.req.raw, { ...wanted, format }, { page, index }, (seq) => later.follow(seq, 0));
+    const pageAt = async (seq: number) => (await later.page({ at: "seq", seq }, 0)).page;
+    return longResponse(c.req.raw, { ...wanted, format }, { page, index }, pageAt);
   },
 });
 
