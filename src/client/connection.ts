@@ -57,11 +57,12 @@ export interface ApiCall {
   readonly isRepeatable?: boolean;
   /** Whether an earlier attempt of this write may have happened. The connection keeps it up to date. */
   readonly history?: AttemptHistory | undefined;
-  /** How long the server may wait before it answers, in milliseconds. */
-  readonly waitMs?: number;
   /** Overrides the client's `retryForMs`. */
   readonly retryForMs?: number | undefined;
 }
+
+/** The extra time that a request allows the server before it answers, in milliseconds. */
+const serverMsOf = ({ query }: ApiCall): number => Number(query?.wait ?? 0) + Number(query?.timeout_ms ?? 0);
 
 /** A request whose body and answer are JSON. */
 interface JsonCall extends Omit<ApiCall, "method" | "path" | "body"> {
@@ -83,13 +84,14 @@ export class Connection {
 
   constructor(options: TimberlineOptions) {
     this.options = options;
+    // A caller who sets `retryForMs` gets those retries even before the first answer.
     this.#isKnown = options.retryForMs !== undefined;
     this.#root = rootOf(String(options.url));
   }
 
   /**
-   * Throws if the URL is relative and there is no page to resolve it against. The constructor must not throw
-   * for that, because server-side rendering also runs the module that creates a page's client.
+   * Throws if the URL is relative and there is no `location` to resolve it against. The constructor must not
+   * throw for that, because server-side rendering also runs the module that creates the browser's client.
    */
   #requireRoot(): string {
     if (this.#root !== null) return this.#root;
@@ -219,12 +221,12 @@ export class Connection {
     attempt: number,
     read: (answer: BufferedResponse) => T,
   ): Promise<{ readonly value: T } | AttemptFailure> {
-    const { method = "GET", path, query, body = "", signal, waitMs = 0 } = call;
+    const { method = "GET", path, query, body = "", signal } = call;
     const startedAt = performance.now();
     let answer: BufferedResponse | null = null;
     let result: { readonly value: T } | AttemptFailure;
     try {
-      const timeoutMs = ATTEMPT_MS + waitMs + body.length / UPLOAD_RATE;
+      const timeoutMs = ATTEMPT_MS + serverMsOf(call) + body.length / UPLOAD_RATE;
       answer = await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, signal);
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
@@ -258,7 +260,7 @@ function rootOf(url: string): string | null {
   const page = isPath ? (globalThis as { location?: { href: string } }).location?.href : url;
   if (page === undefined) return null;
   const { username, password, origin, pathname, search, hash } = new URL(url, page);
-  // A relative URL inherits any credentials in the page's own URL. That is harmless, as `origin` drops them.
+  // A relative URL inherits any credentials in the tab's own URL. That is harmless, as `origin` drops them.
   if (!isPath && username + password !== "")
     throw new TypeError("The URL contains a user name or a password. Use a token instead.");
   if (search + hash !== "")

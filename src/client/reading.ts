@@ -167,7 +167,8 @@ export async function pageOfLoop(
     const { until: _, consistency: __, ...rest } = options;
     const read = () => wirePage(connection, path, { ...rest, from: start });
     let page = await read();
-    // A read without a token is always cached, so the page may predate the trim. Wait for it to expire.
+    // A read without a token is always cached, so the page may predate the trim. The server marks every such
+    // page as crowded. Wait for the cached copy to expire.
     if (page.isCrowded && (page.snapshot?.before ?? 0) < error.problem.earliest)
       page = await pause(CACHED_MS, options.signal).then(read);
     // If there is no snapshot, these records belong to a new log with the same name, and must not be applied
@@ -220,7 +221,6 @@ function callOf(connection: Connection, path: string, accept: string, options: P
     query: { ...query, ...recordsQuery(connection, consistency, allowMissing) },
     headers: { Accept: accept },
     signal,
-    waitMs: waitMs ?? 0,
     retryForMs,
   };
 }

@@ -122,7 +122,7 @@ export class Timberline {
    * await client.handlersIdle();
    */
   async handlersIdle({ signal }: Signalled = {}): Promise<void> {
-    const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, waitMs: IDLE_WAIT_MS, signal };
+    const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
     for (;;) {
       const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);
       if (idle) return;

@@ -289,6 +289,25 @@ describe("a request", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it.each<[string, (timberline: Timberline) => Promise<unknown>]>([
+    ["a long poll", (timberline) => timberline.log("orders").page({ waitMs: 30_000 })],
+    ["a status", (timberline) => timberline.cluster().status({ timeoutMs: 30_000 })],
+    ["a purge", (timberline) => timberline.cluster().purge("old")],
+  ])("waits for as long as it allows the server to take: %s", async (_, ask) => {
+    vi.useFakeTimers();
+    const timberline = new Timberline({
+      url: "https://log.test",
+      retryForMs: 0,
+      fetch: async (_, { signal }) => {
+        await pause(30_000, signal as AbortSignal);
+        return Response.json({ records: [], next: 0, tail: 0 });
+      },
+    });
+    const answer = ask(timberline);
+    await inTime(answer);
+    expect(await answer).toMatchObject({ tail: 0 });
+  });
+
   it("shares one listener on a signal with all others, and leaves none", async () => {
     const { signal } = new AbortController();
     const added = vi.spyOn(signal, "addEventListener").mock;
