@@ -50,7 +50,8 @@ function compareBatches({ storage, log, upTo, rows }: Scanned): void {
   deepStrictEqual(view.oldestTombstone(log)?.index, oldest?.swept === EMPTIED ? oldest.idx : undefined);
   for (const from of [0, ...sample(batches).map(({ start }) => start + 1)].map(toSeq)) {
     const holder = batches.find(({ start, count }) => start <= from && from < start + count);
-    deepStrictEqual(view.batchAt(log, from)?.start, holder?.start);
+    const segment = view.segments(log, from, 1).find((archived) => archived.from <= from);
+    deepStrictEqual(view.batchAt(log, from)?.start, holder?.start ?? segment?.from);
     const until = toSeq(from === 0 ? 1e6 : from + 20);
     const page = storage.batchEntries({ log, from, until, upTo, recordsMax: 1e6, bytesMax: 1e6 });
     deepStrictEqual(

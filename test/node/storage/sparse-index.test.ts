@@ -1,13 +1,15 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { archival } from "../../../src/core/log/archive.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { firstNeeded } from "../../../src/core/log/view.ts";
 import { type Index, toIndex } from "../../../src/core/raft/types.ts";
 import { isFault } from "../../../src/node/storage/contract.ts";
 import { RUN_GAP_MAX, RUN_SPAN } from "../../../src/node/storage/sparse-index.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { appendTo, begun, everything, lastIndex, persist, run } from "./fixture.ts";
+import { appendTo, begun, command, everything, forkOf, lastIndex, persist, run } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 import { compareWithScan, scan } from "./plain-scan.ts";
 import { play } from "./random.ts";
@@ -26,6 +28,8 @@ class Replica {
   database = new NodeDatabase();
   storage = begun(new SqliteStorage(this.database));
   #now = 1_000;
+  /** The disk of a peer that has fallen behind. */
+  #lagging: NodeDatabase | null = null;
 
   get snapshotIndex(): Index {
     return this.storage.load()?.snapshot.index ?? toIndex(0);
@@ -75,6 +79,37 @@ class Replica {
     this.run({ kind: "delete", name });
   }
 
+  fork(source: string, name: string): void {
+    this.run(forkOf(source, name));
+  }
+
+  /** Writes a row that has a producer, but no records. */
+  close(name: string, id: string): void {
+    this.run({ kind: "close", name, producer: { id, ...this.#nextTuple(name, id) } });
+  }
+
+  /** Writes rows of no log, so that the next row of each log is this far from the previous one. */
+  pad(entries: number): void {
+    for (let at = 0; at < entries; at += 1) play(this.storage, { kind: "noop" });
+  }
+
+  /** Moves about this many of a log's oldest records to the archive. */
+  archive(name: string, records: number): void {
+    const view = this.storage.view(everything);
+    const log = view.incarnation(name);
+    if (log === null || log.deleted) return;
+    const first = view.batchAt(log.id, Math.max(log.state.archived, firstNeeded(log.id, view)));
+    const last = first && view.batchAt(log.id, Math.min(first.start + records, view.tail(log.id).seq - 3));
+    if (first === null || last === null || last.start < first.start) return;
+    const { bytes, timestamp } = last;
+    const until = toSeq(last.start + last.count);
+    const blocks = [{ until, timestamp, length: 9, checksum: 7 }];
+    const segment = { slot: 1, term: 1, from: first.start, until, bytes, timestamp, blocks };
+    const entry = archival(log.id, segment, view, this.#now);
+    if (entry !== null)
+      this.storage.write(persist({ append: [command(lastIndex(this.storage) + 1, entry)] }));
+  }
+
   forgetProducers(name: string): void {
     this.trim(name, 0);
     this.#now += 2 * PRODUCER_MEMORY_MS;
@@ -104,9 +139,33 @@ class Replica {
     const indexes = new Set(headers.filter(({ log }) => logs.includes(log)).map(({ idx }) => idx));
     const index = lastIndex(this.storage);
     const rows = this.storage.rows(toIndex(1), index, 1e9, 1e9).filter((row) => indexes.has(row.index));
+    this.#lagging = null;
     this.database = new NodeDatabase();
     this.storage = begun(new SqliteStorage(this.database));
     this.storage.write(persist({ snapshot: { metadata: { index, term: 1, readableIndex: index }, rows } }));
+  }
+
+  /** Commits all entries, and leaves a peer behind with them. */
+  leavePeerBehind(): void {
+    this.collect(0, 1);
+    this.#lagging = this.database.copy();
+  }
+
+  /** Becomes that peer, which gets a snapshot in chunks, on top of the rows that it has. */
+  catchUp(rowsPerChunk: number): void {
+    if (this.#lagging === null) return;
+    this.collect(0, 1e6);
+    const peer = new SqliteStorage(this.#lagging);
+    const readableIndex = lastIndex(this.storage);
+    while (lastIndex(peer) < readableIndex) {
+      const left = this.storage.rows(toIndex(lastIndex(peer) + 1), readableIndex, 1e9, 1e9);
+      const rows = left.slice(0, rowsPerChunk);
+      const index = (left.length > rowsPerChunk && rows.at(-1)?.index) || readableIndex;
+      peer.write(persist({ snapshot: { metadata: { index, term: 1, readableIndex }, rows } }));
+    }
+    this.database = this.#lagging;
+    this.storage = peer;
+    this.#lagging = null;
   }
 
   truncate(entries: number): void {
@@ -153,6 +212,12 @@ const anyEvent = fc.oneof(
   call(1, events.restart),
   call(1, events.moveTo, fc.constantFrom(names, ["a"], ["a", "c"])),
   call(1, events.delete, anyName),
+  call(1, events.fork, anyName, fc.constantFrom("b", "c")),
+  call(1, events.close, anyName, fc.constantFrom("p", "q")),
+  call(2, events.pad, fc.constantFrom(RUN_GAP_MAX - 1, RUN_GAP_MAX, RUN_GAP_MAX + 1, RUN_SPAN - 1)),
+  call(2, events.archive, anyName, fc.nat(40)),
+  call(2, events.leavePeerBehind),
+  call(2, events.catchUp, fc.constantFrom(5, 1_000)),
 );
 
 it("every lookup equals a plain scan, through truncations, trims, garbage collection, snapshots and splits", () => {
@@ -167,7 +232,7 @@ it("every lookup equals a plain scan, through truncations, trims, garbage collec
     replica.collect(0, 1e6);
     expect(scan(replica.database.sql).filter(({ kind }) => kind !== "delete")).toEqual([]);
   });
-  fc.assert(property, { numRuns: 25 });
+  fc.assert(property, { numRuns: 40 });
 });
 
 const produce: Write = { kind: "produce", name: "a", id: "p" };
