@@ -165,7 +165,7 @@ export class ProducerPool {
   }
 }
 
-/** Returns 96 random bits in hexadecimal. `crypto.randomUUID` is missing on pages without HTTPS. */
+/** Returns 96 random bits in hexadecimal. `crypto.randomUUID` is missing on sites without HTTPS. */
 export function randomId(): string {
   return Array.from(crypto.getRandomValues(new Uint32Array(3)), (word) =>
     word.toString(16).padStart(8, "0"),

@@ -96,6 +96,7 @@ export class Cluster {
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
   tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
+    // This route has a fixed page size, so don't send the default `limit` of `list`.
     return this.#connection.list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
   }
 

@@ -157,6 +157,7 @@ class Lease {
         if (this.signal.aborted || !isRefusal(error)) this.#until = Date.now() + this.#ms;
         this.signal.throwIfAborted();
         const refusal = error instanceof OutcomeUnknownError ? error.cause : error;
+        // We start by expecting version 0. If the consumer exists, the refusal tells us its real version.
         if (isProblem(refusal, "version-mismatch")) this.#version = refusal.problem.version;
         else if (isProblem(refusal, "misconfigured")) throw error;
         else if (isProblem(refusal, "lease-held") || (mayWait && !isRefusal(refusal)))

@@ -302,6 +302,7 @@ export class Delivery {
   }
 
   #stop(error: unknown): void {
+    // Each batch has its own outcome. One that was never sent must not be reported as in doubt.
     const cause = error instanceof OutcomeUnknownError ? error.cause : error;
     this.#end ??= { error: cause };
     for (const { isUncertain } of this.backlog.batches.slice())

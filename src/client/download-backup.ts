@@ -153,6 +153,7 @@ async function* answered(
       throw unreachable(connection.url(path), error);
     });
     const { ok, status, headers, body } = answer;
+    // A backup is binary, so text comes from another server, such as a proxy that asks for a login.
     const isPage = headers.get("Content-Type")?.startsWith("text/");
     if (!ok || isPage || body === null)
       throw failureIn({ ok, status, headers, text: await answer.text() }).error;

@@ -177,6 +177,7 @@ export class Handler {
   async delete({ signal }: Signalled = {}): Promise<void> {
     const history = { isUncertain: false };
     const call = { signal, history, isRepeatable: true };
+    // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
     while (!(await this.#connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
       history.isUncertain = true;
   }

@@ -85,6 +85,7 @@ export class Log<In = unknown, Out = In> {
     const send = (producer: BatchNumber): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, options);
     const { id } = options;
+    // An idempotency key acts as a producer with a single batch, so a repeated call looks like a retry.
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }
 
@@ -255,6 +256,7 @@ export class Log<In = unknown, Out = In> {
     token: string | null,
     { expected, signal }: Signalled & { readonly expected?: string | null } = {},
   ): Promise<LogChanged> {
+    // With `expected`, a retry would be refused if the first attempt has already changed the token.
     const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };
     return this.#connection.ask("POST", this.#path("fence"), call);
   }

@@ -149,6 +149,7 @@ export class FailureDetector {
   received(message: Message): void {
     const ping = this.#ping;
     if (message.type === "PreVoteResponse" && message.from === this.#pinged) {
+      // The suspect has answered a pre-vote, so it can receive after all.
       this.#ignoreUntil = Number.NEGATIVE_INFINITY;
       if (!message.granted && this.isLeaderLost)
         this.#falseAlarm = { term: message.term, at: this.#deps.now() };
@@ -165,6 +166,8 @@ export class FailureDetector {
     this.#ping = null;
     ping.cancelTimer();
     const { currentTerm, leader } = this.#deps.raft.state;
+    // Only the first of several unanswered pings starts this period. Each ignored heartbeat causes another
+    // ping, so a follower that can't reach a healthy leader would otherwise ignore that leader forever.
     if (!ping.isAnswered && !this.isLeaderLost) this.#ignoreUntil = this.#deps.now() + 2 * this.#pingMs;
     this.#endedAt = this.#deps.now();
     this.#failedTerm = ping.isAnswered && ping.isHeard ? null : ping.term;
@@ -185,6 +188,8 @@ export class FailureDetector {
     if (message.term <= currentTerm || !configuration.voters.includes(message.from)) return;
     const aheadBy = lastTerm - message.lastTerm || lastIndex - message.lastIndex;
     if (leader !== null) {
+      // Ping only if this node has refused the pre-vote, because it heard the leader recently or has the
+      // newer log. Otherwise the sender already has its support.
       const isWorthPing = raft.hasLiveLeader(now()) ? !this.#expectsFalseAlarm() : aheadBy > 0;
       if (isWorthPing) this.ping();
     } else if (aheadBy > 0) {

@@ -110,7 +110,7 @@ export interface NodeDeps {
 }
 
 /**
- * Stores archived segments as immutable objects outside the cluster. Each `done` is called exactly once,
+ * Stores archived segments as immutable objects in a bucket, such as R2. Each `done` is called exactly once,
  * within a bounded time. A call that has failed may still take effect, even much later.
  */
 export interface ObjectStore {

@@ -124,6 +124,7 @@ export class NodeCounters implements Counters {
 
   #served(request: Request, answer: Answer, ms: number): void {
     if (request.kind === "query") {
+      // Leave out long polls. Their duration shows when the next record came, not how fast the node is.
       if (request.query.kind !== "page" || request.query.waitMs === 0) this.#counts.reads.add(ms);
     } else if (request.kind === "command" && answer.kind === "outcome") {
       this.#decided(request.command, answer, ms);

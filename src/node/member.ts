@@ -203,6 +203,8 @@ export class Member {
       raft.reportStorage(storageLimit.bytes);
       for (const message of messages) {
         if (detector.ignores(message)) continue;
+        // The leader is telling this follower to sleep. A sleeping node doesn't look for obsolete rows, so
+        // this is the last chance to find them.
         if (message.type === "AppendEntries" && message.sleep) compaction.check(true);
         if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
         raft.step(message, now());

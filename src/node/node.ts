@@ -47,7 +47,7 @@ import { rankIn } from "./tasks/placement.ts";
  * A node in any state. All methods are synchronous, and all I/O goes through the `Host`.
  *
  * If a method or a callback throws, memory and disk may no longer agree. The host must then call
- * `noteDamage`, discard this object, and create a new one from storage.
+ * `noteDamage`, discard this `Node`, and create a new one from storage.
  */
 export class Node {
   readonly #host: Host;
@@ -72,7 +72,7 @@ export class Node {
 
   /**
    * Marks the node as damaged if the error reports a bad checksum (decision 30), and returns whether it did.
-   * If so, the host should wait for the mark to become durable before it discards this object.
+   * If so, the host should wait for the mark to become durable before it discards this `Node`.
    */
   noteDamage(error: unknown): boolean {
     if (!isFault(error, "damaged")) return false;
@@ -218,6 +218,7 @@ export class Node {
     else if (this.#member !== null) return admit(this.#member.deps, request, timeoutMs, mayForward, answer);
     else if (this.#bootstrapping === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
     else {
+      // Wait at most half of the request's time for this node to be initialized. The rest is for serving it.
       const since = this.#host.now();
       this.#bootstrapping.hold(request, timeoutMs / 2, () => {
         const leftMs = timeoutMs - Math.min(timeoutMs / 2, Math.max(0, this.#host.now() - since));

@@ -73,7 +73,8 @@ export function salvageBlock(
   if (archive === null) unavailable();
   archive?.get(name, offset, block.length, (bytes) => {
     if (bytes !== null) give(isIntactBlock(bytes, block) ? decodeBlock(bytes) : null);
-    // The object may be gone for good, or the archive may just be down. Only a listing can tell which.
+    // The segment may be gone for good, or the archive may just be down. Only a listing can tell which. A
+    // listing starts after the name that it is given, so drop the last character to include this segment.
     else
       archive.list(name.slice(0, -1), (names) =>
         names?.includes(name) === false ? give(null) : unavailable(),

@@ -81,6 +81,7 @@ function peersOf(member: Deps): readonly PeerStatus[] {
 
 function loadOf({ raft, load, waiting }: Deps): LoadStatus {
   const { role } = raft.state;
+  // A read that has timed out has returned its permit, but stays in memory while it is unconfirmed.
   const readers = Math.max(load.readers.total, waiting.unconfirmed);
   const uncommittedBytes = role.name === "leader" ? role.proposals.bytes : 0;
   return { requests: load.requests.total, readers, queuedBytes: load.bytes.total, uncommittedBytes };

@@ -204,6 +204,8 @@ export function canRepeat(command: Command): boolean {
     case "metadata":
       return command.expectedVersion === null;
     case "consumer":
+      // Only acquiring or renewing a lease can be repeated. After a move or a release, another worker may
+      // take over, and the second attempt would undo its progress or be refused.
       return command.expectedVersion === null && command.position === null && command.leaseMs !== 0;
     case "delete":
       return false;

@@ -114,7 +114,7 @@ function phaseOf({ found }: ShardStatus, id: NodeId): Status["phase"] | null {
 /**
  * Throws the problem `node-lost` if members are still empty although the whole shard has been prepared. They
  * are asked a second time because of a race: we find a node empty, another caller completes the bootstrap,
- * and then we see its record. That node is not lost.
+ * and then we see the bootstrap record. That node is not lost.
  */
 async function assertNoneLost(nodes: Nodes, { name }: Shard, empty: readonly NodeAddress[]): Promise<void> {
   const again = await Promise.all(empty.map((member) => nodes.status(member)));

@@ -2,7 +2,7 @@
 //
 // The same name leads to a different Durable Object in each jurisdiction. If somebody changed
 // `TIMBERLINE_JURISDICTION`, the Worker would find empty nodes and bootstrap a second cluster, and all logs
-// would seem to be gone. So the bootstrap pins the jurisdiction: it stores the name in objects outside any
+// would seem to be gone. So the bootstrap pins the jurisdiction: it records the choice in objects outside any
 // jurisdiction, which the Worker can find whatever the variable says.
 
 import { firstSlotOf } from "../core/log/slot.ts";

@@ -17,7 +17,8 @@ interface Hint {
   readonly leader: number | null;
   /**
    * Whether a command got no answer, so the leader may be down. The followers may not have noticed, and would
-   * keep redirecting us to it. So the next command lets them forward it, which is how they find out.
+   * keep redirecting us to that leader. So we let a follower forward the next command, which is how it finds
+   * out.
    */
   readonly isDoubtful: boolean;
   /** The leader's deduplication window (see `RecentRequests`), and when we learned it. */

@@ -81,8 +81,8 @@ export class MembershipCache {
   /** Records the members that a node's status reports. */
   learnFromStatus(shard: Shard, status: Status): void {
     // Suppose that a deposed leader has an uncommitted configuration at index 100, while its successor
-    // commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we only
-    // trust the index as far as `lowestConfigurationIndex` does.
+    // commits another at 90. If we remembered 100, we would ignore the real members as outdated. So we cap
+    // the index just above the commit index (see also `lowestConfigurationIndex`).
     const configurationIndex = toIndex(Math.min(status.configurationIndex, status.commitIndex + 1));
     this.learn(shard, { members: votersIn(status.configuration), configurationIndex });
   }

@@ -67,7 +67,8 @@ export class NodeCalls {
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
-    // Only commands go without an abort signal. An outage causes many probes, which must not pile up.
+    // Only a command may go without an abort signal. Other calls need one: an outage causes many probes,
+    // which would pile up if they were never aborted.
     const endsWithRequest = request.kind === "command" && call.endsWithRequest;
     const options = { timeoutMs, mayForward, slow, knownIndex, endsWithRequest };
     const suspects = silent.suspectsIn(this.present).filter((id) => id !== node.id);
@@ -81,6 +82,8 @@ export class NodeCalls {
       if (answer.kind !== "failure" && !isLocal(request)) silent.served(node, now(), now() - sentAt, hedgeMs);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints }: Answer = answer;
+      // A node omits `shards` if its cluster began with one shard, but also if the node is empty. An empty
+      // node only answers with failures, so a failure without these fields tells us nothing.
       const revealsShards = shards !== undefined || splitPoints !== undefined || answer.kind !== "failure";
       if (revealsShards) membership.learnShards(shard, shards ?? 1, splitPoints);
       if (isLeaderless(answer)) void this.discover();
@@ -141,6 +144,7 @@ export class NodeCalls {
 
   /** Whether a node answers, and knows a leader. Nobody waits for a probe, so it never throws. */
   probe(node: NodeAddress): Promise<boolean> {
+    // The header names the tenant, whose rate limit must not delay a probe.
     const withoutTenant = new NodeCalls(this.state, { ...this.call, header: {} }, this.shard);
     // The request itself looks for other members, if it has to.
     withoutTenant.#discovery = Promise.resolve();

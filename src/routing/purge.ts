@@ -1,7 +1,7 @@
 // Erases a cluster that no Worker serves any more. This needs no leader, and keeps no state of its own.
 //
-// Invariant: an object that points to others is erased after them. A purge that fails halfway can therefore
-// be repeated, and still finds everything that is left.
+// Invariant: a Durable Object that points to others is erased after them. A purge that fails halfway can
+// therefore be repeated, and still finds everything that is left.
 
 import { firstSlotOf, SHARDS_MAX, SLOTS, shardIdAt, shardNameAt } from "../core/log/slot.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
@@ -56,7 +56,10 @@ class Eraser {
     this.#cluster = cluster;
   }
 
-  /** Repeats until a whole round finds no node. Only nodes create nodes now, so none can appear later. */
+  /**
+   * Repeats until a whole round finds no node. No Worker serves this cluster any more, so only an existing
+   * node could create another.
+   */
   async eraseAll(): Promise<Omit<PurgeResult, "segments">> {
     for (let before = -1; before < this.#erased.length; ) {
       before = this.#erased.length;
@@ -130,7 +133,7 @@ class Eraser {
 const addressesIn = ({ name, members }: Shard, after: number, length: number): readonly NodeAddress[] =>
   Array.from({ length }, (_, at) => members[after + at] ?? { shard: name, id: after + at + 1, region: "" });
 
-/** Deletes all objects with a prefix, and returns their number. Throws `TransportError`. */
+/** Deletes all R2 objects with a prefix, and returns their number. Throws `TransportError`. */
 async function deleteByPrefix(bucket: R2Bucket, prefix: string): Promise<number> {
   try {
     for (let deleted = 0; ; ) {

@@ -76,6 +76,8 @@ export function assertInRange(
   { earliest, tail, from: first }: Pick<PageResult, "earliest" | "tail" | "from">,
   log: string,
 ): void {
+  // Such a page starts where the snapshot ends, or without one, at the first record that the log ever had.
+  // If that position is trimmed, the reader would miss records.
   if (from.at === "snapshot" && first < earliest)
     throw refusalProblem({ reason: "trimmed", earliest, tail }, log);
   if (from.at !== "seq") return;

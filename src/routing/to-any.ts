@@ -33,6 +33,8 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   // Set when a node is overloaded or the archive is down. Retries would only add load then, so each node is
   // asked just once.
   let isLastRound = false;
+  // The reason to note for a lost answer. These requests change no log, so they must never end as
+  // `outcome-unknown`.
   let ifLost: FailureReason = "timeout";
 
   const nextIdleNode = (): NodeAddress | null => {
@@ -46,6 +48,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   const start = (node: NodeAddress): void => {
     const request = build();
     if (request.kind === "leader") ifLost = "not-leader";
+    // After the deadline `attemptMs` throws, but a call that is in flight may still bring an answer.
     if (attempts.leftMs() <= 0 && hedged.size > 0) return;
     const ms = attempts.attemptMs(true, waitMsOf(request));
     const isHedge = hedged.size > 0 || attempts.isHedge;

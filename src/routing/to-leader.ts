@@ -3,7 +3,7 @@
 // Invariants:
 // - A request that may have taken effect is sent again only if it can't take effect twice.
 // - A request that can't be repeated is not sent until the leader is known. If we tried it at any node and
-//   that node hung, its outcome would be unknown although the leader is healthy.
+//   that node hung, the outcome would be unknown although the leader is healthy.
 // - While an attempt is in doubt, the caller is never told that nothing happened.
 //
 // An append may be sent twice, first through a follower and then directly. Both copies have the same id,
@@ -146,6 +146,7 @@ export class LeaderCall<R extends RoutedRequest> {
       this.#identity = { id: crypto.randomUUID() };
       return this.#firstTarget();
     }
+    // Only the way through the follower has failed, so keep the hint and go straight to the leader.
     if (wasShortcut && !isFinal(failure)) return target;
     const next = hints.failed(calls.present, calls.nearestFirst(), target, failure);
     if (isFinal(failure)) throw attempts.problem();
@@ -193,6 +194,7 @@ export class LeaderCall<R extends RoutedRequest> {
     const toLeader = ({ region }: NodeAddress): number => distanceBetween(region, leader.region);
     const through = (one: NodeAddress): number => distance(one.region, location) + toLeader(one);
     const [best] = followers.toSorted((a, b) => through(a) - through(b));
+    // On the direct path, the append travels to the leader, which then waits for its nearest follower.
     const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
     if (members.length > 3 || best === undefined || !(through(best) < direct)) return null;
     this.#identity = { id: crypto.randomUUID() };
@@ -222,6 +224,8 @@ export class LeaderCall<R extends RoutedRequest> {
     const isOver = (): boolean => state === "over";
     return new Promise((resolve, reject) => {
       const watch = async (): Promise<void> => {
+        // If the target is a follower that forwards, another node always leads, so we would abandon a call
+        // that may still succeed. For a request that can't be repeated, that would mean `outcome-unknown`.
         if (state !== "waiting" || (target.mayForward && !this.#isRepeatable)) return;
         state = "watching";
         const leader = await this.#otherLeader(target.node, sentAt, isOver);
@@ -273,7 +277,7 @@ export class LeaderCall<R extends RoutedRequest> {
     return this.#calls.ask(target, sent, timeoutMs, onSlow);
   }
 
-  /** Tells the leader which member is nearest to the client, if the client's location is known. */
+  /** Tells the leader which member is nearest to the client, so that leadership can follow the writers. */
   #nearest(): Pick<CommandRequest, "near"> {
     const [nearest] = this.#calls.call.location === null ? [] : this.#calls.nearestFirst();
     return nearest === undefined ? {} : { near: nearest.id };

@@ -3,8 +3,6 @@
 // Nothing is saved when an answer ends, because the server may crash before that. Instead, the newest message
 // is always rebuilt from its answer's log, and the next turn moves it into the history. So the chat contains
 // what its viewers saw, even after a stop or a crash.
-//
-// In this folder, a "page" is the web page that shows the chat.
 
 import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
@@ -34,7 +32,7 @@ type Ask = (turn: {
 }) => Pieces | Promise<Pieces>;
 
 /**
- * Marks an answer as interrupted. If it is stopped right after a tool call, a page that uses
+ * Marks an answer as interrupted. If the answer is stopped right after a tool call, a tab that uses
  * `sendAutomaticallyWhen` would otherwise continue it immediately.
  */
 const interrupted = { type: "finish", finishReason: "interrupted" };
@@ -73,6 +71,7 @@ export class Chat {
     const continued = prompt.at(-1)?.role === "assistant" ? prompt.at(-1) : undefined;
     const message = continued ?? { id: answer.id, role: "assistant", parts: [] };
 
+    // No time to live: until the next turn, this log holds the only copy of the answer.
     await answer.create(null);
     const from = await answer.prefill(chunksOf(message));
     const turn = { answer: answer.id, from, previous: newest?.answer, isCurrent };
@@ -86,7 +85,9 @@ export class Chat {
         yield (chunk as Fields).type === "start" ? { ...(chunk as Fields), messageId } : chunk;
     });
     this.#options.waitUntil?.(writing);
+    // Viewers may still be reading the previous answer, so delete the one before that.
     await this.#discard(newest?.previous);
+    // A tab that continues a message already has its earlier parts, so skip their replay.
     return answerEvents(answer, continued ? from : 0);
   }
 
@@ -97,10 +98,10 @@ export class Chat {
     const answer = this.#newest(history);
     const last = lastIn(request);
     if (last === null) return resumed(answer, position);
-    // An answer would be out of place in a page that lacks its question.
+    // An answer would be out of place in a tab that lacks its question.
     if (!beganWith(request, history.messages.at(-1))) return resumed(null, position);
-    // The answer may have ended while the page was loading, so even a finished one is replayed. But skip that
-    // if the page already has all of it, because a replay would run the page's tools again.
+    // The answer may have ended while the tab was loading, so even a finished one is replayed. But skip that
+    // if the tab already has all of it, because a replay would run the browser's tools again.
     const hasAll =
       (await answer?.state())?.closed && last === versionOf((await this.#withAnswer(history)).at(-1));
     return resumed(hasAll ? null : answer, { ...position, evenIfEnded: true });
@@ -130,7 +131,7 @@ export class Chat {
     });
     const source = { message: structuredClone(message), stream };
     for await (const version of this.#options.readUIMessageStream(source as never)) message = version;
-    // The SDK leaves fields that are `undefined`, and some frameworks can't pass those to a page.
+    // The SDK leaves fields that are `undefined`, and some frameworks can't pass those to the browser.
     return messages.with(-1, JSON.parse(JSON.stringify(message)));
   }
 
@@ -151,12 +152,12 @@ export class Chat {
 
 const lastIn = ({ url }: Request): string | null => new URL(url).searchParams.get(LAST_PARAMETER);
 
-/** Whether the page was loaded with any version of this message as its last one. */
+/** Whether the tab was loaded with any version of this message as its last one. */
 function beganWith(request: Request, message: ChatMessage | undefined): boolean {
   return message !== undefined && lastIn(request)?.split(":")[0] === message.id;
 }
 
-/** Reads an answer's chunks up to the first error, where a page would stop too. */
+/** Reads an answer's chunks up to the first error, where the browser would stop too. */
 async function chunksIn(log: Log, from: number): Promise<Fields[]> {
   const chunks: Fields[] = [];
   for await (const { json } of valuesIn(log.read({ from }))) {

@@ -19,7 +19,7 @@ interface Turn {
   readonly from: number;
   /** The id of the previous answer. Its log is kept for one more turn, for viewers that are still reading. */
   readonly previous: string | undefined;
-  /** Whether the submitting page had all messages. If not, seeing this answer won't bring it up to date. */
+  /** Whether the submitting tab had all messages. If not, seeing this answer won't bring it up to date. */
   readonly isCurrent: boolean;
 }
 
@@ -56,6 +56,7 @@ export async function readHistory(log: Log): Promise<ChatHistory> {
       history = { messages, turn, next: seq + 1, length: history.length + JSON.stringify(json).length };
     }
   } catch (error) {
+    // Another turn has compacted the log while we were reading.
     if (isProblem(error, "trimmed")) return readHistory(log);
     if (isProblem(error, "log-not-found")) return empty;
     throw error;
@@ -100,6 +101,7 @@ async function tailAfter(log: Log, history: ChatHistory): Promise<number | null>
  * The empty entry that is appended first moves the log's tail, which makes that turn fail.
  */
 export async function deleteHistory(log: Log): Promise<void> {
+  // This throws if the log is missing. The append would create it instead.
   await log.describe();
   await log.append({ json: { keep: 0, add: [], turn: null } satisfies Entry });
   await log.delete();

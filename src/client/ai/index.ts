@@ -1,5 +1,5 @@
 /**
- * Model answers that survive a page reload. This module works with the AI SDK, assistant-ui and
+ * Model answers that survive a browser reload. This module works with the AI SDK, assistant-ui and
  * `resumable-stream`, but imports none of them.
  * @module timberline/ai
  */

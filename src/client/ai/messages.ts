@@ -25,9 +25,9 @@ const isTool = (part: Fields): part is ToolPart =>
   part.type === "dynamic-tool" || part.type.startsWith("tool-");
 
 /**
- * Merges into a stored message what only the page knows: the outputs of its client-side tools, and the user's
- * approvals. Nothing else is copied, so a page can't change the input of a call while approving it. Returns
- * `stored` itself if nothing is new.
+ * Merges into a stored message what only the browser knows: the outputs of its client-side tools, and the
+ * user's approvals. Nothing else is copied, so the browser can't change the input of a call while approving
+ * it. Returns `stored` itself if nothing is new.
  */
 export function withToolResults(stored: ChatMessage, sent: ChatMessage | undefined): ChatMessage {
   const sentTools = sent?.parts.filter(isTool) ?? [];
@@ -77,7 +77,7 @@ export function withoutOpenCalls(messages: readonly ChatMessage[]): ChatMessage[
 
 /**
  * Returns the chunks that rebuild a message from scratch. An answer that continues a message must begin with
- * them, because a page that resumes treats the stream as the whole message.
+ * them, because a tab that resumes treats the stream as the whole message.
  */
 export function chunksOf({ id, metadata, parts }: ChatMessage): Fields[] {
   return [{ type: "start", messageId: id, messageMetadata: metadata }, ...parts.flatMap(chunksOfPart)];
@@ -97,8 +97,8 @@ function chunksOfPart(part: Fields, index: number): Fields[] {
 }
 
 /**
- * A page runs its tool when it sees `tool-input-available`. So if a call already has a result, its input is
- * replayed through other chunks, or else the tool would run twice.
+ * The browser runs its tool when it sees `tool-input-available`. So if a call already has a result, its input
+ * is replayed through other chunks, or else the tool would run twice.
  */
 function chunksOfTool(part: ToolPart): Fields[] {
   const { type, state, toolCallId, input, rawInput, providerExecuted, title, toolMetadata } = part;

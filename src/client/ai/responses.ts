@@ -5,7 +5,7 @@ import type { AnswerLog } from "./answer.ts";
 import { ANSWER_HEADER, bodyOf, LAST_LINE, POSITION_PARAMETER } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
 
-/** An error that becomes a 4xx response. The page shows its message to the user. */
+/** An error that becomes a 4xx response. The browser shows its message to the user. */
 export class BadRequestError extends Error {
   readonly status: number;
 

@@ -24,9 +24,7 @@ export interface ChatTurn<Message> {
   readonly id: string;
   /** The id of the message that this answer writes. It overrides any message id in your stream. */
   readonly messageId: string;
-  /**
-   * The request's other fields, such as the transport's `body`. They come from the page, and are not checked.
-   */
+  /** The request's other fields, such as the transport's `body`. They come unchecked from the browser. */
   readonly body: Readonly<Record<string, unknown>>;
 }
 
@@ -60,12 +58,12 @@ export interface ChatRoute<Message> {
    * and `DELETE` clears the chat.
    *
    * A bad request gets 400, 403, 405, 413 or 415. The response is 409 if another answer is running, or if the
-   * page is out of date.
+   * tab is out of date.
    */
   readonly fetch: (request: Request) => Promise<Response>;
   /**
-   * Returns the messages to load a page with, or `[]` for a new chat. They don't include the pieces of a
-   * running answer, which the page gets by resuming.
+   * Returns the messages to show when a tab loads, or `[]` for a new chat. They don't include the pieces of a
+   * running answer, which the tab gets by resuming.
    */
   readonly messages: (owner: string, id: string) => Promise<Message[]>;
   /** Deletes the chat's messages and answers, and ends a running answer. If it throws, call it again. */

@@ -153,6 +153,7 @@ class Store {
     const writer = this.answer(id).writer();
     this.#writers.set(id, writer);
     writer.signal.addEventListener("abort", () => this.#writers.delete(id));
+    // Pose as a viewer that requests the stream, so that the package publishes each chunk to this store.
     send(JSON.stringify({ listenerId: id }));
   }
 

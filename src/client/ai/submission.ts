@@ -1,6 +1,6 @@
-// Validates what a page posts, and merges it into the stored history.
+// Validates what the browser posts, and merges it into the stored history.
 //
-// The page is not trusted, and may be out of date. It can add or edit the user's messages, and supply tool
+// The browser is not trusted, and may be out of date. It can add or edit the user's messages, and supply tool
 // results and approvals, but it can never write an assistant or system message.
 
 import { SHOWN_IDS_FIELD } from "./events.ts";
@@ -9,9 +9,9 @@ import { BadRequestError } from "./responses.ts";
 
 /** What the AI SDK's transport posts. */
 export interface Submission {
-  /** All messages of the page, or only its last ones. */
+  /** All messages that the tab shows, or only its last ones. */
   readonly messages: readonly ChatMessage[];
-  /** The ids of all messages of the page, if it may have sent only some. */
+  /** The ids of all messages that the tab shows, if it may have sent only some. */
   readonly shownIds: ReadonlySet<unknown>;
   /** The other fields. */
   readonly body: Readonly<Record<string, unknown>>;
@@ -79,7 +79,7 @@ const stale = (): BadRequestError =>
 /**
  * Returns the messages for the model to answer. They end with a question, or with an assistant message that
  * continues after a tool call. Unchanged messages remain the same objects, which `beginTurn` relies on.
- * @param isCurrent whether the page has seen all stored messages. If so, it has left messages out on purpose,
+ * @param isCurrent whether the tab has seen all stored messages. If so, it has left messages out on purpose,
  *   for an edit. If not, they may have come from another tab, and must be kept.
  */
 export function merged(
@@ -97,7 +97,7 @@ export function merged(
   const answeredAt = sent.findLastIndex(({ role }) => role !== "user");
   const questions = sent.slice(Math.max(knownAt, answeredAt) + 1);
   const lastKept = stored.findLastIndex(({ id }) => id === known?.id || shownIds.has(id));
-  // The usual case: the page has added new questions.
+  // The usual case: the tab has added new questions.
   if (questions.length > 0) return [...(isCurrent ? all.slice(0, lastKept + 1) : all), ...questions];
 
   const own = stored[index];

@@ -24,8 +24,8 @@ export interface ResumableOptions {
   /** The address of a `chatRoute`, with the `id` of one chat. */
   readonly api: string;
   /**
-   * The page's initial messages, as the route returned them. They let the route detect that an answer ended
-   * while the page was loading, or that the page is out of date.
+   * The tab's initial messages, as the route returned them. They let the route detect that an answer ended
+   * while the tab was loading, or that the tab is out of date.
    * @default only a running answer is shown
    */
   readonly messages?: readonly ChatMessage[];
@@ -90,7 +90,7 @@ const STALL_MS = 60_000;
  */
 const ATTEMPTS_MAX = 30;
 
-/** An answer that a page shows. */
+/** An answer that a tab shows. */
 interface Shown {
   /** The id of the last event. */
   position: string;
@@ -99,10 +99,10 @@ interface Shown {
   readonly request: RequestInit;
 }
 
-/** The requests of a page about one chat. */
+/** The requests of a tab about one chat. */
 class Viewer {
   readonly #options: ResumableOptions;
-  /** Tells the server what the page was loaded with. */
+  /** Tells the server what the tab was loaded with. */
   readonly #loaded: string;
   /** The latest answer. This is a promise so that `stop` can wait for a request that is in flight. */
   #shown: Promise<Shown | null> = Promise.resolve(null);
@@ -138,7 +138,7 @@ class Viewer {
     if (!response.ok) throw await errorOf("The chat was not cleared", response);
   }
 
-  /** Sends a question, after stopping any answer that this page has not shown to its end. */
+  /** Sends a question, after stopping any answer that this tab has not shown to its end. */
   async #ask(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
     const shown = await before;
     // If this fails, the server refuses the question.
@@ -149,7 +149,7 @@ class Viewer {
   }
 
   /**
-   * Asks for an answer to resume. If this page has shown only part of an answer, that answer is replayed from
+   * Asks for an answer to resume. If this tab has shown only part of an answer, that answer is replayed from
    * its beginning, even if it has ended since.
    */
   async #resume(url: string, init: RequestInit, before: Promise<Shown | null>): Promise<Response> {
@@ -179,7 +179,7 @@ class Viewer {
       if (response !== null && isFinal(response.status))
         throw await errorOf("The rest of the answer is not available", response);
       if (shown.position !== position) attempt = 0;
-      // The AI SDK looks for a `TypeError` with the word "network", and then resumes by itself when the page
+      // The AI SDK looks for a `TypeError` with the word "network", and then resumes by itself when the tab
       // becomes visible again.
       if (attempt === ATTEMPTS_MAX)
         throw new TypeError("A network error interrupted the answer.", { cause: failure });

@@ -85,7 +85,7 @@ export class LogStore<Value extends object> {
 }
 
 /**
- * Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a page that
+ * Retries `follow` after temporary errors. A live reader gives up if its first request fails, but a tab that
  * is opened during an outage must recover.
  */
 async function throughOutages(

@@ -269,6 +269,7 @@ class Incarnation {
     // If trimmed rows are gone, the log may seem to end before its snapshot.
     const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
     const snapshotRow = last === undefined || last.before === null ? null : last.index;
+    // Walk back from the tail, and stop at the first gap between the ranges.
     const denseFrom = [...this.#archived, this.#run].reduceRight<number>(
       (first, span) => (span.until >= first ? Math.min(first, span.from) : first),
       tail,

@@ -71,6 +71,7 @@ function inShard(found: readonly FoundLog[]): readonly FoundLog[] {
       logs.set(id, { ...source, tail: until, denseFrom: until });
   }
   const gapEnd = (log: FoundLog | undefined): number => {
+    // If the salvage lacks an ancestor, all records that the fork inherits from it are missing.
     if (log === undefined) return Number.POSITIVE_INFINITY;
     return log.denseFrom > log.state.start ? log.denseFrom : 0;
   };

@@ -83,10 +83,14 @@ export function* handlerSteps(log: FoundLog, extent: Extent): Generator<HandlerS
     const isCurrent = stored.log === log.id && !log.deleted;
     const all = extent === "copy" ? [] : [...letters, ...(stored.outbox?.letters ?? [])];
     for (const [id, letter] of new Map(all)) {
+      // Skip closed letters, and letters for records after the restore point.
       if (letter === null || (log.hasLaterChanges && letter.seq >= log.tail)) continue;
+      // A letter in the outbox replaces the stored one. If that one was to emit, the record's outputs are
+      // still missing, so the new letter must keep `emits`.
       const emits = letter.emits || letters.get(id)?.emits === true;
       yield { kind: "letter", handler, value: encodeValue({ ...letter, emits }) };
     }
+    // If the cursor is past the restore point, its outbox may have outputs of records that are not restored.
     const isAfterPoint = stored.log === log.id && log.hasLaterChanges && stored.position > log.tail;
     const outbox = extent === "copy" || isAfterPoint ? null : stored.outbox;
     const cursor: Cursor = {

@@ -106,6 +106,7 @@ class Replay {
     // The nodes had already forgotten the producer of such an old batch, so it may have started over at 0.
     // Restoring its old number would make its newer batches look out of order.
     const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
+    // A fork doesn't inherit the producers of its source, so its copy doesn't get them either.
     const isForgotten = source.isInherited || isOld;
     const producer = isForgotten ? null : producerOf(entry);
     // A batch without records matters only for its producer. The archive may have the same batch with its
@@ -120,6 +121,7 @@ class Replay {
     yield* this.#skip(target, start);
     this.#tails.set(target, end);
     this.taken += 1;
+    // An earlier run of this restore has already stored the batch.
     if (end <= (this.#options.tails.get(target.name) ?? 0)) return;
     yield this.#step(target, { kind: "batch", start, count, records, producer, timestamp: entry.timestamp });
   }

@@ -62,6 +62,7 @@ export function firstControl({ from }: Declaration, secret: string, now: number)
 /** The secret from which the ids of a log's records are derived. */
 export function secretOf({ control, incarnation }: HandlerSource): string {
   const slot = slotOfLog(incarnation);
+  // The first secret also covers all earlier slots.
   return control.secrets.findLast(([first], at) => first <= slot || at === 0)?.[1] ?? "";
 }
 
@@ -121,6 +122,10 @@ function expiredGap(stored: Cursor, { incarnation, control }: HandlerSource): Pl
   return cursor.position < expired.until ? gap(cursor, expired.until, "expired") : null;
 }
 
+/**
+ * The time from which missing records count as a gap. A `from` of 0 means the earliest record that still
+ * exists, so such a handler doesn't report what was lost before it was created.
+ */
 const owedSince = ({ from, createdAt }: Control): number => from || createdAt;
 
 /**
@@ -162,6 +167,7 @@ function restarted({ replay, redrives }: Cursor, log: number, position: number):
 }
 
 function replayed(cursor: Cursor, { at, emits }: Replay, position: number): Cursor {
+  // If an earlier replay is still running, the cursor is behind the records that have already emitted.
   const emitsFrom = emits ? position : Math.max(cursor.emitsFrom, cursor.position);
   return { ...cursor, position, emitsFrom, singlyUntil: 0, lostCalls: 0, retry: null, replayedAt: at };
 }
@@ -169,6 +175,7 @@ function replayed(cursor: Cursor, { at, emits }: Replay, position: number): Curs
 /** Where a replay begins. In a fork, a handler only gets the fork's own records, not the inherited ones. */
 export function positionOf(from: Replay["from"], { incarnation, tail, seek }: HandlerSource): number {
   const { start, earliest } = incarnation.state;
+  // The timestamp 0 means the earliest record, and needs no lookup.
   const wanted = "seq" in from ? from.seq : from.timestamp && seek(from.timestamp);
   return Math.min(tail, Math.max(wanted, start, earliest));
 }

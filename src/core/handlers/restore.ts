@@ -28,6 +28,8 @@ export function restoredControl(present: Control | undefined, given: Control): C
   if (String(present.secrets) === String(given.secrets))
     return present.changedAt < given.changedAt ? given : null;
   if (!present.isPaused) return given;
+  // The handler was paused in this cluster before the restore began. Adding 1 to the stamp of `begin` gives
+  // the stamp of `end`, so `end` doesn't count as newer, and can't resume the handler.
   return { ...given, isPaused: true, changedAt: Math.max(present.changedAt, given.changedAt + 1) };
 }
 
@@ -46,6 +48,8 @@ export function restoredEntry(
   const { log, replay, outbox, redrives } = given;
   // The outbox's index refers to the old cluster's Raft log. Replace it with the index that created this
   // incarnation, which no other outbox of this name can have.
+  // Targets from the same backup still know the outbox's producer, however old the backup is. Resetting
+  // `decidedAt` then keeps `mayBeForgotten` from holding the outputs back.
   const restored = outbox && { ...outbox, index: id, decidedAt: step.hasTargets ? now : outbox.decidedAt };
   const cursor: Cursor = {
     ...given,

@@ -1,7 +1,7 @@
 /**
  * The rules for moving old records to the archive in R2 (decision 15). `node/archive/` carries them out.
  *
- * A segment is a run of whole batches, stored as one object. The leader uploads the object first, and then
+ * A segment is a run of whole batches, stored as one R2 object. The leader uploads the object first, and then
  * proposes an entry that refers to it. The segment only becomes part of the log when that entry is committed.
  * So a crash can leave an unused object behind, but never an entry whose object wasn't written.
  */

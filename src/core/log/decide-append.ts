@@ -198,6 +198,8 @@ export function predatesProducer(
   const { producer } = command;
   const { incarnation, view, now } = subject;
   if (producer === null || producer.seq === 0 || !mayHaveForgotten(subject)) return false;
+  // A session sent this batch right after batch 0, so it can't be left over from before the producer
+  // restarted.
   if (command.kind === "append" && command.followsFirstBatch) return false;
   const lastAt = remembered(producer, subject)?.timestamp ?? 0;
   // A timestamp in the future comes from an earlier leader whose clock was ahead, and proves nothing.

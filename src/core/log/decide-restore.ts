@@ -73,8 +73,10 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       return restoreAppSnapshot(step, subject);
     case "letter":
     case "cursor":
+      // These steps write to `HANDLERS_LOG` and not to the restored log, so they use the current time.
       return restoreHandler(step, { ...subject, now });
     case "finish":
+      // A time to live counts from the last entry. With its original timestamp, the log could expire at once.
       return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
 }
@@ -162,12 +164,14 @@ function append(step: BatchStep, subject: Subject): Decision {
     });
   }
   const then = { ...subject, now: timestamp };
+  // The records of this batch were trimmed before the backup. It only restores its producer, and leaves a
+  // gap.
   if (records.length === 0)
     return proposed({ ...alteration(then, gap(end, subject)), batch: { count, records }, producer }, end);
   return proposed({ kind: "append", ...entryBase(then), count, records, producer }, end);
 }
 
-/** The state change that records a gap ending at `to`. */
+/** The state change that records a gap ending at `to`. The batches before a gap count as trimmed. */
 function gap(to: Seq, { incarnation, tail }: Subject): Partial<LogState> {
   const { restored } = incarnation.state;
   return { trimmedBytes: tail.bytes, restored: restored && { ...restored, denseFrom: to } };
@@ -233,6 +237,7 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
     ...rest,
     ...(earliest > first ? trimmed(subject, earliest) : {}),
     restored: restored && { ...restored, denseFrom: null, until: tail.seq },
+    // Keep the times from `begin`. `alteration` would use `subject.now`, which may be a time from the backup.
     changedAt: incarnation.state.changedAt,
   };
   if (deleted) {

@@ -102,7 +102,8 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
   if (command.kind === "metadata" && isNewer(view.metadataChangedAt(incarnation.id, command.key)))
     return true;
-  // The logs of the tenants and of the aliases have only one incarnation.
+  // The logs of the tenants and of the aliases have only one incarnation. So a command that began before its
+  // log was created can't have been meant for an earlier one.
   if (command.kind === "metadata" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
   const { changedAt } = incarnation.state;
   const times = [changedAt.incarnation];
@@ -232,6 +233,7 @@ function decideExisting(
 }
 
 function matchesRequest(command: CreateCommand, state: LogState): boolean {
+  // Settings that the request leaves to be inherited are taken from the existing fork, so they always match.
   const wanted = command.fork === null ? command.settings : inheriting(command, state);
   const isAlike = fixedKeys.every((key) => isSame(wanted[key], state[key]));
   return isAlike && command.closed === state.closed && isSameFork(command.fork, state);

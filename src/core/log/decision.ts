@@ -125,6 +125,8 @@ export function expiredOf(last: Incarnation | null, view: LogView): Pick<LogStat
   if (last === null) return {};
   const { start, expired } = last.state;
   const { seq: until, timestamp: lastUsedAt } = view.tail(last.id);
+  // A deleted log adds nothing. Either somebody deleted it on purpose, or `expiry` has already added its
+  // range.
   if (last.deleted || until === start) return expired === undefined ? {} : { expired };
   return {
     expired: { log: last.id, from: expired?.until === start ? expired.from : start, until, lastUsedAt },

@@ -70,6 +70,7 @@ export const middleOf = ({ from, until }: Slots): number => from + Math.floor((u
  * ranges lets each shard decide alone, without counting the others.
  */
 export const maySplit = ({ from, until }: Slots, shards: number): boolean =>
+  // 1.5 and not 2, because ranges can be a few slots short: a cancelled split moves the next split point.
   until - from >= (1.5 * SLOTS) / shards;
 
 /** Whether a log belongs to the shard with these slots. Each shard has its own system logs. */
@@ -106,8 +107,8 @@ export const shardIdAt = (slot: number): string =>
     .replace(/(?<=.)0+$/, "");
 
 /**
- * The name of a shard, which also names its objects. The first shard has the name of its cluster, the others
- * `main~8` and so on.
+ * The name of a shard, which also names its Durable Objects. The first shard has the name of its cluster, the
+ * others `main~8` and so on.
  */
 export const shardNameAt = (cluster: string, slot: number): string =>
   slot === 0 ? cluster : `${cluster}~${shardIdAt(slot)}`;
@@ -128,6 +129,7 @@ export const firstSlotOf = (shard: string): number => Number.parseInt(shardIdOf(
 export function firstSlotsOf({ shard, shards = 1 }: Pick<Identity, "shard" | "shards">): Slots {
   const from = firstSlotOf(shard);
   const share = SLOTS / shards;
+  // A shard that was split off begins inside one of those ranges, and ends where that range ends.
   return { from, until: from - (from % share) + share };
 }
 

@@ -167,6 +167,7 @@ export interface ForkRequest {
   readonly sourceName: string;
   /** A position in the source, or null for its tail. */
   readonly anchor: number | null;
+  /** How far beyond `anchor` a Durable Streams request branches off. The Worker resolves that to `at`. */
   readonly subOffset: number;
   /** Where the fork's own records begin, or null to begin at the anchor. */
   readonly at: number | null;

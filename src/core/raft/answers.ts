@@ -41,6 +41,8 @@ export function onInstallSnapshotResponse(
 ): void {
   const progress = acknowledge(leader, from, 0, now);
   if (progress === null) return;
+  // The peer refused this chunk because an earlier one is missing. That is old news if the leader has already
+  // moved `nextIndex` back to resend.
   const isGap = prevIndex > commitIndex && prevIndex < progress.nextIndex;
   if (progress.mode === "snapshot")
     onSnapshotProgress(progress, commitIndex, isGap, now, state.options.electionTimeoutMs);
@@ -148,6 +150,8 @@ function advance(state: State, leader: Leader, now: number): void {
  * entry of term 4, it refuses to vote for that node.
  */
 function advanceCommit(state: State, leader: Leader): void {
+  // The leader is not in `peers`. It sends entries before they are on its own disk, so its copy only counts
+  // up to `durableIndex`.
   const held = reachedByMajority(
     state.configuration,
     (id) => leader.peers.get(id)?.matchIndex ?? leader.durableIndex,

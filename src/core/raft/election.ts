@@ -70,8 +70,8 @@ export function onRemoved(state: State, now: number): void {
  *
  * A voter whose removal is not committed yet may still campaign, but its own vote doesn't count (thesis
  * §4.2.2). Suppose that the leader of two nodes appends the configuration without itself, and restarts before
- * sending it. The other node needs its vote, but can't get it with a shorter log. Only the leaving node can
- * win.
+ * sending it. The other node needs the leaving node's vote, but can't get it with a shorter log. Only the
+ * leaving node can win.
  */
 export function canLead(state: State): boolean {
   const { configuration, configurationIndex, commitIndex, id } = state;
@@ -164,9 +164,9 @@ export function traceVote(
 /**
  * Answers a request for a vote in the current term.
  *
- * Learners vote too. Suppose that a learner is promoted, and the leader crashes before that entry reaches it.
- * A candidate that has the entry may need this node's vote to win. Granting it is safe, because a candidate
- * only counts the voters of its own configuration.
+ * Learners vote too. Suppose that a learner is promoted, and the leader crashes before the learner gets that
+ * entry. A candidate that has the entry may need the learner's vote to win. Granting it is safe, because a
+ * candidate only counts the voters of its own configuration.
  */
 export function onRequestVote(state: State, message: RequestVote, now: number): void {
   const refusedFor = voteRefusal(state, message);

@@ -62,6 +62,7 @@ export function appendProposal(state: State, leader: Leader, data: Uint8Array): 
  * restart could confirm a new read, even though its sender has voted for another leader by now.
  */
 export function resumeLeader(state: State, { index, round, absent }: SleepState, now: number): void {
+  // An absent peer's `ackedAt` is backdated, so that it doesn't count towards a majority that was just heard.
   const progress = (id: NodeId): Progress =>
     absent?.includes(id)
       ? absentProgress(index, now - state.options.electionTimeoutMs, now)

@@ -94,13 +94,16 @@ export function settleReads(state: State, leader: Leader): void {
  */
 export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader, now: number): boolean {
   const [oldest] = reads.waiting;
+  // Wait while any entry is uncommitted. Otherwise a leader that can't commit would append a no-op each time.
   if (oldest === undefined || state.commitIndex < state.lastIndex) return false;
   if (oldest.round <= reads.confirmedRound) oldest.majorityAt ??= now;
   if (oldest.majorityAt !== null && now - oldest.majorityAt >= state.options.heartbeatMs / 2) {
     for (const progress of peers.values()) progress.isSilent ||= progress.ackedRound < oldest.round;
   }
-  // The target of a transfer must reach the end of the log, so no entry is added.
+  // The target of a transfer must reach the end of the log, so no entry is added. A silent target is the
+  // exception, because reads would then be blocked until the transfer timed out.
   if (transfer !== null && peers.get(transfer.to)?.isSilent === false) return false;
+  // An entry is needed if the voters that are not silent form a majority, but not a read quorum.
   const answers = (id: NodeId): number => (peers.get(id)?.isSilent ? 0 : 1);
   return reachedByMajority(state.configuration, answers) > reachedByReadQuorum(state.configuration, answers);
 }
@@ -111,6 +114,7 @@ export function readsNeedEntry(state: State, { reads, peers, transfer }: Leader,
  * and reads that arrive in the meantime share the next one.
  */
 export function readsWantEntry(state: State, leader: Leader): boolean {
+  // With one or two voters, a read quorum is no larger than a majority, so an entry would save no time.
   if (state.commitIndex < state.lastIndex || state.configuration.voters.length < 3) return false;
   settleReads(state, leader);
   return leader.reads.waiting.some(({ mayWrite }) => mayWrite);

@@ -173,7 +173,10 @@ function followSender(state: State, { from }: Message, now: number): void {
 export function isHeard(state: State, message: Message): boolean {
   const { configuration, configurationIndex, base, role } = state;
   if (isMember(configuration, message.from)) return true;
+  // A member that is being removed has left the configuration, but stays a peer until that is committed.
   if (role.name === "leader" && role.peers.has(message.from)) return true;
+  // Messages without a configuration index are ignored. The exception is `TimeoutNow` from this node's
+  // leader, which names its successor after it has removed itself.
   if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
   const isFromLeader = message.type === "AppendEntries" || message.type === "InstallSnapshot";
   const isLeaving = isFromLeader && configurationIndex > base.index;

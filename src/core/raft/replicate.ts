@@ -105,6 +105,8 @@ function send(
   entries: readonly Entry[],
   now: number,
 ): void {
+  // During a snapshot, `nextIndex` may point at compacted entries, so the heartbeat refers to the snapshot's
+  // end. The peer rejects it until it has got that far, and each rejection reports the peer's commit index.
   const prevIndex = progress.mode === "snapshot" ? state.snapshot.index : toIndex(progress.nextIndex - 1);
   const prevTerm = termAt(state, prevIndex);
   invariant(prevTerm !== null, `the log has no entry ${prevIndex}`);

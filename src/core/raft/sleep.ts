@@ -92,6 +92,7 @@ export function maySleep(state: State, leader: Leader, now: number): boolean {
  */
 export function markAbsent(state: State, leader: Leader, now: number): boolean {
   const { sleepAfterMs, electionTimeoutMs } = state.options;
+  // The target of a leadership transfer needs the whole log, and the extra entry would put it behind again.
   if (sleepAfterMs === 0 || leader.transfer !== null) return false;
   const gone = presentPeers(leader).filter(
     ({ heardAt }) => now - heardAt >= ABSENT_AFTER_TIMEOUTS * electionTimeoutMs,
@@ -106,8 +107,8 @@ export function markAbsent(state: State, leader: Leader, now: number): boolean {
 }
 
 /**
- * A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until it has
- * caught up.
+ * A message from `peer` has reached the leader. If the peer was absent, the shard stays awake until that peer
+ * has caught up.
  */
 export function markPresent(state: State, leader: Leader, peer: NodeId, now: number): void {
   const progress = leader.peers.get(peer);
@@ -205,11 +206,13 @@ export function disturbs(sleep: SleepState, message: Message): boolean {
   if (message.term !== sleep.term) return message.term > sleep.term;
   switch (message.type) {
     case "AppendEntries":
+      // A message from an earlier round was sent before the shard began to fall asleep.
       return !message.sleep && message.round >= sleep.round;
     case "PreVote":
     case "RequestVote":
     case "TimeoutNow":
     case "Faulty":
+      // `Faulty` is an answer, but a leader has to be awake to replace the member.
       return true;
     case "InstallSnapshot":
       // A delayed message may have put this node to sleep even though it lacks entries.

@@ -82,6 +82,7 @@ export class Archiver implements BackgroundTask {
   tick(): void {
     const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#deps.raft.state;
     if (this.isBusy || role.name !== "leader" || sleepState !== null) return;
+    // Before `readableIndex`, the rows may be only part of a Raft snapshot, and must not be read.
     if (this.#deps.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
     const span = this.#next(upTo);
     if (span === null) return;

@@ -62,6 +62,7 @@ export class Reclaimer implements BackgroundTask {
     const { role, sleepState, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader") this.#seen = null;
     if (role.name !== "leader" || sleepState !== null) return;
+    // A new leader skips earlier entries. The orphan scan finds any objects that they made obsolete.
     this.#seen ??= commitIndex;
     this.#notice(this.#seen);
     const now = this.#deps.now();

@@ -38,6 +38,7 @@ export function* deliver(
   for (const [id, letter] of outbox.letters)
     while (store.owns(item.log) && !store.writeLetter(handler.name, id, letter)) yield;
 
+  // An operator who resumes after `TOO_OLD` accepts the risk of duplicates, so the six days start again.
   const isResumed = outbox.retry?.error === TOO_OLD && retry === null;
   const decidedAt = isResumed ? now : outbox.decidedAt;
   // An old outbox is retried instead of stopped for good, because it may only look old on this leader's

@@ -32,9 +32,14 @@ export class Discovery {
   readonly #store: HandlerStore;
   readonly #handler: Declaration;
   readonly #queue: WorkQueue;
+  /** Whether the logs in the older rows may have lost a call: see `callRunner` in `turn.ts`. */
   readonly #isInDoubt: boolean;
   /** The commit index when this search started, which separates the older rows from the newer ones. */
   readonly #start: number;
+  /**
+   * Up to this index, any log may have work, because an earlier search or this one began without a usable
+   * checkpoint. Every log has a row with its state, so this range is searched without reading the batches.
+   */
   readonly #rescanUntil: number;
   /** The indexes up to which the older and the newer rows have been read. */
   #older: number;
@@ -63,6 +68,7 @@ export class Discovery {
       this.#start - Math.max(checkpoint.index, checkpoint.rescanUntil) <= REPLAYED_ROWS_MAX;
     this.#older = isUsable ? checkpoint.index : 0;
     this.#rescanUntil = isUsable ? checkpoint.rescanUntil : this.#start;
+    // With index 0 these logs sort first, so the next checkpoint lists them again if they still have work.
     for (const log of isUsable ? checkpoint.pending : []) queue.add(log, 0, "backlog", isInDoubt);
   }
 
@@ -105,6 +111,7 @@ export class Discovery {
 
   get #hasOlder(): boolean {
     const { queuedMax } = this.#deps.options.discovery;
+    // Older rows stop being read once the queue is half full, which leaves room for logs with new records.
     if (this.#older >= this.#start || this.#queue.size >= queuedMax / 2) return false;
     // Stop after one step for a paused handler. Its checkpoint falls behind, so otherwise the node would read
     // all rows since the pause each time it wakes up.

@@ -153,6 +153,7 @@ export class Handlers implements BackgroundTask {
       if (this.#isOverdue) this.#detector.ping();
       return;
     }
+    // The last tick before a sleep is not an alarm, so it brings no new allowance of subrequests.
     if (!isLast) term.callsLeft = CALLS_MAX;
     const isAwake = sleepState === null && role.name === "leader" && role.sleepRound === null;
     for (const scheduler of term.schedulers.values()) {
@@ -258,6 +259,7 @@ export class Handlers implements BackgroundTask {
     // A shard that was just split off starts asleep, but its logs may have work. So it is due immediately.
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;
+    // `ms` has to grow too, or `isInForce` would blame the longer wait on a wrong clock and end it early.
     return delay && { until: delay.until + graceMs, ms: delay.ms + 2 * graceMs };
   }
 

@@ -52,6 +52,7 @@ export function operate(deps: Target["deps"], store: HandlerStore, request: Hand
     return written(restored === null || store.write(keys.control(name), restored));
   }
   if (control === undefined) return refused("handler-not-found");
+  // `at` orders operators' changes. Without this check, a delayed pause could undo a later resume.
   if ("at" in operation && operation.at < control.changedAt) return refused("overtaken");
   const change = (fields: Partial<Control>) => store.write(keys.control(name), { ...control, ...fields });
 
@@ -146,7 +147,7 @@ function dismiss(store: HandlerStore, handler: string, id: string): boolean {
   return store.writeLetter(handler, id, null);
 }
 
-/** Deletes a page of a handler's state. The control goes last, so a half-deleted handler is still listed. */
+/** Deletes some of a handler's keys. The control goes last, so a half-deleted handler is still listed. */
 function deleteSome(store: HandlerStore, name: string): Served {
   const exists = (key: string): boolean => store.read(key) !== null;
   const left = [

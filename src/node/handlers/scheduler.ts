@@ -54,6 +54,9 @@ export class Scheduler {
     const scope = scopeOf(handler.pattern, control.value);
     const checkpoint = hints?.checkpoint ?? store.read<Checkpoint>(keys.checkpoint(handler.name))?.value;
     this.#storedIndex = checkpoint?.scope === scope ? (hints?.storedIndex ?? checkpoint.index) : 0;
+    // A control from before this term means that an earlier leader ran this handler, and may have lost a call
+    // without counting it (see `callRunner` in `turn.ts`). After a sleep, the hints say whether a call was in
+    // flight.
     const isInherited = role.name === "leader" && control.version < role.termStart;
     this.#discovery = new Discovery(this.#parts, scope, checkpoint ?? null, hints?.wasCalling ?? isInherited);
   }

@@ -93,6 +93,7 @@ function* work(turn: TurnContext): Coroutine<TurnEnd> {
   const hasRedrive = stored.redrives.length > 0;
   if (hasRedrive && !source.control.isPaused) return yield* redrive(turn, source, stored);
 
+  // Replace `source.seek`, which can't find an exact position among archived records.
   const seek = (timestamp: number) => readPage(turn, { at: "time", timestamp }, 0).from;
   const step = nextStep({ ...stored, outbox: null }, { ...source, seek }, deps.host.now());
   item.isFailing = step.cursor.retry !== null;
@@ -104,6 +105,7 @@ function* work(turn: TurnContext): Coroutine<TurnEnd> {
         afterGap(step.cursor, step.until, step.error, context),
       );
     case "store":
+      // The step has applied `stored.replay`. Keep a replay only if an operator has requested another since.
       yield* turn.update(({ replay, redrives }) => ({
         ...step.cursor,
         replay: replay?.at === stored.replay?.at ? null : replay,
@@ -245,6 +247,7 @@ const GONE = "The record is no longer in its log, and was too large to copy. ";
 /** Invokes the handler with a dead letter's record. Returns null if the call was lost. */
 function* retryLetter(turn: TurnContext, source: HandlerSource, letter: Letter) {
   const { log, attempts, emits, timestamp } = letter;
+  // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
   if (timestamp === null) return { error: letter.error };
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return { error: GONE + letter.error.replace(GONE, "") };
@@ -261,6 +264,7 @@ function recordOf(
 ): readonly StoredBatch[] {
   if (record !== null) return [{ start: toSeq(seq), count: 1, timestamp, records: record }];
   const isThere = !incarnation.deleted && incarnation.state.earliest <= seq && seq < tail;
+  // A fork that reuses a deleted log's name can have another record at `seq`, so compare the timestamp.
   return isThere ? readRecords(turn, seq, 1).filter((batch) => batch.timestamp === timestamp) : [];
 }
 

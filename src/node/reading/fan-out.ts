@@ -168,6 +168,7 @@ export class FanOut {
     this.#pagesIndex = index;
     const sent: Sent = { pages: 0, bytes: 0, costMs: 0 };
     const { limiter } = replica;
+    // Any set other than `#due` has throttled readers that may go now, so the rate limiter isn't asked.
     const hasTurn = due !== this.#due;
     for (const reader of due) {
       if (sent.pages >= ROUND_PAGES || sent.bytes >= this.#options.roundBytes) break;
@@ -198,8 +199,8 @@ export class FanOut {
 
   /** Attaches a reader to the log that it was waiting for, now that the log exists. */
   #attach(reader: LogSubscriber, { log, state }: PageResult, index: Index): void {
-    // Live readers keep a log with a time to live from expiring, but they only learn about it when they
-    // start. This one started before the log existed, so drop it and let its client start again.
+    // Live readers keep a log with a time to live from expiring, but a reader only learns the time to live
+    // when it starts. This reader started before the log existed, so drop it and let its client start again.
     if (state.ttlS !== null) {
       this.#end(reader, { kind: "dropped" });
       return;
@@ -236,6 +237,7 @@ export class FanOut {
     this.#isWaiting = true;
     this.#host.after(ms, () => {
       this.#isWaiting = false;
+      // The pause is over now, whatever the clock says.
       this.#roundAt = 0;
       this.#runNextRound();
     });

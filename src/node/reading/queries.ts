@@ -94,6 +94,7 @@ export function evaluate(
   if (newest === null)
     return query.kind === "page" && query.allowMissing ? missingPage(query) : { kind: "log-not-found" };
   const incarnation = asSeen(newest);
+  // This check comes first, so that `log-gone` can't reveal a private log to an anonymous reader.
   if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)
     return { kind: "log-not-found" };
   if (incarnation.deleted) return { kind: isHeld(incarnation.id, view) ? "log-gone" : "log-not-found" };
@@ -235,6 +236,8 @@ function page(query: PageQuery, incarnation: Incarnation, reading: Reading): Pag
   const snapshot = query.from.at === "snapshot" ? appSnapshotOf(log, view) : undefined;
   const from = snapshot?.before ?? toSeq(firstSeq(query.from, incarnation, tail, reading));
   const { recordsMax, bytesMax } = query;
+  // Only a read from the application's snapshot can start before `earliest`. Such a read gets an empty page,
+  // and the caller reports the trim.
   const spans = from < earliest ? [] : spansOf(incarnation, view, from, end);
   const batches = readSpans(reading, spans, { recordsMax, bytesMax });
   const next = toSeq(Math.min(endOf(batches) ?? from, from + recordsMax));
@@ -269,6 +272,7 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading
   const range = { log: span.log, from, until: toSeq(span.until), ...bounds };
   const batches = reading.entries(range, span.archived).map((entry): ExportedBatch => {
     const logged = decodeLogEntry(entry.data);
+    // A fork inherits the records of its source, but not the producers.
     const producer = span.log === log && "producer" in logged ? logged.producer : null;
     return { ...toStoredBatch(entry), producer };
   });

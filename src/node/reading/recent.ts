@@ -131,6 +131,7 @@ export class RecentLogs implements LogView {
   }
 
   batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null {
+    // The caller accepts any batch in the range, so the last result is good for as long as it is in range.
     const key = keyOf(log, producer);
     const known = this.#earlierBatches.get(key);
     const isOutOfRange = known !== undefined && (known.timestamp > time || known.index <= (after ?? 0));

@@ -52,6 +52,7 @@ export function admit(
   enterInTurn(deps, request, pending, (waitedMs) => {
     const { role, lastIndex: seenIndex } = raft.state;
     if (request.asker) waiting.forFollower({ follower: request.asker.id, pending, give: reply });
+    // A follower answers a query from its own rows, even if it asks the leader for a read index first.
     measured.isForwarded = request.kind !== "query" && role.name !== "leader";
     admitted.served();
     const { length } = coalescing;

@@ -61,6 +61,7 @@ export class Load {
     if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(tenant, 1)))
       return "too-many-readers";
     const bytes = bytesOf(request);
+    // An empty pool admits any request. Otherwise one that is larger than the pool could never get in.
     return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
   }
 

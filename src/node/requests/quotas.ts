@@ -144,6 +144,7 @@ export class Quotas implements BackgroundTask {
   /** Updates the counts for an entry that has been proposed but not written yet. */
   proposed(log: string, entry: LogEntry): void {
     if (log === TENANTS_LOG) this.#stored.clear();
+    // This may be the step of a split that moves logs away. Only this shard's own logs count.
     if (log === SHARDS_LOG) this.#counts.clear();
     const name = countedName(log, entry);
     if (this.#counts.size === 0 || systemLogs.includes(name)) return;
@@ -331,5 +332,6 @@ function heldBytes(head: LogHead, needed: number, storage: Storage, upTo: Index)
   }
   const range = { log: incarnation.id, from, until: toSeq(from + 1), recordsMax: 1, bytesMax: 1, upTo };
   const [first] = storage.batchEntries(range).map(toStoredBatch);
+  // The total that `batchAt` reports includes the batch at `from`. That batch is still held, so add it back.
   return tail.bytes - (view.batchAt(incarnation.id, from)?.bytes ?? 0) + (first?.records.length ?? 0);
 }

@@ -68,7 +68,8 @@ export function serveCommand(
   const now = deps.host.now();
   const began = beganAt ?? now;
   // Quotas are checked per append, so an append that is subject to one gets its own entry. So does an append
-  // that creates its log, because the others in its entry might not be allowed to create it.
+  // that creates its log, because the others in its entry might not be allowed to create it. A coalesced
+  // append is decided without its `beganAt`, so one that has been overtaken would not be refused.
   const mayShareEntry =
     command.kind === "append" &&
     quotas.length === 0 &&
@@ -116,6 +117,8 @@ function serveAs(
     decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
   if (lack) return failAll(deps, lack, recipients);
   const answer = toAnswer(decision.outcome);
+  // This answer has no entry whose commit would prove that this node still leads. A deposed leader could
+  // refuse an append because of a stale tail, so the answer is confirmed like a read (decision 1).
   for (const { pending } of recipients.map(({ caller }) => caller))
     confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
   return isRefused(decision.outcome) ? answer : null;

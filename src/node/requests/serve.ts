@@ -100,6 +100,7 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       serveWrite(deps, request, context);
       break;
     case "transfer":
+      // A leader refuses proposals during a transfer, so first propose the appends that are queued.
       serveCoalesced(deps);
       serveTransfer(deps, request.to, pending);
       break;

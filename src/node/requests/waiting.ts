@@ -104,6 +104,7 @@ export class Waiting {
   #notifyTails(commitIndex: Index): void {
     const notified = this.#notifiedIndex;
     const { snapshot } = this.#deps.raft.state;
+    // Rows can't be read while a Raft snapshot is partly installed, so the long polls keep waiting.
     if (commitIndex === notified || commitIndex < snapshot.readableIndex) return;
     this.#notifiedIndex = advanced(notified, commitIndex, "the index that requests know");
     if (this.tails.size === 0) return;

@@ -64,8 +64,8 @@ interface Waiting {
 const GATHER_MS = 1;
 
 /**
- * The most bytes in one call, unless its first append alone is larger. A larger call could use up the bytes
- * that tenants share.
+ * The most bytes in one call, unless its first append alone is larger. A larger call could use up the
+ * node's limit on queued bytes, which all tenants share (see `Load.bytes`).
  */
 const CALL_BYTES_MAX = 2_097_152;
 
@@ -193,6 +193,8 @@ export class AppendQueue {
     const id = crypto.randomUUID();
     const after = calls.at(-1)?.id;
     const commands = appends.map(({ command }) => command);
+    // The leader refuses a request that a newer change has overtaken. So date the call by its oldest append,
+    // even in a retry.
     const beganAt = appends[0]?.at ?? this.#node.now();
     const request: AppendsRequest = { kind: "commands", commands, beganAt, id, ...(after && { after }) };
     const ask = async (): Promise<readonly Answered[]> => {
@@ -228,6 +230,7 @@ export class AppendQueue {
       for (const one of results) if (!open.has(one)) one.resolve(one.answer);
       const [first] = again;
       if (first === undefined) return;
+      // A call that only overtook an earlier one needs no pause, because all earlier calls have ended by now.
       const cameTooEarly = first.answer.kind === "failure" && first.answer.reason === "out-of-order";
       if (!cameTooEarly) await node.pause(RETRY_MS);
       this.#send(pipeline, again);

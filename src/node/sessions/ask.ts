@@ -38,6 +38,7 @@ export interface ShardNode extends AskableNode {
 export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketContext): AskableNode {
   const header = { ...(tenant && { tenant }), ...(limits && { limits }) };
   const ask = async <R extends Request>(request: R): Promise<AnswerOf<R>> => {
+    // If an alias led the session to this shard, the log's name hashes elsewhere, so send the alias's slot.
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
     const byName = await node.ask<R>({ ...request, ...header, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;

@@ -195,7 +195,7 @@ export class SessionReader implements LogSubscriber {
   }
 
   move(position: ReaderPosition): void {
-    // If the snapshot that the reader found at first was deleted since, it has to start further back.
+    // If the application's snapshot was deleted since the reader found it, the reader starts further back.
     const mayGoBack = this.position.awaitsSnapshot === true;
     softInvariant(position.next >= this.position.next || mayGoBack, "a reader went back");
     this.position = position;

@@ -30,9 +30,9 @@ import {
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
 import {
+  chargedTenantOf,
   closeCodes,
   type ReaderEnd,
-  readerOf,
   type SessionState,
   type SocketContext,
   sessionLimits,
@@ -85,6 +85,7 @@ export class Session implements ReaderSession {
   readonly tenant: string;
   /** When the session's token expires, in ms since the epoch. */
   readonly expiresAt: number;
+  /** Whether the socket only notifies the Worker that a log has changed: see `SocketKind`. */
   readonly isWatch: boolean;
   readonly format: ReaderFormat;
   readonly #wire: Wire;
@@ -129,6 +130,7 @@ export class Session implements ReaderSession {
     if (only === undefined) return;
     if (this.#context.kind === "follow") this.#wire.send(followingText(only.id, only));
     const { caughtUp } = this.format;
+    // A reader without `catchUpTo` has no backlog, so it is caught up from the start.
     if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
   }
 
@@ -155,13 +157,13 @@ export class Session implements ReaderSession {
 
   deliver(message: string | Uint8Array): void {
     if (this.#isOver || this.hasExpired()) return;
-    if (this.#node.unread.hasRoomForAnswers(readerOf(this.#context))) this.#wire.send(message);
+    if (this.#node.unread.hasRoomForAnswers(chargedTenantOf(this.#context))) this.#wire.send(message);
     else this.close(closeCodes.overloaded, "the tenant has too many unread messages");
   }
 
   askForRoom(): boolean {
     const { unread } = this.#node;
-    if (unread.hasRoomForRecords(readerOf(this.#context))) return true;
+    if (unread.hasRoomForRecords(chargedTenantOf(this.#context))) return true;
     unread.wait(this.tenant, this.#resume);
     return false;
   }

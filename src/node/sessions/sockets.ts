@@ -11,10 +11,10 @@ import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
 import {
+  chargedTenantOf,
   closeCodes,
   decodeOpening,
   ONLY_READER,
-  readerOf,
   type SessionState,
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
@@ -132,7 +132,8 @@ export class Sockets implements SessionNode {
     const { replica } = this.#deps.node;
     if (replica === null || replica.isRemoved) return new Response("no member", { status: 404 });
     const { tenant = "" } = opening;
-    const hasRoom = this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(readerOf(opening));
+    const hasRoom =
+      this.#permits.hasRoom(tenant, 1) && this.unread.hasRoomForRecords(chargedTenantOf(opening));
     if (!hasRoom || !this.#spend(tenant, costMs.request, debtMsMax.socket))
       return new Response("too many sockets", { status: 429 });
     return this.#accept(opening);
@@ -200,7 +201,7 @@ export class Sockets implements SessionNode {
   }
 
   #add(socket: WebSocket, state: SessionState): Session {
-    const session = new Session(wireOf(socket, this.unread, readerOf(state)), this, state);
+    const session = new Session(wireOf(socket, this.unread, chargedTenantOf(state)), this, state);
     this.#sessions.set(socket, session);
     this.#hold(socket, session.tenant);
     this.#firstExpiresAt = Math.min(this.#firstExpiresAt, session.expiresAt);
@@ -259,10 +260,10 @@ function isReleased(state: DurableObjectState, socket: WebSocket): boolean {
  * Wraps a WebSocket so that using it after it was lost does nothing, instead of throwing. The object learns
  * about the loss through a separate event.
  */
-function wireOf(socket: WebSocket, unread: Unread<WebSocket>, reader: string): Wire {
+function wireOf(socket: WebSocket, unread: Unread<WebSocket>, tenant: string): Wire {
   const isOpen = (): boolean => socket.readyState === WebSocket.OPEN;
   return {
-    send: (message) => isOpen() && unread.send(socket, reader, message),
+    send: (message) => isOpen() && unread.send(socket, tenant, message),
     close: (code, reason) => isOpen() && socket.close(code, reason),
     save: (state) => isOpen() && socket.serializeAttachment(state),
   };

@@ -206,6 +206,7 @@ export class Bootstrapping {
       });
       storage.start();
     });
+    // The shard starts asleep, but its leader has to wake up and clear the logs that stay in the old shard.
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
     // Followers need an alarm too. If the first leader is lost and no request arrives, handlers would stall.
     else if (this.#host.handlers.declarations.length > 0)

@@ -100,7 +100,8 @@ export class Growth implements BackgroundTask {
 
   tick(): void {
     if (!this.#shouldSplit() || typeof this.#splitter.plan() !== "string") return;
-    // The split was refused. Restart both measurements, so that it is not retried on every tick.
+    // The split was refused. Restart both measurements, so that it is not retried on every tick. Keep one
+    // even window, because with none `overload` would wrongly report the load as uneven.
     this.#evenWindows = Math.min(1, this.#evenWindows);
     this.#largeSince = null;
   }
@@ -118,6 +119,8 @@ export class Growth implements BackgroundTask {
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
     const coolDownMs = COOL_DOWN * afterMs * 2 ** Math.max(0, cancelled - 1);
+    // A step's timestamp may come from a leader whose clock was far ahead. Without `abs`, no split could
+    // begin until this clock had caught up.
     const isCoolingDown = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < coolDownMs);
     const mayBegin = !isCoolingDown && maySplit(this.#slots, shardsMax);
     const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * WEIGH_AGAIN_AT;

@@ -82,6 +82,8 @@ export class Splits {
 
   /** The shard's own split that is neither released nor cancelled as of `index`. There is at most one. */
   openAt(index: Index): Split | null {
+    // A shard that was split off has copied the split that created it, but not that split's `released` step.
+    // The first condition keeps that split from looking open forever.
     const isOpen = ({ at, steps }: Split): boolean =>
       at > this.#first.from && steps.planned <= index && Math.min(steps.released, steps.cancelled) > index;
     return this.all.findLast(isOpen) ?? null;
@@ -89,6 +91,8 @@ export class Splits {
 
   /** The split, if any, that has left logs of the other shard here which can now be deleted. */
   get uncleared(): Split | null {
+    // A new shard can clear the split that created it right away. The old shard waits for the release,
+    // because the new nodes may still be copying its rows.
     const isDue = ({ at, steps }: Split): boolean =>
       steps.cleared === NEVER && (at === this.#first.from || steps.released !== NEVER);
     return this.all.find(isDue) ?? null;

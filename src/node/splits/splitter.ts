@@ -181,6 +181,7 @@ export class Splitter implements BackgroundTask {
   #advance(split: Split, leader: Leader): boolean {
     const step = this.#nextStep(split, leader);
     if (step !== "split") return step !== null && this.#write(split.at, step);
+    // New node 1 copies the first voter, and so on. The node that copies this leader leads the new shard.
     const first = Math.max(0, split.voters.indexOf(this.#deps.raft.state.id)) + 1;
     return this.#write(split.at, step, encodeStep(first));
   }
@@ -300,6 +301,7 @@ export class Splitter implements BackgroundTask {
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
     this.#clearedIndex = raft.state.lastIndex;
     if (names.length < CLEARED_MAX) this.#write(at, "cleared");
+    // If this round deleted nothing, no commit will trigger the next round, so schedule a cycle for it.
     if (names.length === CLEARED_MAX && this.#clearedIndex === commitIndex)
       host.after(0, () => enter(() => {}));
   }

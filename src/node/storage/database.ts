@@ -17,7 +17,7 @@ export interface SqlCursor<T> {
 /** Runs statements, and caches the prepared statement for each query text. */
 export interface Sql {
   exec<T extends Record<string, SqlValue>>(query: string, ...bindings: Binding[]): SqlCursor<T>;
-  /** The size of the pages in use, in bytes. Reading this runs a statement. */
+  /** The size of SQLite's pages in use, in bytes. Reading this runs a statement. */
   readonly databaseSize: number;
 }
 

@@ -52,6 +52,8 @@ export function removeObsoleteRows(
   const pass: Pass = { rows, view, readableIndex, needed: new Map(), held: new Map() };
   while (budget > 0) {
     const row = rows.next(visited, upTo);
+    // Look for orphans only when the pass reaches the end of a received snapshot. Before that, a log may seem
+    // to have no state just because the chunk with that state has not arrived yet.
     if (visited < readableIndex && (row?.index ?? upTo) >= readableIndex) {
       budget -= removeOrphans(rows, budget);
       if (budget === 0) return visited;

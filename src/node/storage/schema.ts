@@ -64,7 +64,7 @@ const NODE_TABLE = `
  *   `entries_by_living_name` leaves out deleted logs.
  * - `previous` is the index of the log's previous batch: see `sqlite-pages.ts`.
  * - `checksum` is the checksum of the entry. `header_checksum` covers all columns except `data`.
- * - `data` comes last, so that reading the other columns never touches its pages.
+ * - `data` comes last, so that reading the other columns never touches its overflow pages in SQLite.
  * - `run` and `producer_run` decide whether a row is in the last four indexes: see `sparse-index.ts`. They
  *   come first because scans compare them, and SQLite reaches the first columns of a row fastest.
  */

@@ -114,7 +114,8 @@ export function checkRunsFrom(sql: Sql, index: Index): void {
 }
 
 // The rest of this file builds SQL, and its string parameters are SQL expressions. SQLite uses a partial
-// index only if a query repeats the index's conditions word for word.
+// index only if a query repeats the index's conditions word for word. A unary plus, as in `+idx`, keeps
+// SQLite from choosing an index for that condition, and `CROSS JOIN` fixes the order of a join.
 
 /** A condition for the anchors of a log's batches, which `entries_by_log` orders by `start`. */
 export const isBatchAnchor = (log: string): string =>

@@ -158,7 +158,7 @@ export function readEntries(sql: Sql, clauses: string, ...bindings: readonly Bin
  * Finds the last index that fits `bytesMax` and `countMax`, so that a second query can read the data. One
  * query is not enough: a half-read cursor keeps the table locked, and reading it to its end could need too
  * much memory. The window function yields rows in order as it goes, so SQLite stops at the first row that
- * does not fit.
+ * does not fit. The first row always counts as fitting, so that the caller makes progress.
  */
 export function lastWithin(sql: Sql, from: Index, to: Index, bytesMax: number, countMax: number): Index {
   const query = `

@@ -27,6 +27,7 @@ type Size = [index: Index, start: number, count: number, bytes: number];
 function* readSizes(sql: Sql, range: BatchRange): Iterable<Size> {
   const { log, from, until, upTo, recordsMax, bytesMax } = range;
   let next: number = from;
+  // Look only as far as `recordsMax` records can reach. If the caller still wants more, go on to `until`.
   for (const end of [Math.min(until, from + recordsMax), until]) {
     while (next < end) {
       const json = firstValue<string>(sql, SIZES_OF_BATCHES, log, upTo, next, end, bytesMax);

@@ -201,6 +201,7 @@ export function readMetadata(sql: Sql, range: MetadataRange): readonly MetadataE
   return entries;
 }
 
+/** The next key with the prefix ?2. The byte FF never occurs in UTF-8, so it bounds that prefix. */
 const firstKey = (isAfter: string): string =>
   `(SELECT min(key) FROM entries AS anchor WHERE ${isKeyAnchor("?1", "sets")} AND ${isAfter}
       AND key < ?2 || CAST(x'FF' AS TEXT) AND +idx <= ?5)`;

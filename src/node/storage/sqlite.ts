@@ -79,6 +79,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   }
 
   markDamaged(reason: string): void {
+    // Bypass `updateNode`, which throws if the node's own row is the damaged one.
     this.sql.exec("UPDATE node SET damage = ?", reason);
   }
 
@@ -108,6 +109,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
     const lastIndex = lastIndexAfter(persist, this.#lastIndex ?? readLastIndex(this.sql));
     const { hardState, sleep, truncateFrom, snapshot, append } = persist;
     if (hardState !== null) updateHardState(this.sql, hardState);
+    // A new entry cancels the stored sleep state by itself (see `sleepStateInForce`), which saves a write.
     if (sleep !== null && !voidsSleepState(persist)) updateSleep(this.sql, sleep, persist.hints ?? null);
     if (truncateFrom !== null) this.#truncate(truncateFrom);
     for (const row of snapshot?.rows ?? []) this.#insert(row);
@@ -171,6 +173,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index {
     const from = toIndex(after + 1);
     const last = lastWithin(this.sql, from, upTo, bytesMax, countMax);
+    // Reading the rows verifies their checksums.
     this.#between(from, last);
     return last;
   }

@@ -102,6 +102,7 @@ export class Replacer implements BackgroundTask {
   /** The identity for another node of this shard, with the current configuration. */
   #identityOf(id: NodeId, region: string): Identity {
     const { configuration, configurationIndex } = this.#deps.raft.state;
+    // Leave out `origin`, or the other node would try to copy the shard that this one was split from.
     const { origin: _, ...own } = this.#deps.identity;
     return { ...own, id, region, configuration, configurationIndex };
   }

@@ -145,6 +145,8 @@ export class StorageLimit implements BackgroundTask {
   get #usedBytes(): number {
     const { role } = this.#raft.state;
     const peers = role.name === "leader" ? [...role.peers] : [];
+    // Ignore peers that aren't keeping up. A member that is silent, or is receiving a snapshot, must not stop
+    // the others from accepting records (decision 14).
     const present = peers.filter(([, { mode }]) => mode === "replicate");
     return Math.max(
       this.bytes,

@@ -71,6 +71,7 @@ export class Sweeper implements BackgroundTask {
     this.#tails.advance(raft.state.currentTerm, lastIndex);
     const check = (incarnation: Incarnation): boolean => {
       const subject = { incarnation, view, now: host.now() };
+      // The cached tail is only trusted to skip a log. An entry is always built from the stored tail.
       if (sweep({ ...subject, tail: this.#tails.get(incarnation.id, view) }) === null) return true;
       const entry = sweep({ ...subject, tail: view.tail(incarnation.id) });
       return entry === null || !mustProposeAgain(propose({ by: "task", name: incarnation.name, entry }));

@@ -107,7 +107,8 @@ export const ONLY_READER = 0;
  * The tenant that is charged for a socket's unread bytes. A watch has none, because the Worker reads its
  * single word immediately.
  */
-export const readerOf = ({ kind, tenant = "" }: SocketContext): string => (kind === "watch" ? "" : tenant);
+export const chargedTenantOf = ({ kind, tenant = "" }: SocketContext): string =>
+  kind === "watch" ? "" : tenant;
 
 export const encodeOpening = (opening: SocketOpening): string => JSON.stringify(opening);
 

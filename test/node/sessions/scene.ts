@@ -6,7 +6,7 @@ import { Session, type SessionNode, type Wire } from "../../../src/node/sessions
 import { Unread } from "../../../src/node/sessions/unread.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
-import { readerOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
+import { chargedTenantOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
 import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
@@ -124,7 +124,7 @@ export class Scene implements SessionNode {
   open(parts: Partial<SessionState> = {}): { session: Session; wire: FakeWire } {
     const wire = new FakeWire();
     const state = { kind: "session", cluster: "main", grant: everything, readers: [], ...parts } as const;
-    wire.count = (message) => this.unread.send(wire.buffer, readerOf(state), message);
+    wire.count = (message) => this.unread.send(wire.buffer, chargedTenantOf(state), message);
     const session = new Session(wire, this, state);
     this.guard(() => session.begin());
     return { session, wire };
