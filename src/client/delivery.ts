@@ -214,6 +214,8 @@ export class Delivery {
     const isTooLong = next.bytes + ENVELOPE_LENGTH > message_characters_max;
     // This batch is too large for any session, so close the session and let it go over HTTP.
     if (isTooLong && sent === 0) socket.close();
+    // `bytes` counts only the records, but the node counts whole messages, and closes a session that exceeds
+    // `characters_max`. The other half leaves room for the commas and envelopes.
     const hasRoom = sent < requests_max && bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }

@@ -163,6 +163,8 @@ export class Member {
     this.#syncs += 1;
     host.sync(() => {
       this.#syncs = lowered(this.#syncs, 1, "the writes in flight");
+      // Go ahead of the inputs that arrived during the write, so that they see what it commits. One of them
+      // may also begin a new term, and Raft would then ignore this position.
       this.#inputs.unshift(() => {
         raft.durable(position, now());
         this.#takeReady();

@@ -182,6 +182,7 @@ export class SilentNodes {
       onSlow();
       return silenceMaxMs;
     };
+    // A suspect node will probably not answer this call either, so its first check comes much sooner.
     return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : silenceMaxMs), notify };
   }
 

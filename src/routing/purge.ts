@@ -89,6 +89,7 @@ class Eraser {
       const { found, lastId, plannedSlots } = await this.#find(shard, record?.lastId ?? 0);
       if (lastId === 0) return;
       // If this purge fails, the next one must search this far too, without the nodes that led us here.
+      // `shards` is a placeholder: only a Worker that serves the cluster reads it, and none does any more.
       if (lastId > NODES_MAX) await nodes.bootstrapRecord(recordAddress, { shards: 1, lastId });
       await Promise.all(plannedSlots.filter((at) => at > slot).map((at) => this.#once(at)));
       // Erase every id, not just those found, because a node with a damaged identity looks empty.

@@ -63,6 +63,8 @@ async function checkBinding(env: Env, binding: BindingName, exports: object): Pr
 
 /** Returns an object id that identifies the namespace, or null if the binding is not a namespace. */
 function sampleId(objects: DurableObjectNamespace | undefined): string | null {
+  // A service binding seems to have every method, because any name could be an RPC call. Unlike a namespace,
+  // it also has `fetch`.
   if (typeof objects?.idFromName !== "function" || "fetch" in objects) return null;
   return objects.idFromName("").toString();
 }

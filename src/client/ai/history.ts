@@ -90,6 +90,8 @@ export async function beginTurn(
 async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
+  // Suppose that the log was deleted after `history` was read, with nothing appended in between. `create` has
+  // then made an empty log that begins exactly at `from`, so the positions alone show no change.
   const wasCleared = history.turn !== null && earliest === tail;
   if (from < earliest || wasCleared) return null;
   if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;

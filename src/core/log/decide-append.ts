@@ -222,6 +222,10 @@ function mayHaveForgotten({ incarnation, now }: Subject): boolean {
 /**
  * Whether a batch is trimmed and older than `PRODUCER_MEMORY_MS`. This must not depend on whether its row
  * still exists. Nodes remove rows at different times, so the answer would change with the leader.
+ *
+ * The age is measured by the log's time, which unlike `now` never goes back. Suppose that batch 9 is
+ * forgotten, and its producer starts over at 0. With `now`, a new leader whose clock is behind would remember
+ * batch 9 again, and take the producer's next batches for duplicates.
  */
 const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
   start + count <= subject.incarnation.state.earliest &&

@@ -105,6 +105,7 @@ function begin(
 ): Decision {
   const newest = view.incarnation(name);
   if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
+  // As in `decideCreate`: garbage collection would remove the old incarnation, which forks still read.
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
   const own = {

@@ -179,6 +179,8 @@ export function isHeard(state: State, message: Message): boolean {
   // leader, which names its successor after it has removed itself.
   if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
   const isFromLeader = message.type === "AppendEntries" || message.type === "InstallSnapshot";
+  // A leader removes itself with an entry, so this node's configuration must be newer than the one it began
+  // with. Otherwise a node that has seen no change would follow any non-member that shows the same index.
   const isLeaving = isFromLeader && configurationIndex > base.index;
   const { configurationIndex: index } = message;
   const committed = committedConfiguration(state);

@@ -260,6 +260,7 @@ export class Handlers implements BackgroundTask {
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;
     // `ms` has to grow too, or `isInForce` would blame the longer wait on a wrong clock and end it early.
+    // The second `graceMs` allows for a follower whose clock is behind that of the leader, which set `until`.
     return delay && { until: delay.until + graceMs, ms: delay.ms + 2 * graceMs };
   }
 

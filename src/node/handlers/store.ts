@@ -177,6 +177,7 @@ export class HandlerStore {
 
   openLetters(handler: string): number {
     if (this.#countedUntil !== this.slots.until) this.forgetLetterCounts();
+    // After a split, the ids may include up to `LETTERS_MAX` letters of the other shard, besides our own.
     const count =
       this.#letterCounts.get(handler) ??
       this.letterIds(handler, "", 2 * LETTERS_MAX).filter((id) => this.owns(logOfLetter(id))).length;

@@ -214,6 +214,8 @@ function* flush(turn: TurnContext, source: HandlerSource): Coroutine<TurnEnd> {
   // saves a round of messages before the shard sleeps.
   const { role } = turn.deps.raft.state;
   const expectsMore = position < source.tail || (role.name === "leader" && role.isBusy);
+  // A new leader delivers a leftover outbox again. Targets ignore repeated outputs, but that leader would
+  // also write the dead letters again, and take an old `retry` for a current failure.
   const isPlain = outbox.letters.length === 0 && outbox.retry === null;
   if (!expectsMore || !isPlain) yield* turn.update(withoutOutbox);
   return "again";

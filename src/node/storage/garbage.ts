@@ -162,6 +162,7 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
     // If the incarnation is a fork, clean up its source first, because only the fork's rows lead there. The
     // fork has ended, so it no longer holds on to the source's records.
     const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
+    // There is no timestamp to go by here. With time 0, a source that is still in use forgets no producer.
     if (source !== null) removed += reap(pass, source, 0, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
     incarnation = rows.incarnationBefore(name, index);
