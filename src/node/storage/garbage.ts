@@ -162,8 +162,7 @@ function removeEarlier(pass: Pass, name: string, index: Index, rowsMax: number):
     // If the incarnation is a fork, clean up its source first, because only the fork's rows lead there. The
     // fork has ended, so it no longer holds on to the source's records.
     const source = view.incarnationOf(incarnation)?.state.fork?.source ?? null;
-    // There is no timestamp to go by here. With time 0, a source that is still in use forgets no producer.
-    if (source !== null) removed += reap(pass, source, 0, rowsMax - removed);
+    if (source !== null) removed += reapSource(pass, source, rowsMax - removed);
     if (removed < rowsMax) removed += rows.removeIncarnation(incarnation, rowsMax - removed);
     incarnation = rows.incarnationBefore(name, index);
   }
@@ -189,5 +188,14 @@ function reap(pass: Pass, log: LogId, now: number, rowsMax: number): number {
   if (source === null || removed >= rowsMax) return removed;
   // Without this, each query about the source would look at all forks that it ever had.
   if (isOver && !isHeld(log, view, pass.held)) rows.detach(log);
-  return removed + reap(pass, source, now, rowsMax - removed);
+  return removed + reapSource(pass, source, rowsMax - removed);
+}
+
+/**
+ * Like `reap`, for a fork's source. It forgets no producer, because only a log's own time may do that.
+ * Suppose that a fork is deleted while the leader's clock is weeks ahead. If that time counted for the
+ * source, a node would remove producers that the source still has to remember, and store their retries twice.
+ */
+function reapSource(pass: Pass, source: LogId, rowsMax: number): number {
+  return reap(pass, source, 0, rowsMax);
 }

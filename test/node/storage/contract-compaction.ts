@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../../src/core/log/types.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
@@ -223,6 +224,18 @@ export function compactionContract(withStorage: WithStorage): void {
       compactTo(storage, 22);
       collectAllGarbage(storage, 100);
       expect(storage.size() - empty).toBeLessThan(20_000);
+    }));
+
+  it("a fork's later time does not make its source forget a producer", () =>
+    withStorage((storage) => {
+      const produce = appendTo("a", { producer: { id: "p", epoch: 0, seq: 0 } });
+      run(begun(storage), [create, produce, forkOf("a", "b"), { kind: "trim", name: "a", before: 1 }]);
+      run(storage, [{ kind: "delete", name: "b" }], { now: 2 * PRODUCER_MEMORY_MS });
+      compactTo(storage, 5);
+      collectAllGarbage(storage, 100);
+      // The clock was wrong, and the producer retries its batch.
+      run(storage, [produce]);
+      expect(storage.view(everything).tail(toIndex(1)).seq).toBe(1);
     }));
 
   it.each([100, 1])("records are removed without the row that trimmed them, %i rows at a time", (rowsMax) =>

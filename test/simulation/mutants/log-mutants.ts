@@ -173,7 +173,7 @@ export const logMutants: readonly Mutant[] = [
     name: "a fork that is over frees nothing",
     suits: hasForks,
     file: "src/node/storage/garbage.ts",
-    original: "return removed + reap(pass, source, now, rowsMax - removed);",
+    original: "return removed + reapSource(pass, source, rowsMax - removed);",
     fault: "return removed;",
   },
   {
