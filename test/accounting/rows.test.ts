@@ -3,6 +3,7 @@
  * settings of production. docs/explanation/cost.md states these counts.
  */
 import { randomUUID } from "node:crypto";
+import { setTimeout } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { untilQuiet } from "../../scripts/bench/handlers/bill.ts";
 import { sendOrder, withShop } from "../../scripts/bench/handlers/shop.ts";
@@ -63,27 +64,65 @@ test.concurrent.for([
 
 describe.concurrent("an anonymous event stream of a log with a time to live", () => {
   const cluster = useCluster({ vars });
+  const admin = () => new Timberline({ url: cluster.url, token: vars.TIMBERLINE_ADMIN_TOKEN });
+  const isAsleep = async () => (await admin().cluster().status()).asleep;
+  const untilAsleep = () => vi.waitUntil(isAsleep, { timeout: 30_000 });
+
+  /** Opens the stream on a sleeping cluster, and starts a new bill. */
+  async function openStream(path: string): Promise<Response> {
+    await untilAsleep();
+    await cluster.platform.beginDay();
+    return fetch(`${cluster.url}/v1/${path}`, { headers: { Accept: "text/event-stream" } });
+  }
+
+  async function finalBill() {
+    await untilQuiet(cluster.platform);
+    const { workerRequests, requests, rowsWritten } = await cluster.platform.usage();
+    return { workerRequests, requests, rowsWritten };
+  }
 
   test.for(["logs/LOG/records?from=tail", "stream/LOG?offset=now&live=sse"])(
     "stays within the bounds of docs/guides/browsers.md, from one sleep to the next: %s",
     inTurn,
     async (path, { annotate }) => {
-      const { url, platform } = cluster;
       const name = randomUUID();
-      const client = new Timberline({ url, token: vars.TIMBERLINE_ADMIN_TOKEN });
-      await client.log(name).create({ public: true, ttlS: 3 });
-      const isAsleep = async () => (await client.cluster().status()).asleep;
-      await vi.waitUntil(isAsleep, { timeout: 30_000 });
-      await platform.beginDay();
-      const headers = { Accept: "text/event-stream" };
-      const response = await fetch(`${url}/v1/${path.replace("LOG", name)}`, { headers });
+      await admin().log(name).create({ public: true, ttlS: 3 });
+      const response = await openStream(path.replace("LOG", name));
       expect(response.status, await response.text()).toBe(200);
-      await untilQuiet(platform);
-      const { workerRequests, requests, rowsWritten } = await platform.usage();
-      await annotate(JSON.stringify({ workerRequests, requests, rowsWritten }));
-      expect(workerRequests).toBeLessThanOrEqual(9);
-      expect(requests).toBeLessThanOrEqual(60);
-      expect(rowsWritten).toBeLessThanOrEqual(40);
+      const bill = await finalBill();
+      await annotate(JSON.stringify(bill));
+      expect(bill.workerRequests).toBeLessThanOrEqual(9);
+      expect(bill.requests).toBeLessThanOrEqual(60);
+      expect(bill.rowsWritten).toBeLessThanOrEqual(40);
+    },
+  );
+
+  test(
+    "stays within its bound if the reader lets the nodes sleep after each page",
+    inTurn,
+    async ({ annotate }) => {
+      const name = randomUUID();
+      const log = admin().log(name);
+      await log.create({ public: true, ttlS: 120 });
+      // Each record is a page. Escaped as JSON it takes 6 MB, which is more than the sockets can buffer.
+      const pageBytes = 6_000_000;
+      for (let at = 0; at < 4; at += 1) await log.append({ data: "\x01".repeat(pageBytes / 6) });
+      // A read renews a log once a tenth of its time to live has passed.
+      await setTimeout(12_000);
+      const response = await openStream(`logs/${name}/records?from=0`);
+      let bytes = 0;
+      let pages = 0;
+      for await (const chunk of response.body ?? []) {
+        bytes += chunk.length;
+        if (bytes <= pages * pageBytes) continue;
+        pages += 1;
+        await untilAsleep();
+      }
+      const bill = await finalBill();
+      await annotate(JSON.stringify({ bytes, ...bill }));
+      // A full page takes two calls to the cache, and the stream has six.
+      expect(Math.floor(bytes / pageBytes)).toBe(3);
+      expect(bill.rowsWritten).toBeLessThanOrEqual(80);
     },
   );
 });
