@@ -1,5 +1,6 @@
 /** The command `npm run cost`, which estimates the monthly bill for a steady load. */
 
+import { isShardSize, NODES_MAX } from "../src/protocol/platform/placement.ts";
 import { isRegion } from "../src/protocol/platform/regions.ts";
 import { workOf } from "../src/tools/cli/cost.ts";
 import type { Workload } from "../src/tools/cli/cost-rows.ts";
@@ -48,6 +49,8 @@ await runProgram(USAGE, async () => {
   });
   const regions = values.regions.split(",");
   if (!regions.every(isRegion)) throw new UsageError(`--regions has an unknown region: ${values.regions}`);
+  if (!isShardSize(regions.length))
+    throw new UsageError(`--regions needs an odd number of regions, at most ${NODES_MAX}`);
   const bytes = integerOption("record-bytes", values["record-bytes"], 1, 1_000_000);
   const days = values["retention-days"];
   const keptDays = days === undefined ? null : integerOption("retention-days", days, 1, 3_650);

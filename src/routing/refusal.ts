@@ -44,7 +44,8 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
   "source-gone": (_, log) => `The source log of the fork ${log} has been deleted.`,
   "fork-too-deep": ({ depthMax }) => `Forks can be nested at most ${depthMax} levels deep.`,
   "batch-too-large": ({ bytes, bytesMax }) => `The batch has ${bytes} bytes, but the limit is ${bytesMax}.`,
-  "beyond-tail": ({ tail }) => `The log ends before that: its next sequence number is ${tail}.`,
+  "beyond-tail": ({ tail }) =>
+    `That position is past the end of the log, whose next sequence number is ${tail}.`,
   trimmed: ({ earliest }) => `Records before ${earliest} are trimmed: the log begins there now.`,
   "stale-producer-epoch": ({ epoch }) => `The producer has moved on to epoch ${epoch}.`,
   "producer-sequence-gap": ({ expectedSeq, receivedSeq }) =>

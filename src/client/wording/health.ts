@@ -193,7 +193,7 @@ export function lacksMajority(status: ClusterStatus): boolean {
 export function toleranceText(voters: readonly ClusterMember[], added = 0): string {
   const silent = voters.filter((member) => !isUp(member));
   const spare = Math.max(0, Math.floor((voters.length + added - 1) / 2) - silent.length);
-  if (silent.length === 0) return `${spare} can safely fail`;
+  if (silent.length === 0) return `${count(spare, "node")} can safely fail`;
   return `${namedWith(silent, "is", "are")} down, so ${spare} more can safely fail`;
 }
 

@@ -162,13 +162,15 @@ export const elsewhere: Readonly<Partial<Record<string, string>>> = {
   me: "a nearby region",
 };
 
-/** Returns a warning if any of these regions has no Durable Objects, and null otherwise. */
-export function misplacedText(regions: readonly string[]): string | null {
+/** Warns if one of these regions has no Durable Objects, or is listed twice. Returns null otherwise. */
+export function placementWarning(regions: readonly string[]): string | null {
   const sentences = [...new Set(regions)]
     .filter((region) => region in elsewhere)
     .map(
       (region) =>
         `Cloudflare has no objects in ${region}, so a node placed there starts in ${elsewhere[region]}.`,
     );
+  const twice = regions.find((region, at) => regions.indexOf(region) !== at);
+  if (twice !== undefined) sentences.push(`Several nodes are in ${twice}.`);
   return sentences.length === 0 ? null : `${sentences.join(" ")} Nodes in one region may fail together.`;
 }

@@ -241,7 +241,9 @@ export function region(text: string): Region {
 export function regionList(text: string): readonly Region[] {
   const regions = text.split(",").map((one) => region(one.trim()));
   if (isShardSize(regions.length)) return regions;
-  throw new InvalidArgumentError(`Expected an odd number of regions, at most ${NODES_MAX}: weur,eeur,enam.`);
+  throw new InvalidArgumentError(
+    `Expected an odd number of regions, at most ${NODES_MAX}. For example: weur,eeur,enam.`,
+  );
 }
 
 const noteOn = (region: string): string =>

@@ -157,7 +157,7 @@ describe("the health of a cluster", () => {
 });
 
 test("nodes that are down count against those that may fail", () => {
-  expect(toleranceText(three, 1)).toBe("1 can safely fail");
+  expect(toleranceText(three, 1)).toBe("1 node can safely fail");
   const weak = [member(1, empty), member(2), member(3)];
   expect(toleranceText(weak)).toBe("node 1 (region-1) is down, so 0 more can safely fail");
   expect(toleranceText(weak, 2)).toBe("node 1 (region-1) is down, so 1 more can safely fail");

@@ -2,7 +2,7 @@
  * `timberline init`. Edits to an existing project are collected in a draft first, and are only written if
  * every required change can be made.
  */
-import { misplacedText } from "../../../client/wording/settings.ts";
+import { placementWarning } from "../../../client/wording/settings.ts";
 import { argument, basePathOption, command, option, regionList } from "../command.ts";
 import { CliError } from "../failure.ts";
 import { printOutput, quoted, say, styled } from "../output.ts";
@@ -27,7 +27,7 @@ export const init = command({
     isDryRun: option("--dry-run", "show the changes without writing them"),
   },
   async run({ directory = ".", path, regions, isDryRun = false }) {
-    say(misplacedText(regions ?? []));
+    say(placementWarning(regions ?? []));
     // Loaded on demand, so that other commands start without the parsers.
     const { applicationAround, describeEntry, inspectProject } = await import("../setup/inspect.ts");
     const project = inspectProject(directory, path, regions?.join(","));

@@ -12,7 +12,7 @@ import type {
   ShardSummary,
 } from "../../../client/cluster-status.ts";
 import { healthOf, shardsIn, toleranceText } from "../../../client/wording/health.ts";
-import { misplacedText } from "../../../client/wording/settings.ts";
+import { placementWarning } from "../../../client/wording/settings.ts";
 import { formatList } from "../../../client/wording/text.ts";
 import { assertInJurisdiction } from "../../../protocol/platform/placement.ts";
 import {
@@ -117,7 +117,7 @@ async function change(
   const status = await fetchClusterStatus(cluster, shard);
   assertOneShard(status);
   const wanted = changeOf(status);
-  say(misplacedText(wanted.add?.map(({ region }) => region) ?? []));
+  say(placementWarning(wanted.add?.map(({ region }) => region) ?? []));
   await applyChange(cluster, status.shard, status.configuration, wanted);
 }
 
@@ -169,7 +169,7 @@ async function changeAllShards(regions: readonly Region[], unfinished: string, p
     "The command",
     "invalid-body",
   );
-  say(misplacedText(regions));
+  say(placementWarning(regions));
   const isDone = ({ configuration, members }: ShardState): boolean => {
     const { add, remove } = plan(members);
     return configuration?.state === "stable" && add.length + remove.length === 0;

@@ -19,8 +19,8 @@ import {
 } from "../../../client/wording/health.ts";
 import {
   elsewhere,
-  misplacedText,
   permissionsText,
+  placementWarning,
   signedPermissions,
 } from "../../../client/wording/settings.ts";
 import { progressIn } from "../../../client/wording/splits.ts";
@@ -304,7 +304,9 @@ function wrongRegions({ members }: ShardSummary, { flag }: ShardWording): Health
   const replace = ({ id }: ClusterMember) => `\`timberline members replace ${id} REGION${flag}\``;
   const misplaced = members.find(({ region }) => region in elsewhere);
   if (misplaced !== undefined)
-    return warning(`${misplacedText(regions)} Choose its region yourself: ${replace(misplaced)}.`);
+    return warning(
+      `${placementWarning([misplaced.region])} Choose its region yourself: ${replace(misplaced)}.`,
+    );
   const twice = regions.find((region, at) => regions.indexOf(region) !== at);
   const last = members.findLast(({ region }) => region === twice);
   if (last === undefined) return null;

@@ -26,3 +26,9 @@ test("it refuses a region outside the jurisdiction", async () => {
   const project = new Project(configWith({ vars: { TIMBERLINE_JURISDICTION: "eu" } }));
   expect(await init(project)).toMatchObject({ code: 1, stderr: expect.stringContaining("jurisdiction eu") });
 });
+
+test("it warns if several nodes would share a region", async () => {
+  const { directory } = new Project(configWith({}));
+  const { stderr } = await new Program(directory).run("init", directory, "--regions", "oc,oc,oc");
+  expect(stderr).toContain("Several nodes are in oc. Nodes in one region may fail together.");
+});
