@@ -26,6 +26,8 @@ export class SocketHost {
   /** The direction from the node to the other end, for each open socket. */
   readonly #outbound = new Map<SimulatedSocket, (frame: Frame) => void>();
   #onAccept: (socket: SimulatedSocket) => void = () => {};
+  /** The exception that ends the current instance, once this step is over. */
+  #failure: { readonly error: unknown } | null = null;
 
   constructor(machine: Machine, world: SplitWorld, network: Connections) {
     this.#machine = machine;
@@ -79,20 +81,35 @@ export class SocketHost {
     } as unknown as DurableObjectState;
     // The promises of a lost instance still run here, but they must not reach the next instance.
     const guard = (run: () => void): void => {
-      if (machine.instance !== instance) return;
-      if (machine.isInStep) run();
+      if (machine.instance !== instance || this.#failure !== null) return;
+      if (machine.isInStep) this.#runWithinStep(run);
       else machine.step(run);
     };
     return new Sockets({ state, env: {}, node, host: machine, guard, fanOutOptions });
   }
 
+  /**
+   * In production, an exception in `guard` aborts the object. Here it might never reach the machine, because
+   * `Sockets.ask` calls `guard` inside a promise. The node would then carry on after a failed write.
+   */
+  #runWithinStep(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.#failure = { error };
+      throw error;
+    }
+  }
+
   #stepped(): void {
     if (this.#sockets === null) return;
-    this.#sockets.settled();
+    if (this.#failure === null) this.#sockets.settled();
+    if (this.#failure !== null) throw this.#failure.error;
     this.#world.runPromises();
   }
 
   #ended(): void {
+    this.#failure = null;
     this.#sockets = null;
     for (const [socket, outbound] of this.#outbound) {
       socket.readyState = WebSocket.CLOSED;
