@@ -27,6 +27,7 @@ const tooLong = [
   "test/core/backup/{shards,round-trip,splits}.test.ts",
   "test/node/{fan-out-incarnations,fan-out-model,recent-entries,split-faults,tenants}.test.ts",
   "test/node/handlers/many-logs.test.ts",
+  "test/node/storage/sparse-index.test.ts",
   "test/routing/{later-members,lost-nodes,split-names}.test.ts",
   "test/worker/http/{cached-reader,held-bytes}.test.ts",
   "test/worker/streams/verbatim-json.test.ts",

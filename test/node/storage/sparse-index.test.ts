@@ -233,7 +233,7 @@ it("every lookup equals a plain scan, through truncations, trims, garbage collec
     expect(scan(replica.database.sql).filter(({ kind }) => kind !== "delete")).toEqual([]);
   });
   fc.assert(property, { numRuns: 40 });
-});
+}, 300_000);
 
 const produce: Write = { kind: "produce", name: "a", id: "p" };
 
