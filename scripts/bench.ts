@@ -5,6 +5,7 @@ import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
+import { printReference, scenarioNames } from "./bench/commands/reference.ts";
 import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printShards } from "./bench/commands/shards.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
@@ -24,6 +25,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --json FILE         Also writes the results into a file
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
+  --reference         Measures the reference application under open load and faults instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
@@ -42,7 +44,18 @@ With --regions:
 Clusters: ${setupNames.join(", ")}
 Rows: ${rowNames.join(", ")}
 Rows of handlers: ${handlerRowNames.join(", ")}
-Kinds: ${kindNames.join(", ")}`;
+Kinds: ${kindNames.join(", ")}
+
+With --reference:
+  --only NAMES        Scenarios. Each runs on a new cluster
+  --timeline          Also prints a line for each second
+  --rate N            The usual load, in orders a second (default 30). Scenarios with one isolate send 100
+  --no-handlers       Leaves out both handlers, which take much of the thread
+  --capacity N        The capacity that the scenario overload triples (default: it is measured first)
+  --client            Appends through the Worker's client, which retries, instead of the HTTP API
+  --trace             Prints the Worker's log, with each vote and change of role
+
+Scenarios: ${scenarioNames.join(", ")}`;
 
 // An interrupted run stops its servers, and removes their storage.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
@@ -61,11 +74,18 @@ await runProgram(USAGE, async () => {
       kinds: { type: "string", default: "" },
       from: { type: "string" },
       trace: { type: "boolean", default: false },
+      reference: { type: "boolean", default: false },
+      timeline: { type: "boolean", default: false },
+      rate: { type: "string", default: "30" },
+      "no-handlers": { type: "boolean", default: false },
+      capacity: { type: "string" },
+      client: { type: "boolean", default: false },
       shards: { type: "string" },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
   });
+  if (values.reference) return printReference(values);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });

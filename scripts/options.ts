@@ -25,6 +25,14 @@ export function integerOption(name: string, text: string, min: number, max: numb
   throw new UsageError(`--${name} takes a whole number from ${min} to ${max}, not "${text}"`);
 }
 
+/** The names in a comma-separated option. Throws `UsageError` for one that is not `known`. */
+export function namesIn(option: string, text: string, known: readonly string[]): readonly string[] {
+  const names = text.split(",").filter((name) => name !== "");
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined) throw new UsageError(`--${option} knows no "${unknown}"`);
+  return names;
+}
+
 /** An address of a cluster; throws `UsageError`. */
 export function urlOption(text: string): string {
   const url = URL.parse(text);

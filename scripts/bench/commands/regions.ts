@@ -1,4 +1,4 @@
-import { UsageError } from "../../options.ts";
+import { namesIn } from "../../options.ts";
 import { handlerGoals } from "../handlers/goals.ts";
 import { warnIfBusy } from "../machine.ts";
 import { measureCalm } from "../regions/calm.ts";
@@ -23,13 +23,6 @@ interface Options {
   readonly from?: string;
   readonly seconds: number | undefined;
   readonly trace: boolean;
-}
-
-function namesIn(option: string, text: string, known: readonly string[]): readonly string[] {
-  const names = text.split(",").filter((name) => name !== "");
-  const unknown = names.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw new UsageError(`--${option} knows no "${unknown}"`);
-  return names;
 }
 
 function choiceOf({ only, kinds, from = "", seconds }: Options) {

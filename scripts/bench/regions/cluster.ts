@@ -30,6 +30,8 @@ export interface Setup {
 export interface DistantCluster extends Setup {
   readonly url: string;
   readonly distance: Distance;
+  /** The id of the workerd process. */
+  pid(): number;
   status(): Promise<readonly ShardSummary[]>;
   /** Lets node 1 lead all shards. */
   resetLeaders(): Promise<void>;
@@ -52,22 +54,26 @@ export function withDistantCluster(
   };
   const output = logs ? { vars: { ...vars, TIMBERLINE_TRACE: "on" } } : { vars, onLog: () => undefined };
   return withDirectory(storageDirectory(false), (data) =>
-    withCluster({ data, nodes: regions.length, port: 0, strict: false, ...worker, ...output }, ({ url }) => {
-      const admin = new Timberline({ url }).cluster();
-      const status = async () => shardsIn(await admin.status());
-      const resetLeaders = async (): Promise<void> => {
-        const others = (await status()).filter(({ leader }) => leader !== 1);
-        await Promise.all(others.map(({ id }) => admin.transfer(1, { shard: id })));
-      };
-      return use({
-        ...setup,
-        url,
-        distance: new Distance(url),
-        status,
-        resetLeaders,
-        split: () => admin.split(),
-      });
-    }),
+    withCluster(
+      { data, nodes: regions.length, port: 0, strict: false, ...worker, ...output },
+      ({ url, pid }) => {
+        const admin = new Timberline({ url }).cluster();
+        const status = async () => shardsIn(await admin.status());
+        const resetLeaders = async (): Promise<void> => {
+          const others = (await status()).filter(({ leader }) => leader !== 1);
+          await Promise.all(others.map(({ id }) => admin.transfer(1, { shard: id })));
+        };
+        return use({
+          ...setup,
+          url,
+          pid,
+          distance: new Distance(url),
+          status,
+          resetLeaders,
+          split: () => admin.split(),
+        });
+      },
+    ),
   );
 }
 

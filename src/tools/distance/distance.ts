@@ -113,8 +113,8 @@ export function distantWorker(program: Program): Program {
   };
 }
 
-/** Beyond this many isolates, the least recently used one is evicted. */
-const ISOLATES_MAX = 24;
+/** Beyond this many isolates, the least recently used one is evicted. The reference application has 50. */
+const ISOLATES_MAX = 64;
 
 /**
  * Simulates several isolates of a Worker, each with its own module state. `start` evaluates the module again.

@@ -1,0 +1,73 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { fileURLToPath } from "node:url";
+import { type DistantCluster, setups, withDistantCluster } from "../regions/cluster.ts";
+import { until } from "../regions/faults.ts";
+import { Sender } from "./sender.ts";
+import {
+  CUSTOMERS,
+  ordersLog,
+  ordersRetention,
+  type Producer,
+  producers,
+  receiver,
+  regions,
+} from "./workload.ts";
+
+const entryPoint = fileURLToPath(new URL("../worker/reference.ts", import.meta.url));
+
+/** The reference application on a local cluster. */
+export interface Shop {
+  readonly cluster: DistantCluster;
+  readonly sender: Sender;
+}
+
+export interface ShopOptions {
+  /** Whether orders go through the Worker's `client` instead of the HTTP API. */
+  readonly client: boolean;
+  readonly hasHandlers: boolean;
+  readonly trace: boolean;
+}
+
+/** Runs a new shop while `use` runs: three distant nodes under the strict runtime, with default options. */
+export async function withReferenceShop(
+  options: ShopOptions,
+  use: (shop: Shop) => Promise<void>,
+): Promise<void> {
+  const server = createServer((request, response) => {
+    request.resume();
+    response.statusCode = Math.random() < receiver.failureRate ? 500 : 204;
+    setTimeout(() => response.end(), receiver.latencyMs);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const vars = {
+    RECEIVER: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+    HANDLERS: String(options.hasHandlers),
+    // This is the default, which the other benchmarks turn off.
+    TIMBERLINE_FOLLOW_WRITERS: "on",
+  };
+  const setup = { ...setups.three, regions, worker: { entryPoint, strict: {}, vars } };
+  await withDistantCluster(setup, options.trace, async (cluster) => {
+    const sender = new Sender(cluster.url, options.client);
+    try {
+      await createCustomers(sender);
+      await cluster.resetLeaders();
+      await use({ cluster, sender });
+    } finally {
+      sender.close();
+    }
+  }).finally(() => server.close());
+}
+
+/** Each producer creates its share of the logs. That also starts its isolate, which then knows the leader. */
+async function createCustomers(sender: Sender): Promise<void> {
+  const createShare = async (producer: Producer): Promise<void> => {
+    for (let customer = producer.id; customer < CUSTOMERS; customer += producers.length) {
+      const log = ordersLog(customer);
+      const create = () => sender.create(producer, log, { retention: ordersRetention });
+      await until(`the log ${log}`, async () => (await create()).failure === null);
+    }
+  };
+  await Promise.all(producers.map(createShare));
+}
