@@ -6,6 +6,7 @@
 // - All lasting state is in storage or in socket attachments, so the object can be stopped at any moment.
 // - Events reach the node through `#run`, which restarts the object after an exception. A node never carries
 //   on with memory that may disagree with its disk.
+// - An outsider may be able to start an object of any name, so the constructor stores nothing in an empty one.
 
 import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../core/log/packed.ts";
@@ -15,14 +16,9 @@ import { softInvariants } from "../core/soft-invariant.ts";
 import { Alarm } from "../protocol/platform/alarm.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
-import {
-  type BootstrapRecord,
-  bodyInHeaders,
-  inHeaders,
-  pathOf,
-  paths,
-} from "../protocol/transport/calls.ts";
-import { assertSqlite, CLASS_URL, NODE_CLASS } from "../protocol/transport/classes.ts";
+import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
+import { type BootstrapRecord, bodyInHeaders, inHeaders, paths } from "../protocol/transport/calls.ts";
+import { assertSqlite, CLASS_PATH, NODE_CLASS } from "../protocol/transport/classes.ts";
 import { decodeMessages, encodeMessages } from "../protocol/transport/message-codec.ts";
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
@@ -76,6 +72,7 @@ export interface NodeEnv extends NodeVars {
 
 /** The Durable Object class of a Raft node. Export it from your Worker, and bind it as `TIMBERLINE_NODES`. */
 export class TimberlineNode extends DurableObject<NodeEnv> {
+  readonly #origin = originOf(this.ctx.id);
   readonly #alarm: Alarm;
   readonly #node: Node;
   #sockets: Sockets | null = null;
@@ -163,9 +160,11 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   override async fetch(request: Request): Promise<Response> {
+    const path = ownPath(request, this.#origin);
+    if (path === null) return refuseOutsider();
     this.#counters.requests += 1;
     try {
-      return await this.#counters.until(this.#route(pathOf(request), request));
+      return await this.#counters.until(this.#route(path, request));
     } catch (error) {
       if (error instanceof CodecError) return new Response(error.message, { status: 400 });
       if (isFullError(error)) this.#stop(error);
@@ -218,8 +217,9 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
         return this.#erase();
       case paths.abort:
         return this.#abort(new URL(request.url).searchParams.has("erase"));
+      case CLASS_PATH:
+        return new Response(NODE_CLASS);
       default:
-        if (request.url === CLASS_URL) return new Response(NODE_CLASS);
         return new Response(null, { status: 404 });
     }
   }

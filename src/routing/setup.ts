@@ -5,7 +5,14 @@ import { declarations } from "../protocol/handlers/declarations.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
-import { type BindingName, CLASS_URL, classOf, howToBind, NO_SQLITE } from "../protocol/transport/classes.ts";
+import { originOf } from "../protocol/transport/boundary.ts";
+import {
+  type BindingName,
+  CLASS_PATH,
+  classOf,
+  howToBind,
+  NO_SQLITE,
+} from "../protocol/transport/classes.ts";
 import { inTime } from "../protocol/transport/time.ts";
 import { inJurisdiction } from "./jurisdiction.ts";
 
@@ -76,8 +83,10 @@ function sampleId(objects: DurableObjectNamespace | undefined): string | null {
 async function probe(objects: DurableObjectNamespace, binding: BindingName): Promise<string | null> {
   const name = classOf[binding];
   const wrongClass = `${binding} is bound to a class other than ${name}. ${howToBind(binding)}`;
-  const ask = async (signal: AbortSignal): Promise<string> =>
-    (await objects.get(objects.newUniqueId()).fetch(CLASS_URL, { signal })).text();
+  const ask = async (signal: AbortSignal): Promise<string> => {
+    const id = objects.newUniqueId();
+    return (await objects.get(id).fetch(originOf(id) + CLASS_PATH, { signal })).text();
+  };
   try {
     return (await inTime(PROBE_MS, ask)) === name ? null : wrongClass;
   } catch (error) {

@@ -4,7 +4,8 @@ import { decodeValue, encodeValue } from "../core/handlers/state.ts";
 import { outages } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
-import { CLASS_URL, RUNNER_CLASS } from "../protocol/transport/classes.ts";
+import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
+import { CLASS_PATH, RUNNER_CLASS } from "../protocol/transport/classes.ts";
 import { byTimer } from "../protocol/transport/time.ts";
 import { registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
@@ -15,6 +16,7 @@ import { Runner } from "./runner.ts";
  * Raft node.
  */
 export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBERLINE_PLAN">> {
+  readonly #origin = originOf(this.ctx.id);
   readonly #runner = new Runner({
     env: this.env,
     // A request may make 50 subrequests on the free plan and 10,000 on the paid plan. Allow several for each
@@ -32,7 +34,9 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
    * arrived.
    */
   override async fetch(request: Request): Promise<Response> {
-    if (request.url === CLASS_URL) return new Response(RUNNER_CLASS);
+    const path = ownPath(request, this.#origin);
+    if (path === null) return refuseOutsider();
+    if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
     if (this.#runner.needsReset)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));

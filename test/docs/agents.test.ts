@@ -27,7 +27,7 @@ const modelAt = (url: string) => `
  * second time.
  */
 const entry = `
-  import { getAgentByName } from "agents";
+  import { getAgentByName, routeAgentRequest } from "agents";
   import { client } from "timberline";
   import { Assistant as Guide } from "./assistant.ts";
   import { Hono } from "hono";
@@ -53,6 +53,7 @@ const entry = `
   const app = new Hono();
   app.put("/crash/:name", async (c) => c.json(await (await agentOf(c)).crash().catch(() => null)));
   app.put("/run/:name", async (c) => c.json(await (await agentOf(c)).runAgain()));
+  app.all("/routed/*", (c) => routeAgentRequest(c.req.raw, c.env, { prefix: "routed" }));
   app.all("*", (c) => worker.default.fetch(c.req.raw, c.env, c.executionCtx));
   export default strictWorker(app, {});`;
 
@@ -144,6 +145,10 @@ const [call, result] = [
   { type: "result", value: "sunny" },
 ];
 const ask = (agent: string, id: string) => put(`/agents/${agent}/questions/${id}`, "Why?");
+
+test("an agent refuses what the SDK's router forwards", async () => {
+  await expect(put("/routed/assistants/x")).rejects.toThrow("403");
+});
 
 test.concurrent("an agent that crashes in a turn begins it again, and all viewers see the same events", async () => {
   await ask("writing", "1");

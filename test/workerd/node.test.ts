@@ -3,6 +3,7 @@ import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
 import { decodeRecords } from "../../src/core/log/records.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { originOf } from "../../src/protocol/transport/boundary.ts";
 import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
@@ -15,14 +16,15 @@ function texts(page: PageResult): readonly string[] {
   return page.batches.flatMap(({ records }) => decodeRecords(records).map(({ value }) => utf8.decode(value)));
 }
 
+const post = (stub: DurableObjectStub, path: string, body: BodyInit) =>
+  stub.fetch(originOf(stub.id) + path, { method: "POST", body });
+
 describe("a node that belongs to no cluster", () => {
   it("answers, and writes nothing", async () => {
     const cluster = new TestCluster(1);
     expect(await cluster.status(1)).toBeNull();
     expect(await cluster.ask(1, appendOf("a", "x", null))).toMatchObject({ reason: "no-such-cluster" });
-    await cluster
-      .stub(1)
-      .fetch("https://node/messages", { method: "POST", body: new Uint8Array([0x92, 1, 0x90]) });
+    await post(cluster.stub(1), "/messages", new Uint8Array([0x92, 1, 0x90]));
     await runDurableObjectAlarm(cluster.stub(1));
     await cluster.inside(1, async ({ storage }) => {
       expect(storage.sql.exec("SELECT name FROM sqlite_master").toArray()).toEqual([]);
@@ -34,9 +36,7 @@ describe("a node that belongs to no cluster", () => {
   it("refuses to be another node than its name says", async () => {
     const cluster = new TestCluster(1);
     const identity = bootstrapIdentity("other", 1, ["weur"]);
-    const response = await cluster
-      .stub(1)
-      .fetch("https://node/prepare", { method: "POST", body: JSON.stringify(identity) });
+    const response = await post(cluster.stub(1), "/prepare", JSON.stringify(identity));
     expect(response.status).toBe(400);
     expect(await cluster.status(1)).toBeNull();
   });
@@ -50,9 +50,7 @@ describe("a node that belongs to no cluster", () => {
   });
 
   it("answers a body that is no message with 400", async () => {
-    const response = await new TestCluster(1)
-      .stub(1)
-      .fetch("https://node/messages", { method: "POST", body: "?" });
+    const response = await post(new TestCluster(1).stub(1), "/messages", "?");
     expect(response.status).toBe(400);
   });
 });

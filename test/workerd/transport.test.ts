@@ -22,7 +22,7 @@ const options = { timeoutMs: 10_000, forwarded: false, knownIndex: null };
 /** A node whose object does what this function says. */
 function linkTo(node: (request: Request) => Promise<Response>): NodeLink {
   const fetch = (url: string, init: RequestInit) => node(new Request(url, init));
-  return { name: "a/1", stub: { fetch } as unknown as DurableObjectStub };
+  return { name: "a/1", origin: "https://a.invalid", stub: { fetch } as unknown as DurableObjectStub };
 }
 
 it("a call that hangs ends at its deadline, and leaves nothing in flight", async () => {

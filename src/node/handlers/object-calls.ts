@@ -16,7 +16,7 @@ import type { AppendCommand } from "../../core/log/types.ts";
 import { declarations } from "../../protocol/handlers/declarations.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
-import { stubOf } from "../../protocol/transport/calls.ts";
+import { linkToObject, type ObjectLink } from "../../protocol/transport/calls.ts";
 import { howToBind } from "../../protocol/transport/classes.ts";
 import type { NodeAddress } from "../../protocol/transport/requests.ts";
 import { byTimer } from "../../protocol/transport/time.ts";
@@ -41,7 +41,7 @@ interface Deps {
 
 export class ObjectCalls implements HandlerHost {
   readonly #deps: Deps;
-  readonly #runners = new Map<string, DurableObjectStub>();
+  readonly #runners = new Map<string, ObjectLink>();
   #send: ((command: AppendCommand) => Promise<Outcome>) | null = null;
 
   constructor(deps: Deps) {
@@ -72,7 +72,8 @@ export class ObjectCalls implements HandlerHost {
     let hasBegun = false;
     const use = async (signal: AbortSignal | null): Promise<InvocationResult> => {
       const init = { method: "POST", body: encodeValue(invocation), signal };
-      const response = await this.#runner(handler).fetch("https://runner/", init);
+      const { stub, origin } = this.#runner(handler);
+      const response = await stub.fetch(`${origin}/`, init);
       hasBegun = true;
       return decodeValue(new Uint8Array(await response.arrayBuffer()));
     };
@@ -92,7 +93,7 @@ export class ObjectCalls implements HandlerHost {
     }
   }
 
-  #runner(handler: string): DurableObjectStub {
+  #runner(handler: string): ObjectLink {
     const cached = this.#runners.get(handler);
     if (cached !== undefined) return cached;
     const { env, id, address } = this.#deps;
@@ -100,9 +101,9 @@ export class ObjectCalls implements HandlerHost {
     const node = address();
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
     const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
-    const stub = stubOf(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
-    this.#runners.set(handler, stub);
-    return stub;
+    const link = linkToObject(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
+    this.#runners.set(handler, link);
+    return link;
   }
 
   append(command: AppendCommand, done: (answer: Outcome | string) => void): void {

@@ -11,6 +11,7 @@ import { clusterNameOf } from "../../core/log/slot.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { AnswerOf } from "./answers.ts";
+import { originOf } from "./boundary.ts";
 import { askDated } from "./dating.ts";
 import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
@@ -25,7 +26,7 @@ const GRACE_MS = 500;
 /** The time limit of a control call, such as one for a node's status, in ms. */
 const CONTROL_TIMEOUT_MS = 5_000;
 
-/** The paths that a node's object serves. They can't be reached from the internet. */
+/** The paths that a node's object serves. Only our own calls reach them (see `boundary.ts`). */
 export const paths = {
   messages: "/messages",
   call: "/call",
@@ -39,14 +40,20 @@ export const paths = {
   socket: "/socket",
 } as const;
 
+/** What it takes to call one of our objects. */
+export interface ObjectLink {
+  readonly stub: DurableObjectStub;
+  /** The object refuses a URL with any other origin. */
+  readonly origin: string;
+}
+
 /**
  * A link to a node. It belongs to one object, or to one request of the Worker. A link that has failed stays
  * broken.
  */
-export interface NodeLink extends CallLimits {
+export interface NodeLink extends ObjectLink, CallLimits {
   /** The node's name, for errors. */
   readonly name: string;
-  readonly stub: DurableObjectStub;
 }
 
 /**
@@ -64,18 +71,20 @@ function openLink(
   retry: DurableObjectRetryOptions = {},
 ): NodeLink {
   const name = `${shard}/${id}`;
-  return { name, stub: stubOf(nodes, name, region, retry) };
+  const { stub, origin } = linkToObject(nodes, name, region, retry);
+  return { name, stub, origin };
 }
 
-/** The stub of an object, which is placed in `region` when it is first reached. The region may be empty. */
-export function stubOf(
+/** A link to an object, which is placed in `region` when it is first reached. The region may be empty. */
+export function linkToObject(
   objects: DurableObjectNamespace,
   name: string,
   region = "",
   retry: DurableObjectRetryOptions = {},
-) {
+): ObjectLink {
   const hint = region === "" ? {} : { locationHint: region as DurableObjectLocationHint };
-  return objects.get(objects.idFromName(name), { ...hint, retry });
+  const id = objects.idFromName(name);
+  return { stub: objects.get(id, { ...hint, retry }), origin: originOf(id) };
 }
 
 /**
@@ -216,9 +225,9 @@ export async function openSocket(
   timeoutMs: number,
   after?: After,
 ): Promise<Response> {
-  const url = `${ORIGIN}${paths.socket}?${new URLSearchParams({ opening })}`;
+  const { name, stub, origin } = openLink(nodes, address);
+  const url = `${origin}${paths.socket}?${new URLSearchParams({ opening })}`;
   const headers = { Upgrade: "websocket" };
-  const { name, stub } = openLink(nodes, address);
   return reach(`node ${name}`, timeoutMs, (signal) => stub.fetch(url, { headers, signal }), { after });
 }
 
@@ -251,10 +260,10 @@ function post<T>(
   timeoutMs: number,
   decode: (body: Uint8Array) => T,
 ): Promise<T> {
-  const { name, stub } = link;
+  const { name, stub, origin } = link;
   const use = async (signal: AbortSignal | null): Promise<T> => {
     // Not GET: that would promise that the call changes nothing and can be sent twice (RFC 9110 §9.2).
-    const response = await stub.fetch(ORIGIN + path, { method: "POST", ...init, signal });
+    const response = await stub.fetch(origin + path, { method: "POST", ...init, signal });
     const body = bodyInHeaders(response) ?? new Uint8Array(await response.arrayBuffer());
     if (response.ok) return decode(body);
     // During a deployment, a node of the older version may not know the request. Then nothing has happened.
@@ -262,14 +271,6 @@ function post<T>(
     throw new TransportError(`node ${name} answered ${response.status}`, { refusal });
   };
   return reach(`node ${name}`, timeoutMs, use, link);
-}
-
-const ORIGIN = "https://node";
-
-/** The path of a request to a node's object: one of `paths`. */
-export function pathOf({ url }: globalThis.Request): string {
-  const query = url.indexOf("?");
-  return url.slice(ORIGIN.length, query === -1 ? undefined : query);
 }
 
 const parse = <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes) || "null") as T;

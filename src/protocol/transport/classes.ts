@@ -11,8 +11,8 @@ export const classOf = {
 
 export type BindingName = keyof typeof classOf;
 
-/** Both objects answer a request for this URL with the name of their class, and do nothing else. */
-export const CLASS_URL = "https://timberline/class";
+/** Both objects answer a request for this path with the name of their class, and do nothing else. */
+export const CLASS_PATH = "/class";
 
 /** Tells the user how to fix a binding. */
 export const howToBind = (binding: BindingName): string =>

@@ -5,6 +5,7 @@
  */
 import type { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 import { isRegion, locations, regions } from "../../protocol/platform/regions.ts";
+import { originOf, ownPath } from "../../protocol/transport/boundary.ts";
 import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
 import { carry, DELAY_HEADER, type Endpoint, network, Path } from "./network.ts";
@@ -20,8 +21,8 @@ interface Program {
 }
 
 interface ObjectEndpoint extends Endpoint {
-  /** Gets a stub for this object from another request's bindings. */
-  stubIn?: (env: Env) => DurableObjectStub;
+  /** Restarts this object through another request's bindings. */
+  restart?: (env: Env) => Promise<Response>;
 }
 
 const objects = new Map<string, ObjectEndpoint>();
@@ -39,7 +40,10 @@ function seenFrom(here: Endpoint, env: Env): Env {
       const end = endpointOf(id);
       // As on Cloudflare, an object stays where its first hint has put it.
       end.region ||= options?.locationHint ?? "";
-      end.stubIn ??= (other) => Reflect.get(other, name).get(id, { retry: { maxRetries: 0 } });
+      end.restart ??= (other) =>
+        Reflect.get(other, name)
+          .get(id, { retry: { maxRetries: 0 } })
+          .fetch(originOf(id) + RESTART_PATH, { method: "POST" });
       const stub = namespace.get(id, options);
       const there = new Path(here, end);
       const back = new Path(end, here);
@@ -57,7 +61,7 @@ function seenFrom(here: Endpoint, env: Env): Env {
   return { ...env, ...Object.fromEntries(namespaces.map(([name, one]) => [name, distant(name, one)])) };
 }
 
-const RESTART_URL = "https://distance/restart";
+const RESTART_PATH = "/distance/restart";
 
 type ObjectClass = new (
   ctx: DurableObjectState,
@@ -72,7 +76,7 @@ export function distantObject(Near: ObjectClass): ObjectClass {
     }
 
     override async fetch(request: Request): Promise<Response> {
-      if (request.url === RESTART_URL) this.ctx.abort("a crash was asked for");
+      if (ownPath(request, originOf(this.ctx.id)) === RESTART_PATH) this.ctx.abort("a crash was asked for");
       const delayMs = Number(request.headers.get(DELAY_HEADER));
       if (delayMs > 0) await scheduler.wait(delayMs);
       return super.fetch(request);
@@ -174,7 +178,7 @@ async function change(route: string, region: string, body: string, env: Env): Pr
     case "POST restart": {
       const hit = [...objects.values()].filter((end) => end.region === region);
       // Each object dies before it can answer.
-      await Promise.allSettled(hit.map((end) => end.stubIn?.(env).fetch(RESTART_URL, { method: "POST" })));
+      await Promise.allSettled(hit.map((end) => end.restart?.(env)));
       return null;
     }
     case "PUT client":

@@ -11,7 +11,8 @@ import type { NodeEnv } from "../../node/timberline-node.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { locations, type Region } from "../../protocol/platform/regions.ts";
-import { linkTo, pathOf, paths, requestAbort } from "../../protocol/transport/calls.ts";
+import { originOf, ownPath, refuseOutsider } from "../../protocol/transport/boundary.ts";
+import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transport/calls.ts";
 import { serveOwn } from "../../worker/own-client.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
@@ -48,9 +49,8 @@ export default {
       return Response.json(null);
     }
     const wanted = await request.json<ProbeRequest>();
-    const locationHint = wanted.region as DurableObjectLocationHint;
-    const probe = env.PROBES.get(env.PROBES.idFromName(wanted.region), { locationHint });
-    return probe.fetch("https://probe", { method: "POST", body: JSON.stringify(wanted) });
+    const { stub, origin } = linkToObject(env.PROBES, wanted.region, wanted.region);
+    return stub.fetch(`${origin}/`, { method: "POST", body: JSON.stringify(wanted) });
   },
 } satisfies ExportedHandler<TrialEnv>;
 
@@ -87,6 +87,7 @@ class Uplink {
 }
 
 export class TimberlineNode extends PlainNode {
+  readonly #origin = originOf(this.ctx.id);
   readonly #uplink: Uplink;
 
   constructor(ctx: DurableObjectState, env: NodeEnv) {
@@ -96,7 +97,8 @@ export class TimberlineNode extends PlainNode {
   }
 
   override async fetch(request: Request): Promise<Response> {
-    const path = pathOf(request);
+    const path = ownPath(request, this.#origin);
+    if (path === null) return refuseOutsider();
     if (path === paths.abort) this.ctx.abort("a crash was asked for");
     if (path === OUTAGE_PATH) this.#uplink.cut(await request.json<Outage>());
     if (path === OUTAGE_PATH || path === ECHO_PATH) return new Response(null);
@@ -109,6 +111,7 @@ const OWN_URL = "https://timberline";
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
 export class Probe extends DurableObject<TrialEnv> {
   override async fetch(request: Request): Promise<Response> {
+    if (ownPath(request, originOf(this.ctx.id)) === null) return refuseOutsider();
     return Response.json(await this.#measure(await request.json<ProbeRequest>()));
   }
 
@@ -145,9 +148,7 @@ export class Probe extends DurableObject<TrialEnv> {
   }
 
   #call(node: number, path: string, init?: RequestInit): Promise<Response> {
-    return linkTo(this.env.TIMBERLINE_NODES, addressOf(this.env, node)).stub.fetch(
-      `https://node${path}`,
-      init,
-    );
+    const { stub, origin } = linkTo(this.env.TIMBERLINE_NODES, addressOf(this.env, node));
+    return stub.fetch(origin + path, init);
   }
 }

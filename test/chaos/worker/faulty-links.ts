@@ -4,7 +4,7 @@
  */
 
 import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
-import { pathOf, paths } from "../../../src/protocol/transport/calls.ts";
+import { paths } from "../../../src/protocol/transport/calls.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 
 /** One end of a call. The shard of a Worker is null. */
@@ -43,7 +43,7 @@ export function reachedFrom(
     const fetch = async (url: string, init: RequestInit = {}): Promise<Response> => {
       await pass(here, there, init.signal);
       // Only messages of Raft may arrive twice: a call that appends would append twice.
-      if (pathOf({ url } as Request) === paths.messages && strikes("doubled")) void again(stub, url, init);
+      if (url.endsWith(paths.messages) && strikes("doubled")) void again(stub, url, init);
       const response = await stub.fetch(url, init);
       await pass(there, here, init.signal);
       return response;

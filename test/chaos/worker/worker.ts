@@ -2,6 +2,7 @@ import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
 import type { NodeEnv } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
+import { originOf } from "../../../src/protocol/transport/boundary.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { ownRegions } from "../../../src/routing/shard.ts";
 import worker, { TimberlineNode as Node, TimberlineRunner as Runner } from "../../../src/worker.ts";
@@ -89,12 +90,14 @@ export default {
         setClock(network.aheadMs ?? 0);
         return Response.json(setNetwork(network));
       }
-      case "/chaos/abort":
+      case "/chaos/abort": {
+        const stub = objectAt(searchParams, env);
         // The object dies before it can answer.
-        await objectAt(searchParams, env)
-          .fetch(`https://node${paths.abort}${search}`, { method: "POST" })
+        await stub
+          .fetch(`${originOf(stub.id)}${paths.abort}${search}`, { method: "POST" })
           .catch(() => undefined);
         return new Response(null, { status: 204 });
+      }
       case damagePath:
         return objectAt(searchParams, env)
           .fetch(request.url, { method: request.method, body: (await request.text()) || null })

@@ -5,6 +5,7 @@
 
 import { handle } from "../../../src/index.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
+import { originOf } from "../../../src/protocol/transport/boundary.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import { createWholeApp } from "../../../src/worker/timberline.ts";
@@ -54,9 +55,8 @@ export default {
     const [, id, path] = /\/outside\/(\d)(.*)/.exec(request.url) ?? [];
     if (path !== undefined) {
       const init = { method: "POST", body: await request.text() };
-      return env.TIMBERLINE_NODES.getByName(`main/${id}`)
-        .fetch(`https://node${path}`, init)
-        .catch(() => new Response(null));
+      const stub = env.TIMBERLINE_NODES.getByName(`main/${id}`);
+      return stub.fetch(originOf(stub.id) + path, init).catch(() => new Response(null));
     }
     const { isNew, ...vars } = JSON.parse(request.headers.get("Test-Variables") ?? "{}");
     // On Cloudflare, an isolate can keep its memory if a deployment changes only variables.
