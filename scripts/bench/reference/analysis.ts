@@ -57,7 +57,7 @@ export const goodput = (appends: readonly Append[], period: Period): number =>
 
 /** The latency above which an append is slow, given a period without a fault. */
 export const slowMs = (appends: readonly Append[], usual: Period): number =>
-  SLOW_FACTOR * Math.max(FARTHEST_MS, latencyMs(dueIn(appends, usual).filter(isSuccess), 0.9) ?? 0);
+  SLOW_FACTOR * Math.max(FARTHEST_MS, latencyMs(endedIn(appends, usual).filter(isSuccess), 0.9) ?? 0);
 
 /**
  * The time from the start of `after` until new appends succeed within `limitMs`, and keep doing so. Null if

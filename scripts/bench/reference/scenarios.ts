@@ -103,6 +103,8 @@ function eachRegion(fault: RegionFault): Measure {
     for (const region of regions) {
       await during(run, [region], fault, () => run.load(`${region} ${fault}s`, rates.usual, 4));
       healed.push(await run.load(`${region} healed`, rates.usual, 7));
+      // Otherwise the next fault would hit the last appends of this recovery.
+      await run.load("usual", rates.usual, 1);
     }
     await run.drain();
     return [latencies(run, usual), ...healed.map((after) => recovery(run, usual, after))];
@@ -212,7 +214,8 @@ function latencies({ appends }: Run, phase: Phase): Figure {
 
 function recovery({ appends }: Run, usual: Phase, after: Phase): Figure {
   const limitMs = slowMs(appends, usual);
-  if (!keepsUp(dueIn(appends, usual)))
+  // The last appends that were due in `usual` ran into the fault, so look only at those that ended in it.
+  if (!keepsUp(endedIn(appends, usual)))
     return {
       what: after.name,
       measured: "overloaded before the fault",
