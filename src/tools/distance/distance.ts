@@ -10,6 +10,7 @@ import { overlay } from "../strict/account.ts";
 import { mayControl } from "../strict/rules.ts";
 import { carry, DELAY_HEADER, type Endpoint, network, Path } from "./network.ts";
 import { DISTANCE_PATH, ISOLATE_HEADER, REGION_HEADER, regionFaults } from "./protocol.ts";
+import { sharedWait, type Wait, waitAlone } from "./timers.ts";
 
 interface Env {
   readonly TIMBERLINE_REGIONS: string;
@@ -34,7 +35,7 @@ function endpointOf(id: DurableObjectId): ObjectEndpoint {
 }
 
 /** Wraps the Durable Object bindings, so that their calls travel the simulated network from `here`. */
-function seenFrom(here: Endpoint, env: Env): Env {
+function seenFrom(here: Endpoint, env: Env, wait = waitAlone): Env {
   const distant = (name: string, namespace: DurableObjectNamespace): DurableObjectNamespace => {
     const get: DurableObjectNamespace["get"] = (id, options) => {
       const end = endpointOf(id);
@@ -45,8 +46,8 @@ function seenFrom(here: Endpoint, env: Env): Env {
           .get(id, { retry: { maxRetries: 0 } })
           .fetch(originOf(id) + RESTART_PATH, { method: "POST" });
       const stub = namespace.get(id, options);
-      const there = new Path(here, end);
-      const back = new Path(end, here);
+      const there = new Path(here, end, wait);
+      const back = new Path(end, here, wait);
       const fetch = (input: RequestInfo, init?: RequestInit) =>
         carry(stub, new Request(input, init), there, back);
       return overlay(stub, { fetch });
@@ -71,14 +72,18 @@ type ObjectClass = new (
 /** Wraps a Durable Object class, so that each object runs in the region of its location hint. */
 export function distantObject(Near: ObjectClass): ObjectClass {
   return class extends Near {
+    readonly #wait: Wait;
+
     constructor(ctx: DurableObjectState, env: Env) {
-      super(ctx, seenFrom(endpointOf(ctx.id), env));
+      const wait = sharedWait();
+      super(ctx, seenFrom(endpointOf(ctx.id), env, wait));
+      this.#wait = wait;
     }
 
     override async fetch(request: Request): Promise<Response> {
       if (ownPath(request, originOf(this.ctx.id)) === RESTART_PATH) this.ctx.abort("a crash was asked for");
       const delayMs = Number(request.headers.get(DELAY_HEADER));
-      if (delayMs > 0) await scheduler.wait(delayMs);
+      if (delayMs > 0) await this.#wait(delayMs);
       return super.fetch(request);
     }
   };

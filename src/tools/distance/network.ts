@@ -1,6 +1,7 @@
 /** The simulated network. It delays calls and WebSocket messages, and holds or fails them during a fault. */
 import type { RegionFault } from "./protocol.ts";
 import { roundTripMs } from "./round-trips.ts";
+import type { Wait } from "./timers.ts";
 
 /** One end of a call. */
 export interface Endpoint {
@@ -27,17 +28,17 @@ export const network = {
  */
 const POLL_MS = 50;
 
-/**
- * One direction between two ends. It waits with `scheduler`, because the strict runtime bills `setTimeout`.
- */
+/** One direction between two ends. */
 export class Path {
   readonly #from: Endpoint;
   readonly #to: Endpoint;
+  readonly #wait: Wait;
   #lastArrival = 0;
 
-  constructor(from: Endpoint, to: Endpoint) {
+  constructor(from: Endpoint, to: Endpoint, wait: Wait) {
     this.#from = from;
     this.#to = to;
+    this.#wait = wait;
   }
 
   /** The delay for a message sent now. Jitter never lets it overtake an earlier message. */
@@ -59,17 +60,17 @@ export class Path {
 
   /** Waits for `delayMs`, and then while the path hangs. Throws if it fails, or if `signal` aborts. */
   async travel(delayMs: number, signal: AbortSignal): Promise<void> {
-    if (delayMs > 0) await scheduler.wait(delayMs, { signal });
+    if (delayMs > 0) await this.#wait(delayMs, signal);
     while (!this.isOpen) {
       this.#throwIfFailed();
-      await scheduler.wait(POLL_MS, { signal });
+      await this.#wait(POLL_MS, signal);
     }
   }
 
   /** Waits until `work` settles. Throws if the path fails before that. */
   async watch(work: Promise<unknown>): Promise<void> {
     const ended = Promise.allSettled([work]);
-    while (!(await Promise.race([ended, scheduler.wait(POLL_MS)]))) this.#throwIfFailed();
+    while (!(await Promise.race([ended, this.#wait(POLL_MS)]))) this.#throwIfFailed();
   }
 
   get #isWithinRegion(): boolean {
