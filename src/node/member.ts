@@ -2,8 +2,8 @@
 // writes that Raft asks for, sends the messages, and answers waiting requests.
 //
 // One iteration is called a cycle. Inputs that arrive while a write is in flight are queued, and run together
-// in the next cycle (group commit). Requests enter through `requests/admission.ts`, and the background tasks
-// are listed in `tasks/task-list.ts`.
+// in the next cycle (group commit), Raft's messages first. Requests enter through `requests/admission.ts`,
+// and the background tasks are listed in `tasks/task-list.ts`.
 //
 // Invariants:
 // - A cycle may write several times, but it sends one round of messages and waits for the disk at most once.
@@ -45,17 +45,23 @@ export class Member {
       this.#inputs.push(input);
       this.#drain();
     };
-    this.deps = wire(host, options, boot, { enter, write: () => this.#takeReady() });
+    const enqueue = (serve: Input): void => {
+      this.deps.queue.add(serve, this.deps.now());
+      this.#drain();
+    };
+    this.deps = wire(host, options, boot, { enter, enqueue, write: () => this.#takeReady() });
   }
 
-  /** Runs the queued inputs as one cycle, unless a write is in flight. */
+  /** Runs cycles until nothing is queued, or a write is in flight. */
   #drain(): void {
-    if (this.#syncs === 0 && this.#inputs.length > 0) this.#runCycle();
+    while (this.#syncs === 0 && this.#inputs.length + this.deps.queue.backlog.size > 0) this.#runCycle();
   }
 
-  #runCycle(isAlarm = false): void {
+  /** `tick` is the input of an alarm. It runs last, so that it sees all that has arrived. */
+  #runCycle(tick?: Input): void {
     const { raft, storage, storageLimit, waiting, counters, readers, tasks, alarm, now } = this.deps;
-    const inputs = this.#inputs;
+    const inputs = [...this.#inputs, ...this.deps.queue.take()];
+    if (tick !== undefined) inputs.push(tick);
     this.#inputs = [];
     this.#wrote = null;
     const outbox = new CycleOutput();
@@ -88,7 +94,7 @@ export class Member {
     counters.watchLeader(raft.state);
     readers.review();
     for (const task of tasks) task.afterCycle?.();
-    alarm.arm(isAlarm);
+    alarm.arm(tick !== undefined);
   }
 
   /** Runs the inputs and the background tasks, and then lets Raft produce its messages. */
@@ -223,7 +229,7 @@ export class Member {
   alarm(): void {
     const { raft, counters, storageLimit, tasks, splitter, now } = this.deps;
     counters.alarms += 1;
-    this.#inputs.push(() => {
+    this.#runCycle(() => {
       serveCoalesced(this.deps);
       raft.tick(now());
       this.#takeReady();
@@ -231,6 +237,5 @@ export class Member {
       for (const task of tasks) task.tick?.(false);
       splitter.review(true);
     });
-    this.#runCycle(true);
   }
 }

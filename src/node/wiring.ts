@@ -12,6 +12,7 @@ import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
 import { RecentEntries, RecentLogs } from "./reading/recent.ts";
 import { Replica } from "./reading/replica.ts";
 import { Load } from "./requests/load.ts";
+import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
@@ -26,8 +27,13 @@ import { createTasks } from "./tasks/task-list.ts";
 /** All components of a member. The drive loop holds them, and other code picks the ones that it needs. */
 export type MemberDeps = Readonly<ReturnType<typeof wire>>;
 
+interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
+  /** Like `enter`, for a client's request. It runs after all other inputs, perhaps in a later cycle. */
+  readonly enqueue: (serve: () => void) => void;
+}
+
 /** Creates a member's components from its stored state, and connects them. */
-export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<NodeDeps, "enter" | "write">) {
+export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLoop) {
   const { identity, hardState, sleepState, lastIndex, lastTerm, snapshot } = boot;
   const storage = new WriteBehind(host.storage);
   const clock = new Clock(() => host.now());
@@ -81,6 +87,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: Pick<No
     replica,
     readers: new WaitingReaders(serving),
     detector,
+    queue: new RequestQueue(),
     recent: new RecentRequests(),
     /** The appends that are waiting to be coalesced at the end of the current cycle. */
     coalescing: [] as CoalescingAppend[],

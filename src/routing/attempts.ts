@@ -1,4 +1,4 @@
-// The bookkeeping that the retry loops share: the time limit of each attempt, the backoff between attempts,
+// The bookkeeping that the retry loops share: the time limit of each attempt, the wait between attempts,
 // and the problem to report in the end.
 //
 // Invariant: once an attempt may have taken effect, the only problem that `Attempts` reports is
@@ -10,11 +10,10 @@ import { ProblemError } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
 import { type AccountLimit, describeLimit } from "../protocol/transport/account-limit.ts";
 import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
+import type { NodeCalls } from "./node-calls.ts";
+import { Throttle, type TrafficClass } from "./throttle.ts";
 import type { Call, World } from "./world.ts";
 
-/** The backoff grows linearly by this step, so that it stays short for the length of an election. */
-const BACKOFF_STEP_MS = 20;
-const BACKOFF_MS_MAX = 250;
 /** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
 
@@ -56,6 +55,7 @@ export function failureProblem(reason: FailureReason, cluster: string, limit?: A
   const full = `The storage of the cluster ${cluster} has no room for this. Trim or delete logs.`;
   const older = "Some nodes don't run the new version yet, or don't answer, so their version is not known.";
   const problems: Record<typeof reason, readonly [ProblemName, string]> = {
+    overloaded: ["too-many-requests", `The cluster ${cluster} gets more requests than it can serve.`],
     busy: ["too-many-requests", "The leader is too busy to accept more writes from this tenant."],
     "too-many-requests": ["too-many-requests", "The node has too many requests from this tenant right now."],
     "too-many-readers": ["too-many-requests", "The nodes have too many readers from this tenant right now."],
@@ -87,6 +87,7 @@ export class Attempts {
   readonly #world: World;
   readonly #call: Call;
   readonly #cluster: string;
+  readonly #throttle: Throttle;
   #attempts = 0;
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
@@ -97,11 +98,12 @@ export class Attempts {
   /** Whether these attempts are made because another call is slow. */
   readonly isHedge: boolean;
 
-  constructor(world: World, call: Call, shard: string, isHedge = false) {
-    this.isHedge = isHedge;
+  constructor({ state: { world }, call, shard, traffic, present }: NodeCalls, trafficClass: TrafficClass) {
+    this.isHedge = trafficClass === "hedge";
+    this.#throttle = new Throttle({ traffic, world, call, members: present.members.length }, trafficClass);
     this.#world = world;
     this.#call = call;
-    this.#cluster = clusterNameOf(shard);
+    this.#cluster = clusterNameOf(shard.name);
     this.#mayHaveHappened = call.mayHaveHappened === true;
   }
 
@@ -126,6 +128,7 @@ export class Attempts {
   note(reason: FailureReason, limit: AccountLimit | undefined): void {
     this.#limit ??= limit;
     this.#last = reason;
+    this.#throttle.failed(reason);
     if (reason === "no-such-cluster") this.#hasMetEmpty = true;
     if (reason === "outcome-unknown") this.#mayHaveHappened = true;
   }
@@ -151,15 +154,29 @@ export class Attempts {
     return true;
   }
 
-  /**
-   * Backs off, with jitter. If the first attempt was redirected to another node, it is retried immediately.
-   */
+  /** Waits until the request may make an attempt. Throws if the shard is overloaded. */
+  async admit(): Promise<void> {
+    const refusal = await this.#throttle.admit(this.#mayHaveHappened);
+    if (refusal !== null) throw this.problem(failureProblem(refusal, this.#cluster));
+  }
+
+  /** Backs off, and then waits as `admit` does. A first attempt that was redirected needs no backoff. */
   async pause(isRedirected: boolean): Promise<void> {
+    const isShed = this.#last === "overloaded" && !this.#mayHaveHappened;
+    if (isShed && !this.#throttle.mayRetryShed) throw this.problem();
     this.#attempts++;
-    if (isRedirected && this.#attempts === 1) return;
-    const backoffMs =
-      Math.min(BACKOFF_MS_MAX, BACKOFF_STEP_MS * this.#attempts) * (0.5 + this.#world.random() / 2);
-    await this.#world.sleep(Math.max(0, Math.min(backoffMs, this.leftMs())));
+    if (!isRedirected || this.#attempts > 1) await this.#throttle.backOff(this.#attempts);
+    await this.admit();
+  }
+
+  /** Ends a pause early, because a call that was still in flight has brought the answer. */
+  interrupt(): void {
+    this.#throttle.interrupt();
+  }
+
+  /** Must be called when the request is over. */
+  end(): void {
+    this.#throttle.end();
   }
 
   /** The problem that sums up all attempts. If given, `known` is used in place of the last failure. */
@@ -212,7 +229,7 @@ export function canRepeat(command: Command): boolean {
   }
 }
 
-/** Whether a retry is pointless, because the node is overloaded, full, or at a limit. */
+/** Whether a retry is pointless, because the node is full or at a limit. */
 export function isFinal({ reason, limit }: Failure): boolean {
   return limit !== undefined || finalReasons.has(reason);
 }
@@ -226,6 +243,3 @@ const finalReasons: ReadonlySet<Failure["reason"]> = new Set([
   "too-many-requests",
   "too-many-readers",
 ]);
-
-/** Stands for an answer that did not arrive. */
-export const lostAnswer: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };

@@ -3,18 +3,23 @@
 
 import { distance } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
-import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { Answer, Failure, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
-import { lostAnswer } from "./attempts.ts";
+import { ConcurrencyLimit } from "./concurrency-limit.ts";
 import { hedgeMsOf, type SilentNodes } from "./hedging.ts";
 import type { LeaderHints, Target } from "./leader-hints.ts";
+import { LeaderSearch } from "./leader-search.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Shard } from "./shard.ts";
 import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
+import type { Traffic, TrafficClass } from "./throttle.ts";
 import type { Call, World } from "./world.ts";
 
 /** The time limit for probing a node or waking a follower. */
 const PROBE_MS = 1_000;
+
+/** Stands for an answer that did not arrive. */
+export const lostAnswer: Failure = { kind: "failure", reason: "outcome-unknown", leader: null };
 
 /**
  * What the requests of one isolate have learned from the nodes: who the members are, who leads, and who is
@@ -25,6 +30,8 @@ export interface RoutingState {
   readonly membership: MembershipCache;
   readonly hints: LeaderHints;
   readonly silent: SilentNodes;
+  /** By the name of the shard. */
+  readonly traffic: Map<string, Traffic>;
 }
 
 /** Calls the nodes of one shard on behalf of one request. */
@@ -32,12 +39,18 @@ export class NodeCalls {
   readonly state: RoutingState;
   readonly call: Call;
   readonly shard: Shard;
+  readonly traffic: Traffic;
   #discovery: Promise<void> | null = null;
 
   constructor(state: RoutingState, call: Call, shard: Shard) {
     this.state = state;
     this.call = call;
     this.shard = shard;
+    this.traffic = state.traffic.get(shard.name) ?? {
+      search: new LeaderSearch(),
+      limit: new ConcurrencyLimit(),
+    };
+    state.traffic.set(shard.name, this.traffic);
   }
 
   /** The shard with its newest known members. Any answer can change them. */
@@ -65,7 +78,7 @@ export class NodeCalls {
     // nodes ping that leader, the sooner they replace it.
     const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
-    const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.discovering(onSlow), probe });
+    const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.whenSlow(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
     // Only a command may go without an abort signal. Other calls need one: an outage causes many probes,
     // which would pile up if they were never aborted.
@@ -79,7 +92,8 @@ export class NodeCalls {
         options,
       );
       silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
-      if (answer.kind !== "failure" && !isLocal(request)) silent.served(node, now(), now() - sentAt, hedgeMs);
+      if (provesLeader(request, answer)) silent.served(node, now(), now() - sentAt, hedgeMs);
+      this.#noteTraffic(request, answer);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints }: Answer = answer;
       // A node omits `shards` if its cluster began with one shard, but also if the node is empty. An empty
@@ -94,6 +108,18 @@ export class NodeCalls {
       void this.discover();
       return lostAnswer;
     }
+  }
+
+  /** Ends the search if an answer comes from a leader, or names a new one. */
+  #noteTraffic(request: Request, answer: Answer): void {
+    const { search, limit } = this.traffic;
+    const now = this.state.world.now();
+    const isReached = provesLeader(request, answer);
+    const named = answer.kind === "leader" || answer.kind === "failure" ? answer.leader : null;
+    if (!isReached && !search.isNews(named)) return;
+    if (search.isOn(now)) limit.slowStart(now);
+    search.found(isReached);
+    if (isReached && answer.kind !== "failure") limit.served();
   }
 
   /**
@@ -125,9 +151,15 @@ export class NodeCalls {
     await Promise.all(nodesSeenBy(record, shard).filter(isOther).map(ask));
   }
 
-  /** Wraps `onSlow` so that it also starts `discover`. A later `onSlow` then sees the new members. */
-  discovering(onSlow: () => void): () => void {
+  /**
+   * Wraps `onSlow` so that it also charges the retry budget, and starts `discover`. A later `onSlow` then
+   * sees the new members.
+   */
+  whenSlow(onSlow: () => void): () => void {
+    let isCharged = false;
     return () => {
+      if (!isCharged) this.traffic.search.failed(this.state.world.now());
+      isCharged = true;
       void this.discover();
       onSlow();
     };
@@ -189,9 +221,19 @@ export function waitMsOf(request: Request): number {
   return request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
 }
 
+export function trafficClassOf(request: Request): TrafficClass {
+  if (request.kind === "command" || request.kind === "commands") return "ordinary";
+  if (request.kind !== "query" || isLocal(request)) return "exempt";
+  return waitMsOf(request) > 0 ? "long-poll" : "ordinary";
+}
+
 /** Whether a node may answer without its leader. */
 const isLocal = (request: Request): boolean =>
   request.kind === "leader" || (request.kind === "query" && request.consistency === "local");
+
+/** Whether only a leader can have caused this answer. A leader that sheds a request is busy, but alive. */
+const provesLeader = (request: Request, answer: Answer): boolean =>
+  answer.kind === "failure" ? answer.reason === "overloaded" : !isLocal(request);
 
 const isLeaderless = (answer: Answer): boolean =>
   answer.kind === "failure" && ["not-leader", "timeout", "no-such-cluster"].includes(answer.reason);

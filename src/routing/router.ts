@@ -4,6 +4,8 @@
 // - `Router` picks the node, and retries when a node does not serve the request. The loop for writes is in
 //   to-leader.ts, and those for reads and sockets are in to-any.ts.
 // - node-calls.ts calls one node, and never retries.
+//
+// throttle.ts decides when each attempt may start, so that failures and overload don't multiply the calls.
 
 import type { OutcomeOf } from "../core/log/outcome.ts";
 import type { Command } from "../core/log/types.ts";
@@ -18,11 +20,11 @@ import type {
   Request,
 } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import { Attempts, failureProblem, lostAnswer } from "./attempts.ts";
+import { Attempts, failureProblem } from "./attempts.ts";
 import { SilentNodes } from "./hedging.ts";
 import { LeaderHints } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
-import { NodeCalls, type RoutingState } from "./node-calls.ts";
+import { lostAnswer, NodeCalls, type RoutingState, trafficClassOf } from "./node-calls.ts";
 import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardStatus } from "./shard-status.ts";
@@ -39,7 +41,7 @@ export class Router {
 
   constructor(world: World, membership: MembershipCache) {
     const silent = new SilentNodes();
-    this.#state = { world, membership, silent, hints: new LeaderHints(silent) };
+    this.#state = { world, membership, silent, hints: new LeaderHints(silent), traffic: new Map() };
   }
 
   /**
@@ -71,14 +73,20 @@ export class Router {
     shard: Shard,
     build: () => QueryRequest<Q>,
   ): Promise<QueryAnswer<ResultOf<Q>> & { readonly node: NodeId }> {
-    const { world, silent } = this.#state;
+    const { silent } = this.#state;
     const calls = new NodeCalls(this.#state, call, shard);
-    const attempts = new Attempts(world, call, shard.name);
-    const isServableLocally = needsNoLeader(build()) && calls.present.members.some((one) => !silent.has(one));
+    const request = build();
+    const attempts = new Attempts(calls, trafficClassOf(request));
+    const isServableLocally = needsNoLeader(request) && calls.present.members.some((one) => !silent.has(one));
     if (!isServableLocally && calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
-    const { answer, node } = await toAny(calls, attempts, build);
-    return { ...answer, node: node.id };
+    try {
+      await attempts.admit();
+      const { answer, node } = await toAny(calls, attempts, build);
+      return { ...answer, node: node.id };
+    } finally {
+      attempts.end();
+    }
   }
 
   /**

@@ -30,7 +30,9 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   let { present } = calls;
   let order = readOrder(calls);
   let at = 0;
-  // Set when a node is overloaded or the archive is down. Retries would only add load then, so each node is
+  // Set as soon as any call succeeds. The loop may be backing off then, after the failure of another call.
+  let isServed = false;
+  // Set when a node is at a limit or the archive is down. Retries would only add load then, so each node is
   // asked just once.
   let isLastRound = false;
   // The reason to note for a lost answer. These requests change no log, so they must never end as
@@ -52,10 +54,14 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     if (attempts.leftMs() <= 0 && hedged.size > 0) return;
     const ms = attempts.attemptMs(true, waitMsOf(request));
     const isHedge = hedged.size > 0 || attempts.isHedge;
-    hedged.start(node, async (onSlow) => ({
-      node,
-      answer: await calls.ask({ node, mayForward: true }, request, ms, onSlow, isHedge),
-    }));
+    hedged.start(node, async (onSlow) => {
+      const answer = await calls.ask({ node, mayForward: true }, request, ms, onSlow, isHedge);
+      if (answer.kind !== "failure" && !isServed) {
+        isServed = true;
+        attempts.interrupt();
+      }
+      return { node, answer };
+    });
   };
 
   for (;;) {
@@ -78,7 +84,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     const hasNewMembers = calls.present !== present;
     isLastRound = isFinal(answer) || reason === "archive-unavailable";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
-    if (willRetry) await beforeRetry(calls, attempts, hasNewMembers);
+    if (willRetry && !isServed) await beforeRetry(calls, attempts, hasNewMembers);
   }
 }
 
@@ -106,7 +112,7 @@ export async function socketToAny(calls: NodeCalls, opening: string): Promise<Re
       hedgeMs: hedgeMsOf(call.env),
       waitMs: 0,
       now: () => world.now(),
-      onSlow: calls.discovering(onSlow),
+      onSlow: calls.whenSlow(onSlow),
     });
     const response = await call.nodes.socket(node, opening, timeoutMs, slow).catch(nullIfLost);
     if (response !== null) silent.answered(node, null);

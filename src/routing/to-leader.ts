@@ -28,10 +28,10 @@ import type {
   TransferRequest,
 } from "../protocol/transport/requests.ts";
 import { settlesEarlierAttempts } from "../protocol/transport/settling.ts";
-import { Attempts, canRepeat, isFinal, lostAnswer } from "./attempts.ts";
+import { Attempts, canRepeat, isFinal } from "./attempts.ts";
 import { hedgeMsOf } from "./hedging.ts";
 import type { Target } from "./leader-hints.ts";
-import { type NodeCalls, waitMsOf } from "./node-calls.ts";
+import { lostAnswer, type NodeCalls, trafficClassOf, waitMsOf } from "./node-calls.ts";
 import { beforeRetry, checkStatus } from "./recovery.ts";
 import { nodeNotFound } from "./refusal.ts";
 import { toAny } from "./to-any.ts";
@@ -61,10 +61,10 @@ export class LeaderCall<R extends RoutedRequest> {
   #identity: Pick<CommandRequest, "id" | "window"> | null = null;
 
   constructor(calls: NodeCalls, request: R) {
-    const { state, call, shard } = calls;
+    const { state, call } = calls;
     this.#calls = calls;
     this.#request = request;
-    this.#attempts = new Attempts(state.world, call, shard.name);
+    this.#attempts = new Attempts(calls, trafficClassOf(request));
     this.#beganAt = call.beganAt ?? state.world.now();
   }
 
@@ -80,6 +80,8 @@ export class LeaderCall<R extends RoutedRequest> {
     } catch (error) {
       const saysNothingHappened = error instanceof ProblemError || error instanceof NoSqliteError;
       if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
+    } finally {
+      attempts.end();
     }
     throw attempts.problem();
   }
@@ -98,6 +100,7 @@ export class LeaderCall<R extends RoutedRequest> {
     const { hints, world } = calls.state;
     if (calls.takeStatusCheck()) await checkStatus(calls, attempts.leftMs() / 2);
     calls.probeSilent();
+    await attempts.admit();
     let target = this.#firstTarget();
     for (;;) {
       if (!this.#isRepeatable && !this.#isKnownLeader(target)) target = await this.#findLeader();
@@ -146,6 +149,11 @@ export class LeaderCall<R extends RoutedRequest> {
       this.#identity = { id: crypto.randomUUID() };
       return this.#firstTarget();
     }
+    // The leader is there, so keep the hint. Trying the followers would only bring it the same request again.
+    if (reason === "overloaded") {
+      await attempts.pause(false);
+      return target;
+    }
     // Only the way through the follower has failed, so keep the hint and go straight to the leader.
     if (wasShortcut && !isFinal(failure)) return target;
     const next = hints.failed(calls.present, calls.nearestFirst(), target, failure);
@@ -156,8 +164,11 @@ export class LeaderCall<R extends RoutedRequest> {
       if (mayHaveLostLeader) await calls.wake(next.node);
       throw attempts.problem();
     }
+    const { successes } = calls.traffic.search;
     await beforeRetry(calls, attempts, !next.mayForward);
-    return next;
+    // Another request may have found the leader while this one waited.
+    const isFound = calls.traffic.search.successes > successes && hints.leader(calls.present) !== null;
+    return isFound ? this.#firstTarget() : next;
   }
 
   /**
@@ -187,6 +198,8 @@ export class LeaderCall<R extends RoutedRequest> {
     if (request.kind !== "command" || request.command.kind !== "append") return null;
     const { location } = this.#calls.call;
     if (location === null || this.#identity !== null || !this.#isKnownLeader(target)) return null;
+    // A shortcut saves time, but takes two calls. A shard that is behind is short of calls.
+    if (this.#calls.traffic.limit.isInForce) return null;
     const { silent, hints, world } = this.#calls.state;
     const { members } = this.#calls.present;
     const leader = target.node;
@@ -221,6 +234,7 @@ export class LeaderCall<R extends RoutedRequest> {
   #askLeader(target: Target): Promise<AnswerOf<R>> {
     const sentAt = this.#calls.state.world.now();
     let state: "waiting" | "watching" | "over" = "waiting";
+    let hedge: Attempts | null = null;
     const isOver = (): boolean => state === "over";
     return new Promise((resolve, reject) => {
       const watch = async (): Promise<void> => {
@@ -228,13 +242,15 @@ export class LeaderCall<R extends RoutedRequest> {
         // that may still succeed. For a request that can't be repeated, that would mean `outcome-unknown`.
         if (state !== "waiting" || (target.mayForward && !this.#isRepeatable)) return;
         state = "watching";
-        const leader = await this.#otherLeader(target.node, sentAt, isOver);
+        hedge = new Attempts(this.#calls, "hedge");
+        const leader = await this.#otherLeader(target.node, sentAt, hedge, isOver);
         if (isOver()) return;
         state = leader === null ? "waiting" : "over";
         if (leader !== null) resolve({ ...lostAnswer, leader });
       };
       this.#ask(target, () => void watch().catch(reject)).then((answer) => {
         state = "over";
+        hedge?.end();
         // A follower whose forwarded call was lost still names the leader that did not answer. Drop that
         // hint, or the retry would go straight there.
         resolve(
@@ -247,11 +263,17 @@ export class LeaderCall<R extends RoutedRequest> {
   }
 
   /** Returns the node that has replaced `slow` as the leader, or null to keep waiting for `slow`. */
-  async #otherLeader(slow: NodeAddress, sentAt: number, isOver: () => boolean): Promise<NodeId | null> {
+  async #otherLeader(
+    slow: NodeAddress,
+    sentAt: number,
+    attempts: Attempts,
+    isOver: () => boolean,
+  ): Promise<NodeId | null> {
     const calls = this.#calls;
-    const { call, shard } = calls;
+    const { call } = calls;
     const { world } = calls.state;
-    const attempts = new Attempts(world, call, shard.name, true);
+    await attempts.admit();
+    if (isOver() || attempts.leftMs() <= 0) return null;
     const build = () => {
       if (isOver()) throw attempts.problem();
       return whoLeads();

@@ -3,15 +3,16 @@
 // caller gets exactly one answer.
 
 import { costMs } from "../../protocol/transport/rate-limiter.ts";
-import type { Answer, Request } from "../../protocol/transport/requests.ts";
+import type { Answer, FailureReason, Request } from "../../protocol/transport/requests.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitTurn, failure, type MemberRequest } from "./context.ts";
 import { requestCostMs } from "./load.ts";
+import { mustShed } from "./overload.ts";
 import { type ServeDeps, serve } from "./serve.ts";
 import { withConsistency } from "./serve-query.ts";
 import { PendingRequest } from "./waiting.ts";
 
-type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm">;
+type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "identity">;
 
 /** Admits or refuses a request. Returns a function that cancels it when the caller disconnects. */
 export function admit(
@@ -33,8 +34,7 @@ export function admit(
   const request = withConsistency(asked, raft.state);
   const reply = replyTo(deps, request, answer);
   const measured = deps.counters.arrived(request, reply);
-  // A removed node learns of no more commits, so it can't serve reads.
-  const refusal = deps.replica.isRemoved ? "not-leader" : load.refusal(request, waiting.unconfirmed);
+  const refusal = refusalOf(deps, request);
   if (refusal !== null) {
     // A refusal runs no cycle. If every request is refused, nothing else would notice a lost alarm.
     deps.alarm.arm();
@@ -65,12 +65,20 @@ export function admit(
   return cancel;
 }
 
+function refusalOf(deps: Deps, request: Request): FailureReason | null {
+  // A removed node learns of no more commits, so it can't serve reads.
+  if (deps.replica.isRemoved) return "not-leader";
+  return (
+    deps.load.refusal(request, deps.waiting.unconfirmed) ?? (mustShed(deps, request) ? "overloaded" : null)
+  );
+}
+
 /**
  * Queues a request for a cycle once the rate limiter gives its tenant a turn. A query that needs no
  * forwarding skips this wait, and is limited later, when it reads.
  */
 function enterInTurn(
-  deps: Pick<MemberDeps, "raft" | "limiter" | "enter" | "now">,
+  deps: Pick<MemberDeps, "raft" | "limiter" | "enter" | "enqueue" | "now">,
   request: Request,
   pending: PendingRequest,
   input: (waitedMs: number) => void,
@@ -80,11 +88,12 @@ function enterInTurn(
   const leads = deps.raft.state.role.name === "leader";
   const enter = (waitedMs: number): void => {
     if (!pending.isAnswered) limiter.charge(tenant, leads ? requestCostMs(request) : costMs.request);
-    deps.enter(() => input(waitedMs));
+    deps.enqueue(() => input(waitedMs));
   };
   const isOwnQuery = request.kind === "query" && (leads || request.consistency === "local");
   // A `leader` request is a liveness probe. If it had to wait, a healthy node would appear to hang.
-  if (isOwnQuery || request.kind === "leader") deps.enter(() => input(0));
+  if (request.kind === "leader") deps.enter(() => input(0));
+  else if (isOwnQuery) deps.enqueue(() => input(0));
   else if (!limiter.mustWait(tenant)) enter(0);
   else {
     const since = deps.now();

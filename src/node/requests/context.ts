@@ -138,7 +138,7 @@ export function forward(
  * term took its place, and `outcome-unknown` if the time runs out first.
  */
 export function awaitEntry(
-  deps: Pick<MemberDeps, "raft" | "waiting">,
+  deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
   index: Index,
   term: Term,
   answer: Answer,
@@ -155,7 +155,7 @@ export function awaitEntry(
  * answer if the log can't tell whether the request took effect.
  */
 function afterCommit(
-  deps: Pick<MemberDeps, "raft" | "waiting">,
+  deps: Pick<MemberDeps, "raft" | "waiting" | "now">,
   { index, term, answer }: Expected,
   give: (answer: Answer) => void,
   unknown: () => Answer,
@@ -168,7 +168,7 @@ function afterCommit(
     if (isCommitted === null || (!isCommitted && answer.kind === "outcomes")) give(unknown());
     else give(isCommitted ? answer : failure(deps, "superseded"));
   };
-  return deps.waiting.entries.add({ index, run });
+  return deps.waiting.entries.add({ index, since: deps.now(), run });
 }
 
 /**

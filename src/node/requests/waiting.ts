@@ -13,7 +13,13 @@ import type { NodeDeps } from "../host.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
 import type { Load } from "./load.ts";
 
-type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
+type Deps = Pick<NodeDeps, "raft" | "storage" | "splits" | "now">;
+
+/** How many requests wait for something, and since when the oldest does, on Raft's clock. */
+export interface RequestBacklog {
+  readonly size: number;
+  readonly since: number | undefined;
+}
 
 /** A request that a follower has forwarded, and is waiting for. */
 interface FollowerWait {
@@ -28,12 +34,12 @@ type ReadWait = (index: Index | null) => void;
 export class Waiting {
   readonly #deps: Deps;
   /** Writes that wait for their own entries. */
-  readonly entries = new Waits<{ readonly index: Index }>();
+  readonly entries = new Waits<{ readonly index: Index; readonly since: number }>();
   /** Reads that wait for the index that they must see. */
   readonly commits = new Waits<{ readonly index: Index }>();
   /** Long polls that wait for a log to change. */
   readonly tails = new Waits<{ readonly log: WatchKey }>();
-  readonly #reads = new Map<number, ReadWait>();
+  readonly #reads = new Map<number, { readonly run: ReadWait; readonly since: number }>();
   readonly #followers = new Set<FollowerWait>();
   /** The commit index up to which long polls have been notified of changes. */
   #notifiedIndex: Index = toIndex(0);
@@ -42,8 +48,17 @@ export class Waiting {
     this.#deps = deps;
   }
 
-  forRead(context: number, wait: ReadWait): void {
-    this.#reads.set(context, wait);
+  forRead(context: number, run: ReadWait): void {
+    this.#reads.set(context, { run, since: this.#deps.now() });
+  }
+
+  /** The requests that wait for a majority. */
+  get backlogs(): { readonly writes: RequestBacklog; readonly reads: RequestBacklog } {
+    const [oldestRead] = this.#reads.values();
+    return {
+      writes: { size: this.entries.size, since: this.entries.oldest?.since },
+      reads: { size: this.#reads.size, since: oldestRead?.since },
+    };
   }
 
   /**
@@ -72,7 +87,7 @@ export class Waiting {
     for (const { context, index } of reads) {
       const wait = this.#reads.get(context);
       this.#reads.delete(context);
-      wait?.(index);
+      wait?.run(index);
     }
     const { role, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader") this.#loseReads();
@@ -97,7 +112,7 @@ export class Waiting {
   #loseReads(): void {
     const waits = [...this.#reads.values()];
     this.#reads.clear();
-    for (const wait of waits) wait(null);
+    for (const wait of waits) wait.run(null);
   }
 
   /** Resumes the long polls whose logs have changed. After a snapshot or a split, that may be any of them. */
@@ -121,6 +136,11 @@ class Waits<T> {
 
   get size(): number {
     return this.#waits.size;
+  }
+
+  get oldest(): T | undefined {
+    const [first] = this.#waits;
+    return first;
   }
 
   count(matches: (wait: T) => boolean): number {

@@ -98,11 +98,11 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
   }
 }
 
-/**
- * Whether the request had no effect for lack of a leader or because it came too early, and can be retried.
- */
+const passingReasons = ["not-leader", "superseded", "out-of-order", "overloaded"];
+
+/** Whether the request had no effect, for a reason that passes by itself, and can be retried. */
 export function isUndone(answer: Answer): boolean {
-  return answer.kind === "failure" && ["not-leader", "superseded", "out-of-order"].includes(answer.reason);
+  return answer.kind === "failure" && passingReasons.includes(answer.reason);
 }
 
 /**

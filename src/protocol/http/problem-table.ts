@@ -482,11 +482,11 @@ export const problemTable = {
   },
   "too-many-requests": {
     status: 429,
-    title: "The tenant is sending too many requests",
+    title: "There are too many requests",
     description:
-      "The tenant has reached one of its quotas on a node or in the Worker: requests, uncommitted " +
-      "bytes, waiting reads, sockets, live readers, memory or time. Or it has reached its limit of " +
-      "appends per second. `detail` says which. Nothing was written. Try again.",
+      "The shard gets more requests than it can serve. Or the tenant has reached one of its quotas on a " +
+      "node or in the Worker: requests, uncommitted bytes, waiting reads, sockets, live readers, memory, " +
+      "time, or appends per second. `detail` says which. Nothing was written. Try again.",
     retryAfterS: 1,
   },
   overtaken: {

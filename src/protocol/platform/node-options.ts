@@ -48,6 +48,8 @@ export type NodeVars = {
 export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** How long a leader has to answer a follower's ping, in ms: see `FailureDetector`. */
   readonly pingMs: number;
+  /** How much longer than a round trip requests may wait before the leader sheds new ones, in ms. */
+  readonly queueDelayMsMax: number;
   /**
    * Whether a linearizable read is confirmed by a no-op, which needs only the nearest majority (decision 32).
    */
@@ -129,6 +131,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     electionTimeoutMs,
     heartbeatMs,
     pingMs: Math.max(heartbeatMs, PING_MS_MIN),
+    // The nodes of a local cluster share one thread with the application, which may hold it for a while.
+    queueDelayMsMax: isDistant(vars) ? electionTimeoutMs / 16 : 1_000,
     // On one machine a write saves no time. On the free plan, reads would use up the daily allowance of
     // written rows.
     writesForReads: isPaid && isDistant(vars),

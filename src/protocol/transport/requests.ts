@@ -596,6 +596,8 @@ export const failureReasons = [
   "superseded",
   /** Too many bytes are in flight, from this tenant or from all tenants together. */
   "busy",
+  /** The leader is behind with the requests that it has, and has shed this one. */
+  "overloaded",
   /** The storage of a member has no room for more records or logs. */
   "storage-full",
   /** The tenant has reached one of its `TenantLimits`. */

@@ -8,6 +8,7 @@ export const testOptions: NodeOptions = {
   electionTimeoutMs: 1_000,
   heartbeatMs: 100,
   pingMs: 500,
+  queueDelayMsMax: 100,
   writesForReads: false,
   checkQuorum: true,
   sleepAfterMs: 0,

@@ -44,7 +44,11 @@ export class Isolate {
       now: () => world.scheduler.now,
       random: () => world.random.float(),
       // A pause of 0 still takes a moment.
-      sleep: (ms) => world.sleep(ms + 0.1),
+      sleep: (ms, signal) =>
+        new Promise((resolve) => {
+          signal?.addEventListener("abort", () => resolve());
+          void world.sleep(ms + 0.1).then(resolve);
+        }),
     });
   }
 

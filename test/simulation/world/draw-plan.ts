@@ -53,6 +53,7 @@ export function drawPlan(seed: number, timeoutMs?: number): Plan {
 
 /** A ping may be shorter than a round trip, so that many suspicions are wrong. The rule draws nothing. */
 const speedOf = (seed: number, timeoutMs: number) => ({
+  queueDelayMsMax: timeoutMs,
   pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
   writesForReads: seed % 5 < 2,
 });

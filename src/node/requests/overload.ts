@@ -1,0 +1,79 @@
+// Load shedding at the leader (decision 40).
+//
+// An object runs its events in the order of their arrival, so a follower's answer waits behind every request
+// that came before it. If the leader accepted more than it can serve, that wait would grow until pings
+// failed and the followers elected another leader, who would fare no better.
+//
+// An object can't see the platform's queue, and can't time its own code. But it can see how long requests
+// wait for a majority, which includes the time that the followers' answers spend in that queue. Like CoDel
+// (RFC 8289), it sheds by that delay, and so needs no estimate of its capacity.
+
+import { votersIn } from "../../core/raft/configuration.ts";
+import { distanceBetween } from "../../protocol/platform/regions.ts";
+import type { Request } from "../../protocol/transport/requests.ts";
+import type { NodeDeps } from "../host.ts";
+import type { RequestBacklog, Waiting } from "./waiting.ts";
+
+/** With fewer requests than this, a delay is not their fault, and shedding would not shorten it. */
+const BACKLOG_MIN = 32;
+
+/** The most requests in one cycle. Raft's messages never wait for more than these. */
+const CYCLE_REQUESTS_MAX = 128;
+
+/** Converts a `distance` to a round trip. It gives 140 ms from California to London. */
+const ROUND_TRIP_MS_PER_DISTANCE = 210;
+
+/** The admitted requests that wait for a cycle, oldest first. */
+export class RequestQueue {
+  readonly #queued: { readonly since: number; readonly serve: () => void }[] = [];
+
+  get backlog(): RequestBacklog {
+    return { size: this.#queued.length, since: this.#queued[0]?.since };
+  }
+
+  add(serve: () => void, since: number): void {
+    this.#queued.push({ since, serve });
+  }
+
+  /** Removes the requests of the next cycle. */
+  take(): readonly (() => void)[] {
+    return this.#queued.splice(0, CYCLE_REQUESTS_MAX).map(({ serve }) => serve);
+  }
+}
+
+interface Deps extends Pick<NodeDeps, "raft" | "identity" | "options" | "now"> {
+  readonly queue: RequestQueue;
+  readonly waiting: Waiting;
+}
+
+/** Whether to refuse a request because this node leads, and is behind with the requests that it has. */
+export function mustShed(deps: Deps, request: Request): boolean {
+  if (deps.raft.state.role.name !== "leader" || !isSheddable(request)) return false;
+  const queued = deps.queue.backlog;
+  const { writes, reads } = deps.waiting.backlogs;
+  if (queued.size + writes.size + reads.size < BACKLOG_MIN) return false;
+  const now = deps.now();
+  const ageOf = ({ since = now }: RequestBacklog): number => now - since;
+  // A read can take two round trips, because it first waits for the round that is in flight.
+  const delayMs = ageOf(queued) + Math.max(ageOf(writes), ageOf(reads) / 2);
+  return delayMs > longestRoundTripMs(deps) + deps.options.queueDelayMsMax;
+}
+
+/**
+ * Only writes and linearizable reads are shed. Local reads must go on when the delay comes from a lost
+ * majority. And a split, which relieves the shard, needs its pulls.
+ */
+function isSheddable(request: Request): boolean {
+  if (request.kind === "query")
+    return request.consistency === "linearizable" && request.query.kind !== "pull";
+  if (request.kind === "read-index") return request.asker !== undefined;
+  return request.kind === "command" || request.kind === "commands";
+}
+
+/** An estimate for the farthest voter, because every commit waits for it when the nearest one is down. */
+function longestRoundTripMs({ raft, identity }: Deps): number {
+  const distances = votersIn(raft.state.configuration).map(({ region }) =>
+    distanceBetween(region, identity.region),
+  );
+  return ROUND_TRIP_MS_PER_DISTANCE * Math.max(0, ...distances.filter(Number.isFinite));
+}

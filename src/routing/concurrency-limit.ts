@@ -1,0 +1,108 @@
+// Limits the requests that one isolate has in flight at an overloaded shard (decision 40).
+//
+// A leader sheds what it can't serve, but even a refusal costs it a call. So the isolate holds back the
+// excess. The limit works like TCP's congestion window (RFC 5681): it shrinks when the leader sheds a
+// request, and grows with each success. A shard that keeps up has no limit.
+
+/** The limit with which the requests that have waited for a leader begin. */
+const SLOW_START = 16;
+const DECREASE = 0.7;
+/** What each success adds, and so the share by which the limit grows in one round trip. */
+const INCREASE = 0.2;
+
+/** With many isolates, even one request at a time is too much. An isolate then pauses for this long. */
+const PAUSE_MS = 400;
+
+/** The limit is lifted when it has held back no request for this long. */
+const CALM_MS = 2_000;
+
+/** The runtime stops a request without notice when its client disconnects, so permits have to expire. */
+const PERMIT_MS = 1_000;
+
+/** Counts one request as in flight. */
+export interface RequestPermit {
+  readonly tenant: string;
+  readonly takenAt: number;
+}
+
+/** All times are in milliseconds. Differences use `abs`, to allow for a clock that was set back. */
+export class ConcurrencyLimit {
+  /** Oldest first. */
+  readonly #permits = new Set<RequestPermit>();
+  #limit = Number.POSITIVE_INFINITY;
+  #decreasedAt = 0;
+  /** When a request was last shed or held back. */
+  #congestedAt = 0;
+  /** When the leader first shed a request under the current limit. */
+  #shedSince: number | null = null;
+  #pausedAt = Number.NEGATIVE_INFINITY;
+
+  /** How long ago the current overload began, or 0 if there is none. */
+  overloadMs(now: number): number {
+    return now - (this.#shedSince ?? now);
+  }
+
+  get isInForce(): boolean {
+    return Number.isFinite(this.#limit);
+  }
+
+  /** Returns a permit, or null if there is no room. */
+  take(tenant: string, now: number): RequestPermit | null {
+    this.#expire(now);
+    if (Math.abs(now - this.#pausedAt) < PAUSE_MS || !this.#hasRoom(tenant)) {
+      this.#congestedAt = now;
+      return null;
+    }
+    const permit = { tenant, takenAt: now };
+    this.#permits.add(permit);
+    return permit;
+  }
+
+  release(permit: RequestPermit): void {
+    this.#permits.delete(permit);
+  }
+
+  served(): void {
+    this.#limit += INCREASE;
+  }
+
+  /** Records that the leader has shed the request with this permit. */
+  shed({ takenAt }: RequestPermit, now: number): void {
+    this.#congestedAt = now;
+    this.#shedSince ??= now;
+    // A leader sheds many requests at once. Those that left before the last decrease say nothing about the
+    // new limit, and counting each of them would take it down to one.
+    if (takenAt <= this.#decreasedAt && this.#decreasedAt <= now) return;
+    if (this.#limit === 1) this.#pausedAt = now;
+    this.#limit = Math.max(1, DECREASE * Math.min(this.#limit, this.#permits.size));
+    this.#decreasedAt = now;
+  }
+
+  /** Lets the requests that piled up during an outage reach the new leader gradually. */
+  slowStart(now: number): void {
+    this.#permits.clear();
+    this.#expire(now);
+    this.#limit = Math.min(this.#limit, SLOW_START);
+    this.#congestedAt = now;
+  }
+
+  /** The rule of `PermitPool`: a tenant never takes more than it leaves to the others. */
+  #hasRoom(tenant: string): boolean {
+    const total = this.#permits.size;
+    if (total + 1 <= this.#limit) return true;
+    let held = 0;
+    for (const permit of this.#permits) if (permit.tenant === tenant) held += 1;
+    return held + 1 <= 2 * this.#limit - total - 1;
+  }
+
+  #expire(now: number): void {
+    if (Math.abs(now - this.#congestedAt) >= CALM_MS) {
+      this.#limit = Number.POSITIVE_INFINITY;
+      this.#shedSince = null;
+    }
+    for (const permit of this.#permits) {
+      if (Math.abs(now - permit.takenAt) < PERMIT_MS) return;
+      this.#permits.delete(permit);
+    }
+  }
+}

@@ -1,0 +1,74 @@
+import { describe, expect, test } from "vitest";
+import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
+import { between } from "../core/raft/harness/messages.ts";
+import { append, create, Leader, page } from "./leader.ts";
+
+const read = page({ at: "earliest" });
+const shed = [{ kind: "failure", reason: "overloaded", leader: 1 }];
+
+function leading(): Leader {
+  const options = { requestsMax: 1_000, readersMax: 1_000, uncommittedBytesMax: 1_000_000 };
+  const leader = new Leader({ voters: 3, options });
+  leader.ask(create);
+  leader.acknowledge();
+  return leader;
+}
+
+const sendMany = (leader: Leader, request: Request, count: number): Answer[][] =>
+  Array.from({ length: count }, () => leader.send(request));
+
+/** A leader whose followers have left `count` requests waiting for `ms`. */
+function behind(request: Request, count: number, ms: number): Leader {
+  const leader = leading();
+  sendMany(leader, request, count);
+  leader.flush();
+  leader.pass(ms);
+  return leader;
+}
+
+describe("a leader that is behind", () => {
+  test.each([
+    ["appends", append()],
+    ["reads", read],
+  ])("with %s sheds appends and linearizable reads, and writes nothing for them", (_, request) => {
+    const leader = behind(request, 40, 800);
+    const lastIndex = leader.node.status()?.lastIndex;
+    expect([leader.send(append()), leader.send(read)]).toEqual([shed, shed]);
+    expect(leader.node.status()?.lastIndex).toBe(lastIndex);
+  });
+
+  test("sheds when its own disk is slow", () => {
+    const leader = leading();
+    sendMany(leader, append(), 40);
+    leader.pass(800);
+    expect(leader.send(append())).toEqual(shed);
+  });
+
+  test("still answers pings and local reads", () => {
+    const leader = behind(append(), 40, 800);
+    expect(leader.ask({ kind: "leader" })).toEqual({ kind: "leader", leader: 1 });
+    expect(leader.ask({ ...read, consistency: "local" })).toMatchObject({ kind: "result" });
+  });
+
+  test("accepts appends as soon as it has caught up", () => {
+    const leader = behind(append(), 40, 800);
+    leader.acknowledge();
+    expect(leader.send(append())).toEqual([]);
+  });
+});
+
+test.each([
+  ["a few requests wait for long", 5, 800],
+  ["many requests wait only as long as the distance needs", 400, 200],
+])("a leader sheds nothing while %s", (_, count, ms) => {
+  expect(behind(append(), count, ms).send(append())).toEqual([]);
+});
+
+test("Raft's messages overtake the requests that wait for a cycle", () => {
+  const leader = leading();
+  sendMany(leader, append(), 300);
+  const lastIndex = leader.node.status()?.lastIndex;
+  leader.hear(between(2, 1).in(9).append({ round: 1 }));
+  leader.flush();
+  expect(leader.node.status()).toMatchObject({ currentTerm: 9, lastIndex });
+});
