@@ -73,7 +73,7 @@ async function usualDay(run: Run, rates: Rates): Promise<readonly Figure[]> {
   const usual = await run.load("usual", rates.usual, 15);
   await run.drain();
   const handlers = await new Timberline({ url: run.cluster.url }).handlers();
-  return [latencies(run, usual), ...handlers.map((handler) => progress(run, handler))];
+  return [usualLatency(run, usual), ...handlers.map((handler) => progress(run, handler))];
 }
 
 /** How a handler has kept up since the first order. */
@@ -92,7 +92,7 @@ function outage(fault: RegionFault): Measure {
     await during(run, majority, fault, () => run.load(fault, rates.usual, OUTAGE_S));
     const after = await run.load("healed", rates.usual, AFTER_S);
     await run.drain();
-    return [latencies(run, usual), recovery(run, usual, after)];
+    return [usualLatency(run, usual), recovery(run, usual, after)];
   };
 }
 
@@ -107,7 +107,7 @@ function eachRegion(fault: RegionFault): Measure {
       await run.load("usual", rates.usual, 1);
     }
     await run.drain();
-    return [latencies(run, usual), ...healed.map((after) => recovery(run, usual, after))];
+    return [usualLatency(run, usual), ...healed.map((after) => recovery(run, usual, after))];
   };
 }
 
@@ -124,7 +124,7 @@ async function burst(run: Run, rates: Rates): Promise<readonly Figure[]> {
   await run.load("burst", 20 * rates.usual, 1);
   const after = await run.load("burst over", rates.usual, AFTER_S);
   await run.drain();
-  return [latencies(run, usual), recovery(run, usual, after)];
+  return [usualLatency(run, usual), recovery(run, usual, after)];
 }
 
 function callsUnderLoad(run: Run, rates: Rates): Promise<readonly Figure[]> {
@@ -181,8 +181,11 @@ async function overload(run: Run, rates: Rates): Promise<readonly Figure[]> {
   const elections = (await run.term()) - term;
   const percent = (100 * goodput(run.appends, peak)) / rates.capacity;
   return [
-    latencies(run, usual),
-    latencies(run, peak),
+    usualLatency(run, usual),
+    {
+      what: "successes, p50 / p90 / p99 ms",
+      measured: latenciesOf(dueIn(run.appends, peak).filter(isSuccess)),
+    },
     {
       what: `goodput, % of ${rates.capacity} a second`,
       measured: percent.toFixed(0),
@@ -207,9 +210,9 @@ function refusals(run: Run, peak: Phase): readonly Figure[] {
 
 const atMost = (value: number, limit: number) => ({ text: `≤ ${limit}`, holds: value <= limit });
 
-function latencies({ appends }: Run, phase: Phase): Figure {
-  const measured = latenciesOf(dueIn(appends, phase).filter(isSuccess));
-  return { what: `${phase.name}: latency, p50 / p90 / p99 ms`, measured };
+function usualLatency({ appends }: Run, usual: Phase): Figure {
+  const measured = latenciesOf(endedIn(appends, usual).filter(isSuccess));
+  return { what: "usual latency, p50 / p90 / p99 ms", measured };
 }
 
 function recovery({ appends }: Run, usual: Phase, after: Phase): Figure {

@@ -51,7 +51,8 @@ function counterCells(start: Sample | undefined, end: Sample | undefined) {
   return {
     "cpu %": ((end.processorUs - start.processorUs) / 10_000).toFixed(0),
     "queue ms": end.queueMs.toFixed(0),
-    calls: String(end.calls - start.calls),
+    // A count that was answered late belongs to another second.
+    calls: Math.max(start.queueMs, end.queueMs) > 1_000 ? "?" : String(end.calls - start.calls),
   };
 }
 
