@@ -50,6 +50,13 @@ test("messages arrive once and in order, though the copy dies and the stream gro
   expect(await (await read("chat")).json()).toEqual([...messages, "meanwhile", "last"]);
 });
 
+test("two copies at once store each message once", async () => {
+  const messages = Array.from({ length: 2_500 }, (_, at) => at);
+  await DurableStream.create({ url: oldUrl("twice"), ...json, body: JSON.stringify(messages) });
+  await Promise.allSettled([copy(["twice"]), copy(["twice"])]);
+  expect(await (await read("twice")).json()).toEqual(messages);
+});
+
 test("bytes, text, a fork and an empty stream arrive with their settings", async () => {
   const bytes = Uint8Array.from({ length: 1_200_000 }, (_, at) => at % 251);
   const text = "€".repeat(200_000);

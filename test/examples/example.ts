@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 
 const loader = join(import.meta.dirname, "from-source.ts");
 
-/** A program of `examples/` that runs as a process of its own. */
+/** A program of `examples/`, or at an absolute path, that runs as a process of its own. */
 export class Example {
   /** What it has said so far. */
   readonly lines: string[] = [];
@@ -18,14 +18,20 @@ export class Example {
     program: string,
     ...parameters: readonly string[]
   ) {
-    const path = join(import.meta.dirname, "../../examples", program);
+    const path = resolve(import.meta.dirname, "../../examples", program);
     const child = spawn(process.execPath, ["--import", loader, path, ...parameters], {
       env: { ...process.env, ...variables },
-      stdio: ["ignore", "pipe", "inherit"],
+      stdio: ["pipe", "pipe", "inherit"],
     });
     createInterface(child.stdout).on("line", (line) => this.lines.push(line));
     this.#process = child;
     this.#end = once(child, "close");
+  }
+
+  /** Gives it all of its standard input. */
+  feed(text: string): this {
+    this.#process.stdin?.end(text);
+    return this;
   }
 
   /** Its exit code, or null if it was killed. */

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { type Log, Timberline } from "../../src/client/index.ts";
 import { type LocalTimberline, startTimberline } from "../../src/tools/testing.ts";
+import { filesOf } from "../docs/page.ts";
 import { Example } from "./example.ts";
 
 let timberline: LocalTimberline;
@@ -16,6 +17,14 @@ function start(program: string, ...parameters: readonly string[]): Example {
   const example = new Example({ TIMBERLINE_URL: timberline.url }, program, ...parameters);
   onTestFinished(() => example.kill());
   return example;
+}
+
+/** Writes a file that lasts as long as the test, and returns its path. */
+function save(name: string, text = ""): string {
+  const directory = mkdtempSync(join(tmpdir(), "timberline-example-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
 }
 
 const logOf = (name: string): Log => new Timberline({ url: timberline.url }).log(name);
@@ -37,12 +46,44 @@ test("an account: two processes take out what is there and no more, though the l
   expect(await valuesIn(log)).toEqual([{ amount: 30 }, ...Array(30).fill({ amount: -1 })]);
 });
 
+test("the guide's account is never overdrawn, also if calls share an instance", async () => {
+  const account = filesOf("event-sourcing.md").get("account.ts") ?? "";
+  const race = `
+    const [one, other] = [new Account("ben"), new Account("ben")];
+    await one.pay(100);
+    const paid = await Promise.all([one, one, one, other, other].map((account) => account.pay(-80)));
+    await Promise.all([one.load(), one.load(), other.load()]);
+    console.log(JSON.stringify([paid.filter(Boolean).length, one.balance, other.balance]));`;
+  const program = start(save("account.mts", account.replace("http://127.0.0.1:8787", timberline.url) + race));
+  expect(await program.end()).toBe(0);
+  expect(await valuesIn(logOf("accounts/ben"))).toEqual([{ amount: 100 }, { amount: -80 }]);
+  expect(program.lines).toEqual(["[1,20,20]"]);
+});
+
+/** Runs an import twice at once. Either run may be refused, so a third one finishes the work. */
+async function importTogether(name: string, run: () => Example): Promise<readonly unknown[]> {
+  await Promise.all([run().end(), run().end()]);
+  expect(await run().end()).toBe(0);
+  return (await Array.fromAsync(logOf(name).read())).map(({ data }) => data);
+}
+
+const fewLines = Array.from({ length: 200 }, (_, i) => `line ${i}`);
+
+test("import: two runs at once store each line once", async () => {
+  const file = save("twice", fewLines.join("\n"));
+  expect(await importTogether("files/twice", () => start("import.ts", file))).toEqual(fewLines);
+});
+
+test("the guide's import from Kafka: two runs at once store each message once", async () => {
+  const program = save("import.mts", filesOf("migrating.md").get("import.ts"));
+  const dump = fewLines.map((payload, offset) => JSON.stringify({ offset, ts: 1, payload })).join("\n");
+  expect(await importTogether("kafka", () => start(program, "kafka").feed(dump))).toEqual(fewLines);
+});
+
 test("import: the leader crashes, then the program is killed, and the next run makes the log equal to the file", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "timberline-import-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
   const lines = Array.from({ length: 100_000 }, (_, i) => `line ${i}`);
-  writeFileSync(join(directory, "lines"), lines.join("\n"));
-  const run = () => start("import.ts", join(directory, "lines"));
+  const file = save("lines", lines.join("\n"));
+  const run = () => start("import.ts", file);
   const log = logOf("files/lines");
   await log.create();
   const has = (count: number) =>

@@ -52,6 +52,14 @@ test("of many instances that change the same revision of a key, one wins, though
   expect(winners).toEqual([await instance("race").get("owner")]);
 });
 
+test("of concurrent calls on one instance that change the same revision, one wins", async () => {
+  const store = instance("shared");
+  const before = (await store.set("owner", "nobody")) ?? 0;
+  const revisions = await Promise.all(["a", "b", "c", "d"].map((name) => store.set("owner", name, before)));
+  expect(revisions.filter((revision) => revision !== null)).toEqual([before + 1]);
+  expect(await store.list()).toEqual(await instance("shared").list());
+});
+
 test("a watch misses nothing and doubles nothing while the leader crashes", async () => {
   const store = instance("watch");
   await store.set("n", "0");

@@ -33,10 +33,11 @@ async function signUp(name: string) {
   return { id, cookie: response.headers.getSetCookie()[0].split(";")[0] };
 }
 
-test("an order that is sent twice gets one invoice, and counts once in D1", async () => {
+test("an order that is sent several times gets one invoice, and counts once in D1", async () => {
   const { id, cookie } = await signUp("Ann");
-  expect((await send(cookie, "POST", "orders", order)).status).toBe(201);
-  expect((await send(cookie, "POST", "orders", order)).status).toBe(201);
+  const place = async () => (await send(cookie, "POST", "orders", order)).status;
+  expect(await Promise.all([place(), place()])).toEqual([201, 201]);
+  expect(await place()).toBe(201);
 
   await client.handlersIdle();
 
