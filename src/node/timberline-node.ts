@@ -6,7 +6,7 @@
 // - All lasting state is in storage or in socket attachments, so the object can be stopped at any moment.
 // - Events reach the node through `#run`, which restarts the object after an exception. A node never carries
 //   on with memory that may disagree with its disk.
-// - An outsider may be able to start an object of any name, so the constructor stores nothing in an empty one.
+// - An outsider may start an object of any name, so the constructor stores nothing in an empty one.
 
 import { DurableObject } from "cloudflare:workers";
 import { CodecError } from "../core/log/packed.ts";

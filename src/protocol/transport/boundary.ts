@@ -4,7 +4,7 @@
 // and of PartyServer forward requests to every binding, ours included. So our calls go to an origin that
 // contains the object's id, and the object refuses all others.
 //
-// A fixed origin would not do. Suppose that an application forwards to `new URL(path, "https://object")`. With
+// A fixed origin would not do. Suppose that an application forwards to `new URL(path, "https://do")`. With
 // the path `//node/erase`, the outsider has chosen the origin. They can't choose an id that they don't know.
 
 /** The origin of our own calls to an object. Never show it to a client. `.invalid` is from RFC 6761 §6.4. */
