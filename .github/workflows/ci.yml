@@ -3,10 +3,14 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
+    inputs:
+      nightly:
+        type: boolean
 permissions:
   contents: read
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: true
 jobs:
   ci:
@@ -25,3 +29,5 @@ jobs:
       # The lock files are made with npm 11, and Node 20 comes with npm 10.
       - run: npm install --global npm@11
       - run: .ci/run
+        env:
+          NIGHTLY: ${{ inputs.nightly && '1' || '0' }}

@@ -1,4 +1,5 @@
 # Searches seeds that have never run, and checks that the simulations still find the known faults.
+# Also runs all tests with their searches at full length: see test/suite/nightly.ts.
 # Each finding is printed with the command that replays it.
 name: nightly
 on:
@@ -8,6 +9,10 @@ on:
 permissions:
   contents: read
 jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+    with:
+      nightly: true
   search:
     name: ${{ matrix.name }}
     runs-on: ubuntu-latest

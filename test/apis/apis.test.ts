@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { Model } from "./model.ts";
 import { anyOperations, type Operation } from "./operations.ts";
 import { send, show, shown, type Target } from "./requests.ts";
@@ -41,6 +42,6 @@ it("after any requests to the two APIs, both show the same as a simple model of 
           });
       }
     }),
-    { numRuns: 60 },
+    { numRuns: searchSize({ usual: 15, nightly: 60 }) },
   );
 });

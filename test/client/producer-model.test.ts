@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import type { RecordInput } from "../../src/client/codec.ts";
 import { OutcomeUnknownError } from "../../src/client/errors.ts";
 import type { Producer } from "../../src/client/producer.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { inTime } from "./in-time.ts";
 import { type Luck, UnluckyServer } from "./unlucky-server.ts";
 
@@ -108,6 +109,6 @@ it("stores each record once and in order, and tells the truth, whatever the netw
         expect(vi.getTimerCount()).toBe(0);
       },
     ),
-    { numRuns: 200 },
+    { numRuns: searchSize({ usual: 60, nightly: 200 }) },
   );
 });

@@ -6,6 +6,7 @@ import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { Listener, recordsIn, upTo } from "./follower.ts";
 import { options } from "./leader.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
@@ -249,6 +250,6 @@ it("whatever happens to logs and nodes, a live reader of an incarnation sees its
         expectRightEnd(reader, scene.present(reader));
       }
     }),
-    { numRuns: 100 },
+    { numRuns: searchSize({ usual: 25, nightly: 100 }) },
   );
 });

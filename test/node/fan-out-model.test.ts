@@ -5,6 +5,7 @@ import { type LogId, toSeq } from "../../src/core/log/types.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { Listener, recordsIn } from "./follower.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -148,6 +149,6 @@ it("whatever happens to nodes and messages, a live reader sees what is committed
         expect(ended).toBeNull();
       }
     }),
-    { numRuns: 200 },
+    { numRuns: searchSize({ usual: 50, nightly: 200 }) },
   );
 });

@@ -15,6 +15,7 @@ import { expect, test, vi } from "vitest";
 import { type ChatRoute, chatRoute } from "../../../src/client/ai/index.ts";
 import { Timberline } from "../../../src/client/index.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
+import { searchSize } from "../../suite/nightly.ts";
 import { conversations, type Exchange, type Item, ScriptedModel } from "./conversations.ts";
 import { loadTab, type Tab } from "./tab.ts";
 
@@ -206,6 +207,6 @@ test.for<[string, Exchange]>([
 );
 
 test("reloads change nothing in generated conversations", { timeout: 1_800_000 }, async () => {
-  const numRuns = Number(process.env.CONVERSATIONS ?? 6);
+  const numRuns = Number(process.env.CONVERSATIONS ?? searchSize({ usual: 1, nightly: 6 }));
   await fc.assert(fc.asyncProperty(conversations, compare), { numRuns, endOnFailure: true });
 });

@@ -11,6 +11,7 @@ import type { Storage } from "../../../src/node/storage/contract.ts";
 import { toLogEntry } from "../../../src/node/storage/row.ts";
 import { appendTo, begun, everything, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
+import { searchSize } from "../../suite/nightly.ts";
 import { backUp, compact, stepsFrom, take } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
 
@@ -247,7 +248,7 @@ it("a restored cluster is what was backed up, whatever happened meanwhile", asyn
       },
     ),
     {
-      numRuns: 300,
+      numRuns: searchSize({ usual: 60, nightly: 300 }),
       examples: [
         [emptied, [], 3],
         [replaced, [], 3],
@@ -285,7 +286,7 @@ it("a backup that goes on from another one has the cluster as it is by then, wha
       },
     ),
     {
-      numRuns: 300,
+      numRuns: searchSize({ usual: 60, nightly: 300 }),
       examples: [
         [sealedLongAgo, true],
         [begunAgain, true],

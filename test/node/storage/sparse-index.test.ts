@@ -9,6 +9,7 @@ import { type Index, toIndex } from "../../../src/core/raft/types.ts";
 import { isFault } from "../../../src/node/storage/contract.ts";
 import { RUN_GAP_MAX, RUN_SPAN } from "../../../src/node/storage/sparse-index.ts";
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
+import { searchSize } from "../../suite/nightly.ts";
 import { appendTo, begun, command, everything, forkOf, lastIndex, persist, run } from "./fixture.ts";
 import { NodeDatabase } from "./node-database.ts";
 import { compareWithScan, scan } from "./plain-scan.ts";
@@ -232,7 +233,7 @@ it("every lookup equals a plain scan, through truncations, trims, garbage collec
     replica.collect(0, 1e6);
     expect(scan(replica.database.sql).filter(({ kind }) => kind !== "delete")).toEqual([]);
   });
-  fc.assert(property, { numRuns: 40 });
+  fc.assert(property, { numRuns: searchSize({ usual: 8, nightly: 40 }) });
 }, 300_000);
 
 const produce: Write = { kind: "produce", name: "a", id: "p" };

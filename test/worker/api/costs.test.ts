@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { parseMessage } from "../../../src/protocol/sessions/input.ts";
+import { searchSize } from "../../suite/nightly.ts";
 import { Harness } from "./harness.ts";
 
 /**
@@ -182,7 +183,10 @@ async function* actsOf(operation: Schema, run: string): AsyncGenerator<readonly 
   }
 }
 
-test.each(runs)("no request costs more than its size if it is full of %j", async (run) => {
+/** Each of these goes into every input of every operation, which takes about a second. */
+const requestRuns = searchSize({ usual: ["/", "[", '"', " ", "0", "a,"], nightly: runs });
+
+test.each(requestRuns)("no request costs more than its size if it is full of %j", async (run) => {
   await send("PUT", "/v1/logs/a");
   const costly: string[] = [];
   for (const operation of operations)

@@ -3,9 +3,11 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { anyJsonLine, anyJsonText } from "../../apis/json-texts.ts";
 import { Scene, settled } from "../../node/sessions/scene.ts";
+import { searchSize } from "../../suite/nightly.ts";
 import { json, Streams } from "./streams.ts";
 
 const ndjson = { "Content-Type": "application/x-ndjson" };
+const numRuns = searchSize({ usual: 15, nightly: 100 });
 const blanks = fc.stringMatching(/^[ \t]{0,2}$/);
 
 /** Every way to send JSON; each takes several values at once. */
@@ -44,6 +46,7 @@ describe("a JSON value is kept as the text that was sent", () => {
         await inputs[form]?.(api, texts, blank);
         await expectVerbatim(api, texts);
       }),
+      { numRuns },
     );
   });
 
@@ -56,6 +59,7 @@ describe("a JSON value is kept as the text that was sent", () => {
         await api.append("a", texts.map((text) => `${blank}{"json":${text}${blank}}\r\n`).join(""), ndjson);
         await expectVerbatim(api, texts);
       }),
+      { numRuns },
     );
   });
 
@@ -68,6 +72,7 @@ describe("a JSON value is kept as the text that was sent", () => {
         await api.post("a", second.startsWith("[") ? `[${second}]` : ` ${second}\n`, json);
         await expectVerbatim(api, [first, second]);
       }),
+      { numRuns },
     );
   });
 
@@ -85,6 +90,7 @@ describe("a JSON value is kept as the text that was sent", () => {
         const said = wire.texts.find((text) => text.includes('"kind":"records"'));
         for (const text of texts) expect(said).toContain(`"json":${text}}`);
       }),
+      { numRuns },
     );
   });
 });

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { EXPIRES_AT_MAX, RESTORED_SEQ_MAX, TTL_SECONDS_MAX } from "../../../../src/core/log/limits.ts";
 import { pack } from "../../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../../src/core/log/records.ts";
+import { searchSize } from "../../../suite/nightly.ts";
 import { Harness, newNodes, oneRegion } from "../harness.ts";
 
 /** Small numbers, the largest ones that are allowed, and sometimes one more. */
@@ -99,7 +100,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
       expect((await api.send("GET", "/v1/logs")).status).toBe(200);
       expect((await api.appendRecords("a", { data: "x" })).status).toBe(200);
     }),
-    { numRuns: 100 },
+    { numRuns: searchSize({ usual: 30, nightly: 100 }) },
   );
   expect([...done].toSorted()).toEqual(["batch", "begin", "consumer", "finish", "skip"]);
 });

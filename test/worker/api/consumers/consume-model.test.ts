@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import type { ConsumerState } from "../../../../src/client/consumer.ts";
 import { pause } from "../../../../src/client/pause.ts";
+import { searchSize } from "../../../suite/nightly.ts";
 import { Harness, oneRegion } from "../harness.ts";
 import { type Fault, inTime, until, Worker } from "./worker.ts";
 
@@ -85,6 +86,6 @@ it("no record is lost and no position moves back, whatever becomes of workers an
   const draws = fc.infiniteStream(fc.nat(99));
   await fc.assert(
     fc.asyncProperty(draws, (stream) => run(() => stream.next().value)),
-    { numRuns: 20 },
+    { numRuns: searchSize({ usual: 5, nightly: 20 }) },
   );
 });
