@@ -1,6 +1,8 @@
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { isNightly } from "../../suite/nightly.ts";
+import { runInReusedProcess } from "./reused-process.ts";
 
 /** The program's file. */
 export const entry = join(import.meta.dirname, "../../../src/tools/cli/cli.ts");
@@ -27,9 +29,9 @@ export class Program {
     return new Run(spawn(process.execPath, [entry, ...args], { env: this.#env }));
   }
 
-  /** Runs it to its end, without any input. */
+  /** Runs it to its end, without any input. Only the nightly run starts a new process each time. */
   run(...args: readonly string[]): Promise<Ended> {
-    return this.pipe("", ...args);
+    return isNightly ? this.pipe("", ...args) : runInReusedProcess(args, this.#env);
   }
 
   /** Runs it to its end with this input. */
