@@ -29,6 +29,7 @@ const core = [
   "test/{core,protocol,routing,node,runner,worker,dashboard}/**/*.test.ts",
   "test/{client/wording,explore,site}/*.test.ts",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
+  "test/simulation/{short,splits/*}.test.ts",
 ];
 
 /** The test files that need a process of their own. */
