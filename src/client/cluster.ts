@@ -1,7 +1,9 @@
 // The client's API for operators: status, membership, splits and tenants.
 
+import { aCount, aName, anObject, checked, checkedOptions } from "./arguments.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
-import type { Connection } from "./connection.ts";
+import { type Connection, pathSegment } from "./connection.ts";
+import { membersChangeRules, shardRules, signalIn } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** The nodes to add and the members to remove. Pass both to replace members in one change. */
@@ -75,11 +77,8 @@ export class Cluster {
    *   there are several shards, a summary of each in `shards`.
    * @example const { leader, members } = await cluster.status();
    */
-  status({
-    timeoutMs,
-    shard,
-    signal,
-  }: InShard & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
+  async status(options: InShard & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
+    const { timeoutMs, shard, signal } = checkedOptions(options, { ...shardRules, timeoutMs: aCount });
     return this.#connection.ask("GET", "cluster", { query: { timeout_ms: timeoutMs, shard }, signal });
   }
 
@@ -87,7 +86,8 @@ export class Cluster {
    * Returns the cluster's metrics in the Prometheus text format, without waking the cluster.
    * @example console.log(await cluster.metrics());
    */
-  metrics({ signal }: Signalled = {}): Promise<string> {
+  async metrics(options: Signalled = {}): Promise<string> {
+    const signal = signalIn(options);
     return this.#connection.request({ path: "/metrics", signal }, ({ text }) => text);
   }
 
@@ -95,7 +95,8 @@ export class Cluster {
    * Lists the tenants that have stored limits, and the busiest tenants of each node, sorted by prefix.
    * @example for await (const { prefix, bytes } of cluster.tenants()) console.log(prefix, bytes);
    */
-  tenants({ signal }: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
+  tenants(options: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
+    const signal = signalIn(options);
     // This route has a fixed page size, so don't send the default `limit` of `list`.
     return this.#connection.list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
   }
@@ -104,16 +105,19 @@ export class Cluster {
    * Returns the usage and the stored limits of the logs with a prefix. A tenant may ask about itself.
    * @example const { bytes, limits } = await cluster.tenant("acme/");
    */
-  tenant(prefix: string, { signal }: Signalled = {}): Promise<Tenant> {
-    return this.#connection.ask("GET", `cluster/tenants/${encodeURIComponent(prefix)}`, { signal });
+  async tenant(prefix: string, options: Signalled = {}): Promise<Tenant> {
+    const signal = signalIn(options);
+    return this.#connection.ask("GET", `cluster/tenants/${pathSegment(prefix)}`, { signal });
   }
 
   /**
    * Replaces the stored limits of all tokens whose prefixes begin with `prefix`. `{}` removes the limits.
    * @example await cluster.limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
    */
-  limit(prefix: string, limits: Partial<Limits>, { signal }: Signalled = {}): Promise<Limits> {
-    const path = `cluster/tenants/${encodeURIComponent(prefix)}/limits`;
+  async limit(prefix: string, limits: Partial<Limits>, options: Signalled = {}): Promise<Limits> {
+    checked("limits", limits, anObject);
+    const signal = signalIn(options);
+    const path = `cluster/tenants/${pathSegment(prefix)}/limits`;
     return this.#connection.ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
   }
 
@@ -123,7 +127,9 @@ export class Cluster {
    * way, and `cluster-size` if the shard would have too many members.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
-  changeMembers(change: MembersChange, { shard, signal }: InShard = {}): Promise<MembersChanged> {
+  async changeMembers(change: MembersChange, options: InShard = {}): Promise<MembersChanged> {
+    checkedOptions(change, membersChangeRules);
+    const { shard, signal } = checkedOptions(options, shardRules);
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
     return this.#connection.ask("POST", "cluster/members", {
@@ -139,7 +145,9 @@ export class Cluster {
    * if there is no such member.
    * @example await cluster.transfer(2);
    */
-  transfer(node: number, { shard, signal }: InShard = {}): Promise<Leadership> {
+  async transfer(node: number, options: InShard = {}): Promise<Leadership> {
+    checked("node", node, aCount);
+    const { shard, signal } = checkedOptions(options, shardRules);
     return this.#connection.ask("POST", "cluster/leader", {
       query: { shard },
       json: { node },
@@ -154,7 +162,8 @@ export class Cluster {
    * `split-refused`, with the reason, if the shard can't split now.
    * @example const { into } = await cluster.split();
    */
-  split({ shard = "0", signal }: InShard = {}): Promise<SplitPlanned> {
+  async split(options: InShard = {}): Promise<SplitPlanned> {
+    const { shard = "0", signal } = checkedOptions(options, shardRules);
     return this.#connection.ask("POST", this.#splits(shard), { json: {}, signal });
   }
 
@@ -164,8 +173,9 @@ export class Cluster {
    * @param options `shard` is the id of the shard that is being split
    * @example await cluster.cancelSplit("8");
    */
-  async cancelSplit(into: string, { shard = "0", signal }: InShard = {}): Promise<void> {
-    const path = `${this.#splits(shard)}/${encodeURIComponent(into)}`;
+  async cancelSplit(into: string, options: InShard = {}): Promise<void> {
+    const { shard = "0", signal } = checkedOptions(options, shardRules);
+    const path = `${this.#splits(shard)}/${pathSegment(into)}`;
     await this.#connection.ask("DELETE", path, { signal, isRepeatable: true });
   }
 
@@ -175,13 +185,15 @@ export class Cluster {
    * fails halfway, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */
-  purge(name: string, { signal }: Signalled = {}): Promise<Purged> {
+  async purge(name: string, options: Signalled = {}): Promise<Purged> {
+    checked("name", name, aName);
+    const signal = signalIn(options);
     const call = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
     return this.#connection.ask("POST", "cluster/purge", call);
   }
 
   #splits(shard: string): string {
-    return `cluster/shards/${encodeURIComponent(shard)}/splits`;
+    return `cluster/shards/${pathSegment(shard)}/splits`;
   }
 }
 

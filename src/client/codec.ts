@@ -2,9 +2,10 @@
 // the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { aByteArray, anObject, aString, checked } from "./arguments.ts";
 import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
-import { jsonTextOf, memberOf, partsOf, withJsonText } from "./json-text.ts";
+import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
 
 /**
  * A record that was read from a log. Its content is in exactly one of `json`, `data` and `bytes`, depending
@@ -105,7 +106,7 @@ export interface WireSnapshot extends Omit<Snapshot, "isSnapshot" | "bytes"> {
 export function encodeSnapshot(value: SnapshotInput): Required<Pick<ApiCall, "headers" | "body">> {
   const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
   const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
-  return { headers: { "Content-Type": type }, body: bytes ?? data ?? JSON.stringify(json) };
+  return { headers: { "Content-Type": type }, body: bytes ?? data ?? stringified(json) };
 }
 
 export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Snapshot<State> {
@@ -138,7 +139,7 @@ export async function encodeBatch<In>(
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
   const result = schema?.["~standard"].validate(asRead(record));
   if (result instanceof Promise) throw new TypeError("A producer needs a synchronous schema.");
-  if (result !== undefined) checked(result, null);
+  if (result !== undefined) validValue(result, null);
   return encoded(record as Partial<LogRecord>);
 }
 
@@ -202,6 +203,8 @@ export async function* decodePages<Out>(
 function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
+  // JSON would turn a `Headers` object or a `Map` into `{}`.
+  if (headers !== undefined) checked("headers", headers, anObject);
   const json = jsonTextOf(record);
   if (json === undefined) return JSON.stringify({ data, base64: bytes && toBase64(bytes), headers });
   return `{"json":${json}${headers === undefined ? "" : `,"headers":${JSON.stringify(headers)}`}}`;
@@ -211,6 +214,9 @@ function ofOneForm<T extends Partial<Record<"json" | "data" | "bytes", unknown>>
   value: T,
   called: string,
 ): T {
+  if (value.data !== undefined) checked("data", value.data, aString);
+  // An `ArrayBuffer` has no `length`, and would be stored as an empty record.
+  if (value.bytes !== undefined) checked("bytes", value.bytes, aByteArray);
   if ([value.json, value.data, value.bytes].filter((form) => form !== undefined).length === 1) return value;
   throw new TypeError(`${called} needs exactly one of json, data and bytes.`);
 }
@@ -228,10 +234,10 @@ async function parsed<Out>(
   json: unknown,
   seq: number | null,
 ): Promise<Out> {
-  return checked(await schema["~standard"].validate(json), seq);
+  return validValue(await schema["~standard"].validate(json), seq);
 }
 
-function checked<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null): Out {
+function validValue<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null): Out {
   if (result.issues === undefined) return result.value;
   const { issues } = result;
   const which = seq === null ? "The value" : `Record ${seq}`;

@@ -6,6 +6,7 @@
 //   Suppose that an append is stored but its response is lost, and the retry is refused because the token has
 //   expired. Reporting `unauthorized` would tell the caller that nothing was stored.
 
+import { aPathSegment, checked, checkedJson } from "./arguments.ts";
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
@@ -124,7 +125,7 @@ export class Connection {
   async ask<T>(method: string, path: string, { json, ...call }: JsonCall = {}): Promise<T> {
     const body = json && {
       headers: { ...call.headers, "Content-Type": "application/json" },
-      body: JSON.stringify(json),
+      body: JSON.stringify(checkedJson("The request", json)),
     };
     return camelCased<T>(await this.json({ method, path, ...call, ...body }));
   }
@@ -270,6 +271,10 @@ function rootOf(url: string): string | null {
 
 /** The path of a log, or of something below it, such as `records`. */
 export function logPath(name: string, below?: string): string {
-  const path = `logs/${encodeURIComponent(name)}`;
+  const path = `logs/${pathSegment(name)}`;
   return below === undefined ? path : `${path}/${below}`;
 }
+
+/** Encodes a name for a path. Throws a `TypeError` if the path would lead to something else. */
+export const pathSegment = (name: string): string =>
+  encodeURIComponent(checked("A name", name, aPathSegment));

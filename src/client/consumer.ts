@@ -1,4 +1,6 @@
-import type { Connection } from "./connection.ts";
+import { aCount, checked, checkedOptions } from "./arguments.ts";
+import { type Connection, pathSegment } from "./connection.ts";
+import { consumerChangeRules, signalIn } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** A stored position in a log, which workers share. */
@@ -36,15 +38,15 @@ export class Consumer {
   constructor(name: string, connection: Connection, path: string) {
     this.name = name;
     this.#connection = connection;
-    this.#path = `${path}/${encodeURIComponent(name)}`;
+    this.#path = `${path}/${pathSegment(name)}`;
   }
 
   /**
    * Returns the consumer's position, and the worker that holds the lease.
    * @example const { position, lease } = await consumer.get();
    */
-  get(options: Signalled = {}): Promise<ConsumerState> {
-    return this.#connection.ask("GET", this.#path, options);
+  async get(options: Signalled = {}): Promise<ConsumerState> {
+    return this.#connection.ask("GET", this.#path, { signal: signalIn(options) });
   }
 
   /**
@@ -52,16 +54,16 @@ export class Consumer {
    * `lease-held` while a worker holds the lease.
    * @example await consumer.move(0);
    */
-  move(position: number, options: Signalled = {}): Promise<ConsumerState> {
-    return this.write({ position }, undefined, options);
+  async move(position: number, options: Signalled = {}): Promise<ConsumerState> {
+    return this.write({ position: checked("position", position, aCount) }, undefined, options);
   }
 
   /**
    * Deletes the stored position. Throws `lease-held` while a worker holds the lease.
    * @example await consumer.delete();
    */
-  delete(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path, options);
+  async delete(options: Signalled = {}): Promise<void> {
+    return this.#connection.ask("DELETE", this.#path, { signal: signalIn(options) });
   }
 
   /**
@@ -72,9 +74,11 @@ export class Consumer {
    * const { position, version } = await consumer.get();
    * await consumer.write({ position: position + 1 }, version);
    */
-  write(change: ConsumerChange, version?: number, options: Signalled = {}): Promise<ConsumerState> {
+  async write(change: ConsumerChange, version?: number, options: Signalled = {}): Promise<ConsumerState> {
+    const json = checkedOptions(change, consumerChangeRules);
+    checkedOptions({ version }, { version: aCount });
     const condition = version === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
     const conditional = version === undefined ? {} : { headers: condition, isRepeatable: true };
-    return this.#connection.ask("PUT", this.#path, { json: change, ...conditional, ...options });
+    return this.#connection.ask("PUT", this.#path, { json, ...conditional, signal: signalIn(options) });
   }
 }

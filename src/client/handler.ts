@@ -1,11 +1,13 @@
 // The client's API for operating handlers. The server does large operations one page at a time, so several
 // methods here send more than one request, and are not atomic.
 
+import { aCount, checkedOptions } from "./arguments.ts";
 import { decode, type LogRecord, parseRecord } from "./codec.ts";
-import type { Connection } from "./connection.ts";
+import { type Connection, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { memberOf, partsOf } from "./json-text.ts";
+import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 
 /** A record that a handler has given up on. It stays open until a retry succeeds or you dismiss it. */
@@ -77,14 +79,15 @@ export class Handler {
   constructor(name: string, connection: Connection) {
     this.name = name;
     this.#connection = connection;
-    this.#path = `handlers/${encodeURIComponent(name)}`;
+    this.#path = `handlers/${pathSegment(name)}`;
   }
 
   /**
    * Returns the handler's status and progress.
    * @example const { status, lag, deadLetters } = await client.handler("invoicing").get();
    */
-  get({ signal }: Signalled = {}): Promise<HandlerState> {
+  async get(options: Signalled = {}): Promise<HandlerState> {
+    const signal = signalIn(options);
     return this.#connection.ask("GET", this.#path, { signal });
   }
 
@@ -92,7 +95,8 @@ export class Handler {
    * Stops delivering records to the handler. Calls that are already running will finish.
    * @example await client.handler("invoicing").pause();
    */
-  pause({ signal }: Signalled = {}): Promise<void> {
+  async pause(options: Signalled = {}): Promise<void> {
+    const signal = signalIn(options);
     return this.#connection.ask("POST", `${this.#path}/pause`, { signal, isRepeatable: true });
   }
 
@@ -100,7 +104,8 @@ export class Handler {
    * Resumes a paused handler, and immediately retries its failing and stopped logs.
    * @example await client.handler("invoicing").resume();
    */
-  resume({ signal }: Signalled = {}): Promise<void> {
+  async resume(options: Signalled = {}): Promise<void> {
+    const signal = signalIn(options);
     return this.#connection.ask("POST", `${this.#path}/resume`, { signal, isRepeatable: true });
   }
 
@@ -109,7 +114,8 @@ export class Handler {
    * is lost, this throws an `OutcomeUnknownError` instead of retrying, which could replay the records twice.
    * @example const { records } = await client.handler("invoicing").replay({ from: new Date("2026-01-31") });
    */
-  async replay({ log, from = "earliest", emit, dryRun, signal }: ReplayOptions = {}): Promise<ReplayCount> {
+  async replay(options: ReplayOptions = {}): Promise<ReplayCount> {
+    const { log, from = "earliest", emit, dryRun, signal } = checkedOptions(options, replayRules);
     const path = `${this.#path}/replay`;
     const start = from instanceof Date ? { timestamp: from.getTime() } : from !== "earliest" && { seq: from };
     let records = 0;
@@ -132,7 +138,7 @@ export class Handler {
   async *deadLetters(
     options: Omit<DeadLetterOptions, "seq"> = {},
   ): AsyncGenerator<DeadLetter, void, undefined> {
-    const { log, signal } = options;
+    const { log, signal } = checkedOptions(options, handlerLogRules);
     let cursor: string | undefined;
     do {
       const call = { path: `${this.#path}/dead-letters`, query: { log, cursor }, signal };
@@ -174,7 +180,8 @@ export class Handler {
    * `handler-in-use` while the Worker declares it.
    * @example await client.handler("old-invoicing").delete();
    */
-  async delete({ signal }: Signalled = {}): Promise<void> {
+  async delete(options: Signalled = {}): Promise<void> {
+    const signal = signalIn(options);
     const history = { isUncertain: false };
     const call = { signal, history, isRepeatable: true };
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
@@ -182,7 +189,8 @@ export class Handler {
       history.isUncertain = true;
   }
 
-  async #changeLetters(action: "retry" | "dismiss", { log, seq, signal }: DeadLetterOptions) {
+  async #changeLetters(action: "retry" | "dismiss", options: DeadLetterOptions) {
+    const { log, seq, signal } = checkedOptions(options, { ...handlerLogRules, seq: aCount });
     const path = `${this.#path}/dead-letters/${action}`;
     let count = 0;
     let cursor: string | undefined;

@@ -2,6 +2,8 @@
 // reading a record and appending it elsewhere would corrupt it. Each record therefore also carries its
 // original text, which is what gets appended.
 
+import { checkedJson } from "./arguments.ts";
+
 /** A base class whose constructor returns `target`, so that a subclass adds its private fields to that. */
 class Existing {
   constructor(target: object) {
@@ -75,7 +77,16 @@ export function jsonTextOf(record: {
 }): string | undefined {
   const { json, jsonText } = record;
   if (json === undefined) return jsonText;
-  return jsonText !== undefined && isEqual(JSON.parse(jsonText), json) ? jsonText : JSON.stringify(json);
+  return jsonText !== undefined && isEqual(JSON.parse(jsonText), json) ? jsonText : stringified(json);
+}
+
+/** Like `JSON.stringify`, but throws a `TypeError` instead of losing a value. */
+export function stringified(json: unknown): string {
+  const text: string | undefined = JSON.stringify(json);
+  if (text === undefined) throw new TypeError(`json must be a JSON value, but is of type ${typeof json}.`);
+  // A lost value leaves one of these behind, so most records need no second look.
+  if (text.includes("null") || text.includes("{}")) checkedJson("json", json);
+  return text;
 }
 
 /** Deep equality that ignores the order of fields, because a schema may reorder them. */

@@ -8,6 +8,7 @@ import {
   type BatchNumber,
   type ProducerPool,
 } from "./appending.ts";
+import { aBoolean, aCount, anObject, aSignal, checked, checkedJson, checkedOptions } from "./arguments.ts";
 import {
   decode,
   decodePages,
@@ -26,6 +27,17 @@ import { type ConsumeOptions, Consumption } from "./consumption.ts";
 import { snakeCased } from "./errors.ts";
 import { LiveReader, type TailOptions } from "./live-reader.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
+import {
+  aFencingToken,
+  appendRules,
+  consumeRules,
+  pageRules,
+  producerRules,
+  queryRules,
+  readRules,
+  signalIn,
+  tailRules,
+} from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
@@ -48,7 +60,7 @@ export type LogChanged = Pick<LogDescription, "earliest" | "tail" | "closed" | "
 /**
  * A handle to one log. `In` is the type of the JSON values that you append, and `Out` the type of those that
  * you read. A failed request throws a `TimberlineError`, which is an `OutcomeUnknownError` if a write may
- * have taken effect.
+ * have taken effect. An unknown option, or an argument of the wrong type, throws a `TypeError`.
  */
 export class Log<In = unknown, Out = In> {
   readonly name: string;
@@ -81,10 +93,10 @@ export class Log<In = unknown, Out = In> {
     records: RecordInput<In> | readonly RecordInput<In>[],
     options: AppendOptions = {},
   ): Promise<Appended> {
+    const { id } = checkedOptions(options, appendRules);
     const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
     const send = (producer: BatchNumber): Promise<Appended> =>
       appendBatch(this.#connection, this.name, batch, producer, options);
-    const { id } = options;
     // An idempotency key acts as a producer with a single batch, so a repeated call looks like a retry.
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }
@@ -95,7 +107,7 @@ export class Log<In = unknown, Out = In> {
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
-    return new Producer(this.#connection, this.name, this.schema, options);
+    return new Producer(this.#connection, this.name, this.schema, checkedOptions(options, producerRules));
   }
 
   /**
@@ -104,6 +116,7 @@ export class Log<In = unknown, Out = In> {
    * @example const { records, next } = await log.page({ from: { last: 10 } });
    */
   async page<State = unknown>(options: PageOptions = {}): Promise<Page<Out, State>> {
+    checkedOptions(options, pageRules);
     const {
       snapshot,
       isCrowded: _,
@@ -131,6 +144,7 @@ export class Log<In = unknown, Out = In> {
    */
   read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
+    checkedOptions(options, readRules);
     const pageAt = (range: PageOptions) =>
       pageOfLoop(this.#connection, this.#path("records"), options.from, range);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
@@ -154,6 +168,7 @@ export class Log<In = unknown, Out = In> {
    */
   tail<State = unknown>(options: FromSnapshot<TailOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
+    checkedOptions(options, tailRules);
     const open = (stop: AbortSignal) =>
       new LiveReader(this.#connection, this.#path("records"), options, stop);
     return new Records((signal) => decodePages(this.schema, open(signal).pages()), options.signal);
@@ -168,8 +183,10 @@ export class Log<In = unknown, Out = In> {
   async saveSnapshot(
     before: number,
     value: SnapshotInput,
-    { trim, signal }: SnapshotOptions = {},
+    options: SnapshotOptions = {},
   ): Promise<SnapshotSaved> {
+    checked("before", before, aCount);
+    const { trim, signal } = checkedOptions(options, { trim: aBoolean, signal: aSignal });
     const call = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
     return this.#connection.json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
   }
@@ -181,6 +198,7 @@ export class Log<In = unknown, Out = In> {
   async snapshot<State = unknown>(
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): Promise<Snapshot<State> | null> {
+    checkedOptions(options, queryRules);
     const query = consistencyParameters(this.#connection, options.consistency);
     const call = { path: this.#path("snapshot"), query, signal: options.signal };
     const { snapshot } = await this.#connection.json<{ readonly snapshot: WireSnapshot | null }>(call);
@@ -192,8 +210,8 @@ export class Log<In = unknown, Out = In> {
    * newer snapshot.
    * @example await log.deleteSnapshot();
    */
-  deleteSnapshot(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path("snapshot"), options);
+  async deleteSnapshot(options: Signalled = {}): Promise<void> {
+    return this.#connection.ask("DELETE", this.#path("snapshot"), { signal: signalIn(options) });
   }
 
   /**
@@ -202,8 +220,9 @@ export class Log<In = unknown, Out = In> {
    * @param settings by default, a new log keeps all records
    * @example await log.create({ retention: { records: 1_000_000 } });
    */
-  create(settings: LogSettings = {}, { signal }: Signalled = {}): Promise<LogCreated> {
-    const json = snakeCased(settings);
+  async create(settings: LogSettings = {}, options: Signalled = {}): Promise<LogCreated> {
+    const signal = signalIn(options);
+    const json = snakeCased(checkedJson("settings", checked("settings", settings, anObject)));
     return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
 
@@ -212,8 +231,8 @@ export class Log<In = unknown, Out = In> {
    * log.
    * @example const { earliest, tail } = await log.describe();
    */
-  describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
-    const { consistency, signal } = options;
+  async describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
+    const { consistency, signal } = checkedOptions(options, queryRules);
     const query = consistencyParameters(this.#connection, consistency);
     return this.#connection.ask("GET", this.#path(), { query, signal });
   }
@@ -223,7 +242,8 @@ export class Log<In = unknown, Out = In> {
    * `source-not-found` if this log does not exist.
    * @example await log.fork("orders-trial", { until: 100 });
    */
-  fork(name: string, { until, signal }: ForkOptions = {}): Promise<LogCreated> {
+  async fork(name: string, options: ForkOptions = {}): Promise<LogCreated> {
+    const { until, signal } = checkedOptions(options, { until: aCount, signal: aSignal });
     const json = { fork: { source: this.name, until } };
     return this.#connection.ask("PUT", logPath(name), { json, signal, isRepeatable: true });
   }
@@ -232,7 +252,9 @@ export class Log<In = unknown, Out = In> {
    * Deletes all records before this sequence number. This can't be undone.
    * @example await log.trim(1_000);
    */
-  trim(before: number, { signal }: Signalled = {}): Promise<LogChanged> {
+  async trim(before: number, options: Signalled = {}): Promise<LogChanged> {
+    checked("before", before, aCount);
+    const signal = signalIn(options);
     return this.#connection.ask("POST", this.#path("trim"), { json: { before }, signal, isRepeatable: true });
   }
 
@@ -240,7 +262,8 @@ export class Log<In = unknown, Out = In> {
    * Closes the log, so that it accepts no more records and its live readers finish. This can't be undone.
    * @example const { tail } = await log.close();
    */
-  close({ signal }: Signalled = {}): Promise<LogChanged> {
+  async close(options: Signalled = {}): Promise<LogChanged> {
+    const signal = signalIn(options);
     return this.#connection.ask("POST", this.#path("close"), { signal, isRepeatable: true });
   }
 
@@ -252,10 +275,12 @@ export class Log<In = unknown, Out = In> {
    *   expect no token.
    * @example await log.fence("writer-2", { expected: "writer-1" });
    */
-  fence(
+  async fence(
     token: string | null,
-    { expected, signal }: Signalled & { readonly expected?: string | null } = {},
+    options: Signalled & { readonly expected?: string | null } = {},
   ): Promise<LogChanged> {
+    checked("token", token, aFencingToken);
+    const { expected, signal } = checkedOptions(options, { expected: aFencingToken, signal: aSignal });
     // With `expected`, a retry would be refused if the first attempt has already changed the token.
     const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };
     return this.#connection.ask("POST", this.#path("fence"), call);
@@ -266,8 +291,8 @@ export class Log<In = unknown, Out = In> {
    * delete a new log with the same name.
    * @example await log.delete();
    */
-  delete(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path(), options);
+  async delete(options: Signalled = {}): Promise<void> {
+    return this.#connection.ask("DELETE", this.#path(), { signal: signalIn(options) });
   }
 
   /**
@@ -280,7 +305,7 @@ export class Log<In = unknown, Out = In> {
    * @example for await (const { json } of log.consume("billing")) console.log(json);
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
-    const { follow = true } = options;
+    const { follow = true } = checkedOptions(options, consumeRules);
     return new Consumption(
       this.consumer(name),
       (range) => (follow ? this.tail(range) : this.read(range)),
@@ -303,6 +328,7 @@ export class Log<In = unknown, Out = In> {
   consumers(
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): AsyncGenerator<ConsumerState, void, undefined> {
+    checkedOptions(options, queryRules);
     const query = consistencyParameters(this.#connection, options.consistency);
     return this.#connection.list("consumers", this.#path("consumers"), { query, signal: options.signal });
   }

@@ -1,5 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
+
 import type { AppendOptions } from "./appending.ts";
+import { aBoolean, checkedOptions } from "./arguments.ts";
 import type { Backlog, BatchingOptions, ProducerIdentity, RecordPosition } from "./backlog.ts";
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
@@ -57,6 +59,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
     if (this.#isClosed) throw new Error("The producer is closed.");
     let text: string;
     try {
+      if (options !== undefined) checkedOptions(options, { close: aBoolean });
       text = encodeRecord(this.#schema, record);
     } catch (error) {
       this.#delivery.note(error);

@@ -3,6 +3,7 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
+import { aSchema, checkedOptions } from "./arguments.ts";
 import { Cluster } from "./cluster.ts";
 import { fromBase64Url } from "./codec.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
@@ -11,6 +12,7 @@ import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
+import { clientRules, logsPageRules, logsRules, signalIn } from "./option-rules.ts";
 import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 import { consistencyParameters, type ReadOptions } from "./reading.ts";
 
@@ -56,7 +58,7 @@ const IDLE_WAIT_MS = 20_000;
 /**
  * A client for one cluster. Create it once and reuse it: it tracks its writes so that its reads see them, and
  * it reuses producer ids between appends. The constructor sends no request, and throws a `TypeError` if the
- * URL is invalid.
+ * URL or another option is invalid.
  * @example
  * const client = new Timberline({ url: "https://log.example", token: process.env.TIMBERLINE_TOKEN });
  * await client.log("orders").append({ json: { id: 1 } });
@@ -66,6 +68,7 @@ export class Timberline {
   readonly #pools = new Map<string, ProducerPool>();
 
   constructor(options: TimberlineOptions) {
+    checkedOptions(options, clientRules);
     this.#connection = new Connection({ ...options, token: cachedToken(options.token) });
   }
 
@@ -80,7 +83,9 @@ export class Timberline {
     log: string | LogDefinition<In, Out>,
     options: { readonly schema?: StandardSchemaV1<In, Out> } = {},
   ): Log<In, Out> {
+    checkedOptions(options, { schema: aSchema });
     const { name, schema = options.schema } = definitionOf(log);
+    if (schema !== (options.schema ?? schema)) throw new TypeError(`The log "${name}" already has a schema.`);
     return new Log(name, this.#connection, schema, this.#poolOf(name));
   }
 
@@ -88,7 +93,8 @@ export class Timberline {
    * Lists logs sorted by name, fetching more pages as the loop needs them.
    * @example for await (const { name, tail } of client.logs({ prefix: "orders/" })) console.log(name, tail);
    */
-  logs({ signal, ...options }: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
+  logs(options: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
+    const { signal } = checkedOptions(options, logsRules);
     return this.#connection.list("logs", "logs", { query: logsQuery(options), signal });
   }
 
@@ -96,7 +102,8 @@ export class Timberline {
    * Returns one page of logs. Pass its `cursor` to get the next page.
    * @example const { logs, cursor } = await client.logsPage({ limit: 50 });
    */
-  logsPage({ signal, limit, cursor, consistency, ...options }: LogsPageOptions = {}): Promise<LogsPage> {
+  async logsPage(options: LogsPageOptions = {}): Promise<LogsPage> {
+    const { signal, limit, cursor, consistency } = checkedOptions(options, logsPageRules);
     const query = { ...logsQuery(options), ...consistencyParameters(this.#connection, consistency) };
     return this.#connection.ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
   }
@@ -106,7 +113,8 @@ export class Timberline {
    * does not wake any shard.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
-  async handlers({ signal }: Signalled = {}): Promise<readonly HandlerState[]> {
+  async handlers(options: Signalled = {}): Promise<readonly HandlerState[]> {
+    const signal = signalIn(options);
     type List = { readonly handlers: readonly HandlerState[] };
     return (await this.#connection.ask<List>("GET", "handlers", { signal })).handlers;
   }
@@ -121,7 +129,8 @@ export class Timberline {
    * await client.log("orders").append({ json: { price: 30 } });
    * await client.handlersIdle();
    */
-  async handlersIdle({ signal }: Signalled = {}): Promise<void> {
+  async handlersIdle(options: Signalled = {}): Promise<void> {
+    const signal = signalIn(options);
     const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
     for (;;) {
       const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);

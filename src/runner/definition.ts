@@ -4,6 +4,17 @@
  */
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import {
+  aBoolean,
+  aDuration,
+  aFunction,
+  anAmount,
+  aSchema,
+  aString,
+  checked,
+  checkedOptions,
+  notNull,
+} from "../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
 import { type Duration, toMs } from "../client/options.ts";
@@ -107,12 +118,37 @@ export interface Definition extends Declaration {
 
 const patternSegment = /^(\*\*?|[A-Za-z0-9][\w.~:-]*)$/;
 
+const optionRules = {
+  logs: notNull,
+  from: notNull,
+  schema: aSchema,
+  maxBatchSize: anAmount,
+  maxConcurrency: anAmount,
+  maxRetries: anAmount,
+  retryDelay: aDuration,
+  timeout: aDuration,
+  onFailure: notNull,
+  allowLoops: aBoolean,
+};
+
+/** A misspelled `onFailure`, for example, would let the handler skip a record at which it should stop. */
+function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
+  try {
+    checked("the name", name, aString);
+    checkedOptions(options, optionRules);
+    checked("the third argument", run, aFunction);
+  } catch (error) {
+    throw new TypeError(`The handler "${name}": ${(error as TypeError).message}`);
+  }
+}
+
 /** Checks a handler's options, and fills in the defaults. Throws a `TypeError`. */
 export function define(
   name: string,
   options: HandlerOptions,
   { form, run }: Pick<Definition, "form" | "run">,
 ): Definition {
+  checkTypes(name, options, run);
   const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
   const { from = "earliest", onFailure = "dead-letter", allowLoops = false } = options;
   const check = (holds: boolean, rule: string): void => {

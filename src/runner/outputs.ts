@@ -127,7 +127,9 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
   const json = jsonOf(input);
   if ([json, data, bytes].filter((form) => form !== undefined).length !== 1)
     throw invalid("a record needs exactly one of json, data and bytes");
-  if (!isHeaders(named)) throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
+  // A `Headers` object or a `Map` has no fields, so its entries would be lost.
+  if (!isHeaders(named) || Symbol.iterator in named)
+    throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
   const headers = Object.entries(named);
   if (bytes instanceof Uint8Array) return { format: "binary", headers, value: new Uint8Array(bytes) };
   const text = json ?? data;

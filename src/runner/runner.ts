@@ -165,7 +165,7 @@ export class Runner {
     const outages = this.#host.outages();
     let isOver = false;
     const context: HandlerContext = {
-      emit: (target, record) => {
+      emit: (target, record, options?: unknown) => {
         if (isOver) {
           const error = invalid("the handler has already returned. Await the work that emits");
           // Log the error as well. Nothing awaits the code that emitted, so nobody would see it otherwise.
@@ -178,6 +178,7 @@ export class Runner {
         const { name: log, schema } = targetOf(target);
         if (typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
+        if (options !== undefined) throw invalid("emit takes one record, and no options");
         emitted.add(log, record, schema);
       },
       log: invocation.log,

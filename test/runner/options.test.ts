@@ -1,5 +1,4 @@
 import { expect, it } from "vitest";
-import type { HandlerOptions } from "../../src/runner/definition.ts";
 import { handle } from "../../src/runner/handle.ts";
 import { eachBatch, eachRecord } from "./invoking.ts";
 
@@ -24,7 +23,7 @@ it("options may be at their limits", () => {
   expect(eachRecord(run, { ...limits, timeout: "10m" })).toMatchObject({ ...limits, timeoutMs: 600_000 });
 });
 
-it.each<[keyof HandlerOptions, unknown]>([
+it.each<[string, unknown]>([
   ["logs", undefined],
   ["logs", "orders-*"],
   ["logs", "orders/"],
@@ -39,10 +38,20 @@ it.each<[keyof HandlerOptions, unknown]>([
   ["retryDelay", 0],
   ["timeout", "11m"],
   ["onFailure", "skip"],
+  ["onfailure", "stop"],
+  ["allowLoops", "false"],
+  ["maxConcurrency", null],
+  ["schema", null],
+  ["schema", {}],
 ])("the option %s can't be %o", (option, value) => {
   expect(() => eachRecord(run, { [option]: value })).toThrow(`The handler "bill": ${option} `);
 });
 
 it.each(["", "a b", "a/b", "x".repeat(65)])("a handler can't be called %j", (name) => {
   expect(() => handle(name, { logs: "a" }, run)).toThrow("the name must consist of up to 64");
+});
+
+it("a handler needs a name and a function, or all its records would become dead letters", () => {
+  expect(() => handle(undefined as never, { logs: "a" }, run)).toThrow("the name must be a string");
+  expect(() => handle("bill", { logs: "a" }, undefined as never)).toThrow("must be a function");
 });

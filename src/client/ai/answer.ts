@@ -5,6 +5,7 @@
 // when the log is closed. Anyone may close it: the writer learns of a stop when its next append is refused,
 // and a viewer closes the log if the writer has died.
 
+import { aDuration } from "../arguments.ts";
 import type { LogRecord, RecordInput } from "../codec.ts";
 import { isProblem } from "../errors.ts";
 import type { Log } from "../log.ts";
@@ -33,6 +34,8 @@ export interface AnswerOptions {
   /** An answer ends with an error if its model or a tool has sent nothing for this long. @default "10m" */
   readonly patience?: Duration;
 }
+
+export const answerRules = { keep: aDuration, linger: aDuration, silence: aDuration, patience: aDuration };
 
 /** `stopped` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
 export const stopped = { type: "abort" };

@@ -5,9 +5,18 @@
 // time, only one of them calls the model.
 
 import { randomId } from "../appending.ts";
+import { aFunction, aName, checked, checkedOptions } from "../arguments.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
-import { AnswerLog, type AnswerOptions, claim, stopped, unlessMissing, type Writer } from "./answer.ts";
+import {
+  AnswerLog,
+  type AnswerOptions,
+  answerRules,
+  claim,
+  stopped,
+  unlessMissing,
+  type Writer,
+} from "./answer.ts";
 import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./responses.ts";
 
 /** How a server writes answers. */
@@ -52,7 +61,7 @@ export class Answers {
 
   constructor(client: Timberline, options: AnswersOptions = {}) {
     this.#client = client;
-    this.#options = options;
+    this.#options = checkedOptions(options, { ...answerRules, waitUntil: aFunction });
   }
 
   /**
@@ -132,7 +141,7 @@ export class Answers {
    * collide with an answer of another chat.
    */
   #list(chat: string): Log {
-    return this.#client.log(`${chat}/answers`);
+    return this.#client.log(listNameOf(chat));
   }
 
   #answer(chat: string, id: string): AnswerLog {
@@ -140,12 +149,15 @@ export class Answers {
   }
 }
 
+/** Without the check, all users whose `chat` is missing would share the chat "undefined". */
+const listNameOf = (chat: string): string => `${checked("chat", chat, aName)}/answers`;
+
 export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): AnswerLog {
-  return new AnswerLog(client.log(`${chat}/answers/${id}`), options);
+  return new AnswerLog(client.log(`${listNameOf(chat)}/${id}`), options);
 }
 
 export async function deleteAnswers(client: Timberline, chat: string): Promise<void> {
-  const prefix = `${chat}/answers/`;
+  const prefix = `${listNameOf(chat)}/`;
   // Another chat's name may begin with this prefix too, so delete only names that continue with just an id.
   for await (const { name } of client.logs({ prefix }))
     if (/^[0-9a-f]{24}$/.test(name.slice(prefix.length))) await unlessMissing(client.log(name).delete());

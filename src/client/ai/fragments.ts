@@ -18,7 +18,8 @@ export function toFragments(value: unknown): RecordInput[] {
   // `JSON.stringify` escapes only lone surrogates, so a text without `\ud` is well-formed.
   const fitsOneRecord =
     text.length <= FRAGMENT_LENGTH && !text.includes("\\ud") && text.split(/[[{]/).length <= BRACKETS_MAX;
-  if (fitsOneRecord) return [{ json: value }];
+  // As `json`, a tool's `NaN` would be refused and end the answer. Viewers get `null` for it from any server.
+  if (fitsOneRecord) return [{ jsonText: text }];
   // Escape every surrogate, so that a fragment boundary can't split a pair.
   const escaped = text.replace(/[\ud800-\udfff]/g, (half) => `\\u${half.charCodeAt(0).toString(16)}`);
   const length = Math.ceil(escaped.length / FRAGMENT_LENGTH);

@@ -1,6 +1,7 @@
 // The HTTP route for AI SDK chats. Every request is first mapped to an owner, whose hash is part of the name
 // of each log. So no chat id can reach the chats of another owner.
 
+import { aDuration, aFunction, aString, checkedOptions } from "../arguments.ts";
 import { toBase64Url } from "../codec.ts";
 import type { Timberline } from "../timberline.ts";
 import type { Pieces } from "./answers.ts";
@@ -50,6 +51,17 @@ export interface ChatRouteOptions<Message> extends ChatOptions {
   readonly prefix?: string;
 }
 
+const routeRules = {
+  owner: aFunction,
+  answer: aFunction,
+  readUIMessageStream: aFunction,
+  waitUntil: aFunction,
+  prefix: aString,
+  linger: aDuration,
+  silence: aDuration,
+  patience: aDuration,
+};
+
 /** The chats of an application. Each function throws a `TimberlineError` if the cluster fails. */
 export interface ChatRoute<Message> {
   /**
@@ -91,11 +103,12 @@ export function chatRoute<Message extends ChatMessage>(
 ): ChatRoute<Message> {
   for (const name of ["owner", "answer", "readUIMessageStream"] as const)
     if (typeof options[name] !== "function") throw new TypeError(`chatRoute needs the function \`${name}\`.`);
+  checkedOptions(options, routeRules);
 
   async function chatOf(owner: string, id: string): Promise<Chat> {
     if (typeof owner !== "string" || owner === "")
       throw new BadRequestError(403, "You may not use this chat.");
-    if (!/^[\w.~:-]{1,128}$/.test(id))
+    if (typeof id !== "string" || !/^[\w.~:-]{1,128}$/.test(id))
       throw new BadRequestError(400, "A chat needs an `id` of up to 128 letters, digits and ._~:-");
     // The owner is hashed because `ann@example.com` is not valid in a log name, and because an owner with a
     // slash could reach into somebody else's chats.

@@ -5,9 +5,10 @@
 // writer died. So this store poses as the writer's only viewer, writes what it receives to one log, and
 // serves the real viewers from that log.
 
+import { aName, aString, checked, checkedOptions } from "../arguments.ts";
 import { unlessAborted } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
-import { AnswerLog, type AnswerOptions, broken, claim, stopped, type Writer } from "./answer.ts";
+import { AnswerLog, type AnswerOptions, answerRules, broken, claim, stopped, type Writer } from "./answer.ts";
 import { valuesIn } from "./fragments.ts";
 
 /** Where a store keeps its streams, and how. */
@@ -56,7 +57,7 @@ export interface ResumableStreamStore {
  * const context = createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client) });
  */
 export function resumableStreamStore(client: Timberline, options: StoreOptions = {}): ResumableStreamStore {
-  const store = new Store(client, options);
+  const store = new Store(client, checkedOptions(options, { ...answerRules, prefix: aString }));
   return {
     publisher: store,
     subscriber: store,
@@ -86,6 +87,7 @@ class Store {
   }
 
   answer(streamId: string): AnswerLog {
+    checked("streamId", streamId, aName);
     const { prefix = "streams/" } = this.#options;
     // An id may begin with `_` or `-`, but a part of a log's name may not.
     return new AnswerLog(this.#client.log(`${prefix}stream-${streamId}`), this.#options);

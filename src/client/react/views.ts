@@ -1,5 +1,6 @@
 // The two views that `useLog` can keep of a log: a list of its newest records, or a state reduced from all.
 
+import { aFunction, checkedOptions, notNull } from "../arguments.ts";
 import type { LogRecord, Snapshot } from "../codec.ts";
 import { isProblem } from "../errors.ts";
 import type { TailOptions } from "../live-reader.ts";
@@ -40,7 +41,8 @@ export class List implements View<{ readonly records: readonly LogRecord[] }> {
   readonly #limit: number;
   #records: LogRecord[] = [];
 
-  constructor({ limit = 100 }: ListOptions) {
+  constructor(options: ListOptions) {
+    const { limit = 100 } = checkedOptions(options, { limit: notNull });
     if (!Number.isSafeInteger(limit) || limit < 1) throw new TypeError("limit must be a positive integer.");
     this.#limit = limit;
   }
@@ -74,9 +76,11 @@ export class Fold<State> implements View<{ readonly state: State }> {
   #state: State;
 
   constructor(options: FoldOptions<unknown, State>) {
+    const { initial, ...functions } = options;
+    checkedOptions(functions, { reduce: aFunction, fromSnapshot: aFunction });
     this.options = options;
-    this.#initial = options.initial;
-    this.#state = options.initial;
+    this.#initial = initial;
+    this.#state = initial;
   }
 
   value(): { readonly state: State } {

@@ -1,0 +1,107 @@
+// Checks what callers pass, because plain JavaScript has no compiler to do it.
+//
+// The server can't make these checks, since a wrong value looks right by the time it arrives. In a header,
+// `null` becomes the valid id "null". In JSON, `NaN` becomes `null`, which means "no limit". A misspelled
+// condition is not sent at all. So the client checks each type, and leaves most ranges to the server.
+
+/** What a value must be, in words that complete "must be", and the test for it. */
+export type Rule = readonly [expected: string, fits: (value: unknown) => boolean];
+
+/** A rule for each option. The type check fails if a new option has none. */
+export type Rules<Options> = Readonly<Record<keyof Options, Rule>>;
+
+/** Returns the value. Throws a `TypeError` if it breaks the rule. */
+export function checked<T>(name: string, value: T, [expected, fits]: Rule): T {
+  if (fits(value)) return value;
+  throw new TypeError(`${name} must be ${expected}, but is ${shown(value)}.`);
+}
+
+/**
+ * Returns the options. Throws a `TypeError` if one is unknown or breaks its rule. Only `undefined` means that
+ * an option is not set.
+ */
+export function checkedOptions<T extends object>(options: T, rules: NoInfer<Rules<T>>): T {
+  for (const [name, value] of Object.entries(checked("options", options, anObject))) {
+    if (value === undefined) continue;
+    if (!Object.hasOwn(rules, name))
+      throw new TypeError(`${name} is not one of the options ${Object.keys(rules).join(", ")}.`);
+    checked(name, value, rules[name as keyof T]);
+  }
+  return options;
+}
+
+/**
+ * Returns the value. Throws a `TypeError` if JSON would lose a part of it: `NaN` would become `null`, and a
+ * `Map`, or a promise after a forgotten `await`, would become `{}`.
+ */
+export function checkedJson<T>(name: string, value: T): T {
+  checked(name, value, aJsonValue);
+  if (typeof value === "object" && value !== null && !("toJSON" in value))
+    for (const [field, member] of Object.entries(value)) checkedJson(field, member);
+  return value;
+}
+
+/** The built-in class of a value, such as `Map`. Unlike `instanceof`, this works across realms. */
+const classOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+
+/** Describes a value without quoting a string, which may be a secret. */
+function shown(value: unknown): string {
+  if (typeof value === "string") return value === "" ? "empty" : "a string that does not fit";
+  return Object(value) === value || typeof value === "bigint" ? `of type ${classOf(value)}` : String(value);
+}
+
+export const oneOf = (...values: readonly unknown[]): Rule => [
+  values.map((value) => JSON.stringify(value)).join(" or "),
+  (value) => values.includes(value),
+];
+
+export const either = (...rules: readonly Rule[]): Rule => [
+  rules.map(([expected]) => expected).join(" or "),
+  (value) => rules.some(([, fits]) => fits(value)),
+];
+
+/** An object that has this field and no other. */
+export const only = (field: string, [, fits]: Rule): Rule => [
+  `{ ${field} }`,
+  (value) => String(Object.keys(Object(value))) === field && fits(Object(value)[field]),
+];
+
+const matching = (expected: string, pattern: RegExp): Rule => [
+  expected,
+  (value) => typeof value === "string" && pattern.test(value),
+];
+
+export const aString: Rule = ["a string", (value) => typeof value === "string"];
+export const aName: Rule = matching("a non-empty string", /./s);
+/** A URL resolves dots. `log(".").deleteSnapshot()` would otherwise delete the log called `snapshot`. */
+export const aPathSegment: Rule = matching('a non-empty string other than "." and ".."', /^(?!\.{0,2}$)/);
+/** A header loses the spaces around its value, so two different ids could otherwise become the same. */
+export const anId: Rule = matching("1 to 255 visible ASCII characters without a comma", /^[!-+\--~]{1,255}$/);
+export const aBoolean: Rule = oneOf(true, false);
+export const anAmount: Rule = ["a number from 0", (value) => typeof value === "number" && value >= 0];
+export const aCount: Rule = [
+  "an integer from 0",
+  (value) => Number.isSafeInteger(value) && Number(value) >= 0,
+];
+export const aDate: Rule = [
+  "a valid Date",
+  (value) => classOf(value) === "Date" && !Number.isNaN(Number(value)),
+];
+export const aDuration: Rule = either(anAmount, aName);
+export const aFunction: Rule = ["a function", (value) => typeof value === "function"];
+export const anArray: Rule = ["an array", Array.isArray];
+export const anObject: Rule = ["a plain object", (value) => classOf(value) === "Object"];
+export const aByteArray: Rule = ["a Uint8Array", (value) => classOf(value) === "Uint8Array"];
+export const aSignal: Rule = ["an AbortSignal", (value) => "aborted" in Object(value)];
+export const aSchema: Rule = ["a Standard Schema", (value) => "~standard" in Object(value)];
+/** For an option that has a check of its own. */
+export const notNull: Rule = ["a value", (value) => value !== null];
+
+const aJsonValue: Rule = [
+  "a JSON value",
+  (value) => {
+    if (typeof value === "number" || value instanceof Date) return Number.isFinite(Number(value));
+    if (typeof value !== "object" || value === null) return true;
+    return Array.isArray(value) || classOf(value) === "Object" || JSON.stringify(value) !== "{}";
+  },
+];

@@ -1,0 +1,93 @@
+// The rules for the options of the client's methods. arguments.ts applies them.
+
+import {
+  aBoolean,
+  aCount,
+  aDate,
+  aDuration,
+  aFunction,
+  aName,
+  anAmount,
+  anArray,
+  anId,
+  anObject,
+  aPathSegment,
+  aSignal,
+  aString,
+  checkedOptions,
+  either,
+  notNull,
+  oneOf,
+  only,
+} from "./arguments.ts";
+import type { Signalled } from "./options.ts";
+
+/** The signal of a method that has no other option. Throws a `TypeError` if it was given one. */
+export const signalIn = (options: Signalled): AbortSignal | undefined =>
+  checkedOptions(options, { signal: aSignal }).signal;
+
+export const clientRules = {
+  url: notNull,
+  token: either(aString, aFunction),
+  retryForMs: anAmount,
+  createsLogs: aBoolean,
+  headers: aFunction,
+  onAttempt: aFunction,
+  fetch: aFunction,
+  WebSocket: either(aFunction, oneOf(null)),
+};
+
+export const aFencingToken = either(aName, oneOf(null));
+
+const writeRules = { expectedSeq: aCount, fencingToken: aName, signal: aSignal };
+export const appendRules = { ...writeRules, close: aBoolean, id: anId };
+export const producerRules = {
+  ...writeRules,
+  name: anId,
+  epoch: aCount,
+  lingerMs: anAmount,
+  batchBytes: anAmount,
+  batchRecords: anAmount,
+};
+
+const aStart = either(
+  aCount,
+  oneOf("earliest", "tail", "snapshot"),
+  only("last", aCount),
+  only("time", either(aCount, aDate)),
+);
+
+export const queryRules = { consistency: oneOf("linearizable", "local", "cached"), signal: aSignal };
+export const readRules = { ...queryRules, from: aStart, until: aCount };
+export const pageRules = {
+  ...readRules,
+  limit: aCount,
+  maxBytes: aCount,
+  waitMs: aCount,
+  allowMissing: aBoolean,
+};
+export const tailRules = {
+  ...queryRules,
+  from: aStart,
+  allowMissing: aBoolean,
+  onCaughtUp: aFunction,
+  onStatus: aFunction,
+  via: oneOf("websocket", "events", "poll"),
+};
+
+export const consumeRules = { lease: aDuration, commit: oneOf("manual"), follow: aBoolean, signal: aSignal };
+export const consumerChangeRules = { position: aCount, lease: anObject };
+
+export const logsRules = { prefix: aString, contains: aString, forksOf: aName, signal: aSignal };
+export const logsPageRules = { ...logsRules, ...queryRules, limit: aCount, cursor: aString };
+
+export const shardRules = { shard: aPathSegment, signal: aSignal };
+export const membersChangeRules = { add: anArray, remove: anArray, expectedIndex: aCount };
+
+export const handlerLogRules = { log: aName, signal: aSignal };
+export const replayRules = {
+  ...handlerLogRules,
+  from: either(aCount, aDate, oneOf("earliest")),
+  emit: aBoolean,
+  dryRun: aBoolean,
+};
