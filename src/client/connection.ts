@@ -19,6 +19,7 @@ import {
 } from "./failure.ts";
 import type { TimberlineOptions } from "./options.ts";
 import { backoffMs, pause, unlessAborted } from "./pause.ts";
+import { RetryBudget } from "./retry-budget.ts";
 
 /** How long an attempt waits for a response to begin. This is longer than the server looks for a leader. */
 const ATTEMPT_MS = 15_000;
@@ -60,6 +61,8 @@ export interface ApiCall {
   readonly history?: AttemptHistory | undefined;
   /** Overrides the client's `retryForMs`. */
   readonly retryForMs?: number | undefined;
+  /** Called when an attempt has failed, and another one will follow. */
+  readonly onRetry?: (() => void) | undefined;
 }
 
 /** The extra time that a request allows the server before it answers, in milliseconds. */
@@ -82,6 +85,7 @@ export class Connection {
    * Whether Timberline has answered at this address, or is expected to. Otherwise the address may be wrong.
    */
   #isKnown: boolean;
+  readonly #budget = new RetryBudget();
 
   constructor(options: TimberlineOptions) {
     this.options = options;
@@ -200,6 +204,8 @@ export class Connection {
       // Until an answer comes, assume that the write happened.
       history.isUncertain ||= !isRead;
       const result = await this.#attempt(call, request, attempt, read);
+      if ("value" in result || result.fate === "refused") this.#budget.answered();
+      else if (!signal?.aborted) this.#budget.failed();
       if ("value" in result) return result.value;
       const { fate, error, retryAfterMs } = result;
       if (fate !== "unknown") history.isUncertain = isUncertain;
@@ -209,10 +215,15 @@ export class Connection {
         refusedToken = token;
         continue;
       }
-      const waitMs = retryAfterMs + backoffMs(attempt);
+      const waitMs = backoffMs(attempt, retryAfterMs);
       const isSafe = fate === "later" || (fate === "unknown" && (isRead || call.isRepeatable === true));
       if (!isSafe || performance.now() + waitMs > deadline) throw error;
+      call.onRetry?.();
       await pause(waitMs, signal);
+      // One broken connection is no sign of overload. And a long poll that gets through may not be answered
+      // for half a minute, so it would earn nothing for the polls that wait behind it.
+      const isFree = (attempt === 1 && retryAfterMs === 0) || Boolean(call.query?.wait);
+      if (!isFree) await this.#budget.permit(deadline, signal);
     }
   }
 

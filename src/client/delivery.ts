@@ -48,6 +48,9 @@ interface Session extends Welcome {
 /** The limit on bytes in flight. More would not be faster, and other clients need room too. */
 const WINDOW_BYTES = 2_097_152;
 
+/** How many batches may be in flight at first, after the server has said that it is overloaded. */
+const SLOW_START_BATCHES = 2;
+
 /** The characters reserved for the parts of a message other than its records. */
 const ENVELOPE_LENGTH = 4_096;
 
@@ -77,6 +80,11 @@ export class Delivery {
   #isRunning = false;
   #session: Session | null = null;
   #sessionAfter = 0;
+  /**
+   * The limit on batches in flight. It drops after a 429, and then doubles with each round trip, as in TCP's
+   * slow start (RFC 5681 §3.1). Otherwise each refusal would make the next session send all batches again.
+   */
+  #windowBatches = Number.POSITIVE_INFINITY;
   /** The error that has ended the delivery. */
   #end: { readonly error: unknown } | null = null;
   /** The first failure that was not thrown yet. */
@@ -175,6 +183,7 @@ export class Delivery {
       for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
         this.#assertOwn(answer);
         this.#stored(answer);
+        this.#windowBatches += 1;
         session.sent = lowered(session.sent, 1, "the batches in flight");
         this.#send(session);
       }
@@ -182,7 +191,9 @@ export class Delivery {
       this.#session = null;
       clearInterval(watch);
       socket.close();
-      const isRefused = answer?.kind === "error" && saysNothingHappened(answer.problem);
+      const problem = answer?.kind === "error" ? problemIn(answer.problem, 0) : null;
+      if (problem?.kind === "too-many-requests") this.#windowBatches = SLOW_START_BATCHES;
+      const isRefused = problem !== null && !leavesOpen(problem);
       for (const batch of this.backlog.batches.slice(isRefused ? 1 : 0, session.sent))
         batch.isUncertain = true;
     }
@@ -216,7 +227,9 @@ export class Delivery {
     if (isTooLong && sent === 0) socket.close();
     // `bytes` counts only the records, but the node counts whole messages, and closes a session that exceeds
     // `characters_max`. The other half leaves room for the commas and envelopes.
-    const hasRoom = sent < requests_max && bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
+    const hasRoom =
+      sent < Math.min(requests_max, this.#windowBatches) &&
+      bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
   }
 
@@ -316,9 +329,4 @@ export class Delivery {
     this.note(error);
     this.backlog.shift()?.fail(error);
   }
-}
-
-function saysNothingHappened(body: unknown): boolean {
-  const problem = problemIn(body, 0);
-  return problem !== null && !leavesOpen(problem);
 }

@@ -125,9 +125,15 @@ export class LiveReader {
       if (page.isCrowded) this.#crowdedAt = performance.now();
       const best = this.#consistency === "cached" ? "poll" : this.#transports[this.#transportsFailed];
       const transport = this.#options.via ?? best ?? "poll";
+      // If plain requests fail too, the transport was not at fault. Otherwise an overload would move all
+      // readers to long polls, which cost the cluster more.
+      const failedBefore = this.#transportsFailed;
+      const onRetry = (): void => {
+        this.#transportsFailed = failedBefore;
+      };
       if (transport === "poll") page = await this.#poll();
       else if ((yield* this.#follow(transport, page)) === "closed") return;
-      else page = await this.#nextPage();
+      else page = await this.#nextPage({ onRetry });
     }
   }
 
@@ -226,10 +232,11 @@ export class LiveReader {
   }
 
   /** Asks for the next page until there is an answer, or a refusal that a retry can't change. */
-  async #nextPage(options: PageOptions = {}): Promise<WirePage> {
+  async #nextPage(options: PageRequest = {}): Promise<WirePage> {
     for (let attempt = 1; ; attempt += 1) {
       try {
-        return await this.#page({ ...options, from: this.#next });
+        // The connection does most retries, because it honours `Retry-After` and the retry budget.
+        return await this.#page({ ...options, from: this.#next, retryForMs: Number.POSITIVE_INFINITY });
       } catch (error) {
         if (isRefusal(error)) throw error;
         await pause(backoffMs(attempt), this.#signal);

@@ -8,11 +8,17 @@ export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 const BACKOFF_MS_MIN = 100;
-const BACKOFF_MS_MAX = 5_000;
+/** Short enough that a client is back within five seconds of the end of an outage. */
+const BACKOFF_MS_MAX = 4_000;
 
-/** Exponential backoff with full jitter, so that clients don't all come back at the same moment. */
-export function backoffMs(attempt: number): number {
-  return Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** attempt);
+/**
+ * Exponential backoff with full jitter, so that clients don't all come back at the same moment. It is never
+ * shorter than `retryAfterMs`. A server gives that same time to all clients, so it gets jitter too.
+ */
+export function backoffMs(attempt: number, retryAfterMs = 0): number {
+  const longestMs = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** attempt);
+  const jitterMs = Math.max(longestMs - retryAfterMs, Math.min(retryAfterMs, BACKOFF_MS_MAX));
+  return retryAfterMs + Math.random() * jitterMs;
 }
 
 /** Awaits a promise, or rejects with the signal's reason as soon as it aborts. */

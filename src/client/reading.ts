@@ -82,7 +82,7 @@ export interface PageOptions extends ReadOptions<Start> {
 }
 
 /** The request for a page. */
-export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs">;
+export type PageRequest = PageOptions & Pick<ApiCall, "retryForMs" | "onRetry">;
 
 /** One page of records, and the position of the next. */
 export interface Page<Json = unknown, State = unknown> {
@@ -222,6 +222,7 @@ function callOf(connection: Connection, path: string, accept: string, options: P
     headers: { Accept: accept },
     signal,
     retryForMs,
+    onRetry: options.onRetry,
   };
 }
 

@@ -52,6 +52,14 @@ describe("a producer", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  it("starts slowly after an overloaded server has refused a batch", async () => {
+    const { server, log } = scene(...Array<Luck[]>(10).fill(["too-many-requests", "lost", "fine"]).flat());
+    const values = [...Array(30).keys()];
+    expect(await append(log.producer(single), ...values)).toEqual(values);
+    // The first session sends eight batches in vain, and each of the next nine only two.
+    expect(server.arrived).toHaveLength(values.length + 8 + 9 * 2);
+  });
+
   it("names its log when it opens a session", async () => {
     const { server, log } = scene();
     await append(log.producer(), 1);

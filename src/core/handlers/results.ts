@@ -52,6 +52,20 @@ export function failedAgain(before: RetryState | null, error: string, context: R
   return { error, since, at: now, failures: failures + 1, attempts, backoff, resumedAt: control.resumedAt };
 }
 
+const UNREACHED_MS_MIN = 3_000;
+
+/**
+ * The state after outputs could not reach their shard. The handler's `retryDelay` is meant for its own
+ * failures, and may be an hour. This delay is a tenth of the outage so far, so a short one ends promptly.
+ */
+export function unreachedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
+  const { now, random } = context;
+  const failed = failedAgain(before, error, context);
+  const meanMs = Math.min(BACKOFF_MS_MAX, Math.max(UNREACHED_MS_MIN, (now - failed.since) / 10));
+  const ms = Math.ceil(meanMs * (0.75 + random() / 2));
+  return { ...failed, backoff: { until: now + ms, ms } };
+}
+
 /** Backs off after a failure that isn't the record's fault, without using up one of its attempts. */
 export function postponed(cursor: Cursor, error: string, context: ResultContext): Cursor {
   return { ...cursor, retry: failedAgain(cursor.retry, error, context) };

@@ -6,7 +6,13 @@
  * output fails, the later ones for the same target wait, which keeps them in order.
  */
 import { type HandlerSource, mustWait, unlessResumed } from "../../core/handlers/plan.ts";
-import { appendOf, failedAgain, mayBeForgotten, whyUndelivered } from "../../core/handlers/results.ts";
+import {
+  appendOf,
+  failedAgain,
+  mayBeForgotten,
+  unreachedAgain,
+  whyUndelivered,
+} from "../../core/handlers/results.ts";
 import type { Outbox } from "../../core/handlers/state.ts";
 import { decide } from "../../core/log/decide.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
@@ -44,22 +50,28 @@ export function* deliver(
   // An old outbox is retried instead of stopped for good, because it may only look old on this leader's
   // clock.
   const isTooOld = outbox.outputs.length > 0 && mayBeForgotten({ ...outbox, decidedAt }, now);
-  const { outputs, error } = isTooOld ? { ...outbox, error: TOO_OLD } : yield* send(turn, outbox);
+  const { outputs, error, isUnreached } = isTooOld
+    ? { ...outbox, error: TOO_OLD, isUnreached: false }
+    : yield* send(turn, outbox);
   if (error === null) {
     item.delivered = outbox.index;
     return null;
   }
-  const failed = failedAgain(retry, error, turn.resultContext(source));
+  const failed = (isUnreached ? unreachedAgain : failedAgain)(retry, error, turn.resultContext(source));
   const rest = { ...outbox, decidedAt, outputs, letters: [], retry: failed };
   yield* turn.update((latest) => ({ ...latest, outbox: rest }));
   return "again";
 }
 
-/** Appends the outputs, one at a time for each target. Returns the undelivered ones and the first error. */
+/**
+ * Appends the outputs, one at a time for each target. Returns the undelivered ones, the first error, and
+ * whether another shard was unavailable.
+ */
 function* send(turn: TurnContext, outbox: Outbox) {
   const { host } = turn.deps;
   const left = new Set(outbox.outputs);
   const errors = new Map<string, string>();
+  let isUnreached = false;
   const note = (output: Outbox["outputs"][number], error: string | null): void => {
     if (error === null) left.delete(output);
     else errors.set(output.log, `Earlier outputs are waiting for ${output.log} to accept them: ${error}`);
@@ -82,6 +94,7 @@ function* send(turn: TurnContext, outbox: Outbox) {
     if (wave.length === 0) break;
     const starts = wave.map((output) => (done: (result: null) => void) => {
       host.handlers.append(appendOf(outbox, output), (answer: Outcome | string) => {
+        isUnreached ||= typeof answer === "string";
         note(output, typeof answer === "string" ? answer : whyUndelivered(answer));
         done(null);
       });
@@ -89,7 +102,7 @@ function* send(turn: TurnContext, outbox: Outbox) {
     yield* turn.call(DELIVERY_MS, starts);
   }
   const [error = null] = errors.values();
-  return { outputs: [...left], error };
+  return { outputs: [...left], error, isUnreached };
 }
 
 /**

@@ -40,6 +40,12 @@ export class Replica {
     this.#cache = cache;
   }
 
+  /** The current term, or null if the node does not know its leader. */
+  get ledTerm(): number | null {
+    const { leader, currentTerm } = this.#deps.raft.state;
+    return leader === null ? null : currentTerm;
+  }
+
   /** Whether the node was removed, and so does not learn of new commits. */
   get isRemoved(): boolean {
     const { role, configuration, id, isRemoved } = this.#deps.raft.state;

@@ -20,7 +20,7 @@ import type { AnswerOf } from "../../protocol/transport/answers.ts";
 import type { CommandRequest, CommandsRequest, Failure } from "../../protocol/transport/requests.ts";
 import { refusalProblem } from "../../routing/refusal.ts";
 import { queuedBytesOf } from "../requests/load.ts";
-import { type AskableNode, answered, isUndone, LEADER_TIMEOUT_MS, mayHaveHappened, RETRY_MS } from "./ask.ts";
+import { type AskableNode, answered, isUndone, LEADER_TIMEOUT_MS, mayHaveHappened } from "./ask.ts";
 import { FirstBatches } from "./first-batches.ts";
 
 /**
@@ -222,7 +222,8 @@ export class AppendQueue {
    */
   async #settle(pipeline: Pipeline): Promise<void> {
     const node = this.#node;
-    const deadline = node.now() + LEADER_TIMEOUT_MS;
+    const since = node.now();
+    const deadline = since + LEADER_TIMEOUT_MS;
     for (;;) {
       const results = (await Promise.all(pipeline.calls.splice(0).map((call) => call.results))).flat();
       const again = node.now() >= deadline || this.#isOver ? [] : toSendAgain(results);
@@ -232,7 +233,7 @@ export class AppendQueue {
       if (first === undefined) return;
       // A call that only overtook an earlier one needs no pause, because all earlier calls have ended by now.
       const cameTooEarly = first.answer.kind === "failure" && first.answer.reason === "out-of-order";
-      if (!cameTooEarly) await node.pause(RETRY_MS);
+      if (!cameTooEarly) await node.leaderWaits.backOff(since);
       this.#send(pipeline, again);
     }
   }

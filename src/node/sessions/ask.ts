@@ -13,6 +13,7 @@ import { type Answer, type Failure, isFailure, type Request } from "../../protoc
 import { failureProblem } from "../../routing/attempts.ts";
 import { found } from "../../routing/context.ts";
 import { assertInRange, refusalProblem } from "../../routing/refusal.ts";
+import type { LeaderWaits } from "./leader-waits.ts";
 
 /** The node of a session, which serves its requests. */
 export interface AskableNode {
@@ -20,6 +21,7 @@ export interface AskableNode {
   /** The current time, in ms since the epoch. */
   now(): number;
   pause(ms: number): Promise<void>;
+  readonly leaderWaits: LeaderWaits;
 }
 
 /** `firstSlot` is a slot that stays with the node's shard through every split. */
@@ -46,7 +48,7 @@ export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketConte
     // If no fork is here, keep the answer `moved`. Only the name's own shard can say that there is no log.
     return findsNoIncarnation(byLog) ? byName : byLog;
   };
-  return { now: node.now, pause: node.pause, ask };
+  return { now: node.now, pause: node.pause, leaderWaits: node.leaderWaits, ask };
 }
 
 function isAbout(request: Request, log: string): boolean {
@@ -83,18 +85,18 @@ export function mayHaveHappened(answer: Answer): boolean {
 
 /** How long to keep looking for a leader, since an election may be in progress. */
 export const LEADER_TIMEOUT_MS = 10_000;
-export const RETRY_MS = 50;
 
 /**
  * Repeats a request until a leader accepts it, or `LEADER_TIMEOUT_MS` has passed. A node that has just woken
  * up may not know the leader before the next heartbeat.
  */
 async function askWithRetries<R extends Request>(node: AskableNode, request: R): Promise<AnswerOf<R>> {
-  const deadline = node.now() + LEADER_TIMEOUT_MS;
+  const since = node.now();
+  const deadline = since + LEADER_TIMEOUT_MS;
   for (;;) {
     const answer = await node.ask(request);
     if (!isUndone(answer) || node.now() >= deadline) return answer;
-    await node.pause(RETRY_MS);
+    await node.leaderWaits.backOff(since);
   }
 }
 

@@ -24,6 +24,7 @@ import type { Answer, Request as NodeRequest } from "../../protocol/transport/re
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
+import { LeaderWaits } from "./leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
 
@@ -65,6 +66,7 @@ interface SocketDeps {
 export class Sockets implements SessionNode {
   readonly lastCall = { ms: 0 };
   readonly fanOut: FanOut;
+  readonly leaderWaits: LeaderWaits;
   readonly readerPermits = new PermitPool(LIVE_READERS_MAX);
   readonly appendPermits = new PermitPool(CHARACTERS_MAX);
   readonly unread: Unread<WebSocket>;
@@ -83,6 +85,7 @@ export class Sockets implements SessionNode {
     const { state, env, node, host, fanOutOptions } = deps;
     this.#deps = deps;
     this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
+    this.leaderWaits = new LeaderWaits(host);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
       const saved = socket.deserializeAttachment() as SessionState | null;
@@ -185,6 +188,8 @@ export class Sockets implements SessionNode {
   settled(): void {
     if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true)) this.#closeAll();
     this.#endExpired();
+    const term = this.#deps.node.replica?.ledTerm ?? null;
+    if (term !== null) this.leaderWaits.sawLeader(term);
     this.fanOut.settled();
     this.#deps.node.followed(this.fanOut.hasReaders);
   }

@@ -61,6 +61,20 @@ describe.each([
   });
 });
 
+it("outputs go on within 5 s after an outage of their shard, whatever the handler's retryDelay", async () => {
+  const scene = await new Scene().deploy({ retryDelay: "1h" }, () => {}, far);
+  scene.split();
+  await scene.untilIdle();
+  scene.losesAnswers = true;
+  scene.append(source, 0);
+  scene.append(source, 1);
+  await scene.pass(20_000);
+  expect(scene.read(far)).toEqual([0]);
+  scene.losesAnswers = false;
+  await scene.pass(5_000);
+  expect(scene.read(far)).toEqual([0, 1]);
+});
+
 it("a full shard drops no output, and blames no record", async () => {
   const scene = await new Scene({ nodes: 1, options: { storageBytesMax: 1_000_000 } }).deploy({
     maxRetries: 0,

@@ -3,6 +3,7 @@ import { toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { AppendQueue } from "../../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../../src/node/sessions/ask.ts";
+import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { sessionLimits } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
 import type {
@@ -50,6 +51,14 @@ class SlowNode implements AskableNode {
   pause(ms: number): Promise<void> {
     return this.clock.world.sleep(ms);
   }
+
+  readonly leaderWaits = new LeaderWaits({
+    now: () => this.now(),
+    after: (ms, run) => {
+      void this.pause(ms).then(run);
+      return () => {};
+    },
+  });
 
   now(): number {
     return this.clock.now;
@@ -106,6 +115,18 @@ test("a log that has moved gets no more appends, until as many others have moved
   await refuse("one-more");
   append(3);
   expect(node.asked.at(-1)).toEqual([3]);
+});
+
+test("an append backs off while there is no leader, and goes on as soon as there is one", async () => {
+  append(1);
+  for (let ms = 0; ms < 8_000; ms += 50) {
+    await node.fail(undone);
+    await node.pass(50);
+  }
+  expect(node.asked).toHaveLength(13);
+  node.leaderWaits.sawLeader(2);
+  await settled();
+  expect(node.asked).toHaveLength(14);
 });
 
 /** What is told from other answers by its number. */

@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
+import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "../../../src/node/sessions/session.ts";
 import { Unread } from "../../../src/node/sessions/unread.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
@@ -67,6 +68,7 @@ export class Scene implements SessionNode {
   readonly readerPermits = new PermitPool(100);
   readonly appendPermits = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
+  readonly leaderWaits = new LeaderWaits(this.leader.machine);
   readonly firstSlot = 0;
   readonly lastCall = { ms: 0 };
   readonly logged: object[] = [];

@@ -429,7 +429,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
   test("ends its events before the request has used up its calls", async () => {
     const { text } = await cached("from=tail", "a", { ...admin, ...events });
     const [quiet, caughtUp] = [": nothing yet\n\n", 'event: caught-up\ndata: {"next":3}\n\n'];
-    expect(text).toBe(`retry: 500\nid: 3\n\n${quiet}${caughtUp}${quiet.repeat(27)}`);
+    expect(text.replace(/^retry: \d+\n/, "")).toBe(`id: 3\n\n${quiet}${caughtUp}${quiet.repeat(27)}`);
   });
 
   const eventPaths = (native: string, offset: string) => [

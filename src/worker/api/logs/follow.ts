@@ -215,11 +215,12 @@ function lastEventId({ c, query }: Paged): PageStart | null {
 /** An event stream sends a keep-alive after a silence of between this time and twice this time, in ms. */
 const IDLE_MS = 15_000;
 
-const RECONNECT_AFTER_MS = 500;
+/** A node that restarts ends all its streams at once. The jitter keeps their readers from returning together. */
+const reconnectAfterMs = (): number => 250 + Math.floor(Math.random() * 1_000);
 const utf8 = new TextEncoder();
 
 const preamble = (firstId: number | null): string =>
-  `retry: ${RECONNECT_AFTER_MS}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
+  `retry: ${reconnectAfterMs()}\n${firstId === null ? "" : `id: ${firstId}\n`}\n`;
 const KEEP_ALIVE_COMMENT = ": nothing yet\n\n";
 
 /** The socket of a node, as its client uses it. */

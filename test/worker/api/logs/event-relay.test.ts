@@ -21,13 +21,23 @@ async function next(): Promise<string | undefined> {
 
 describe("an event stream", () => {
   test("begins with when to come back, and passes on what a node says", async () => {
-    expect(await next()).toBe("retry: 500\n\n");
+    expect(await next()).toMatch(/^retry: \d+\n\n$/);
     socket.say("one");
     socket.say("two");
     expect([await next(), await next()]).toEqual(["one", "two"]);
     const waiting = next();
     socket.say("three");
     expect(await waiting).toBe("three");
+  });
+
+  test.each([
+    [0, 250],
+    [0.999, 1_249],
+  ])("spreads the reconnects of its readers: %d means %i ms", async (draw, ms) => {
+    const random = vi.spyOn(Math, "random").mockReturnValue(draw);
+    reader = eventStream(socket, { pingMs: 100, idleMs: 1_000 }).getReader();
+    random.mockRestore();
+    expect(await next()).toBe(`retry: ${ms}\n\n`);
   });
 
   test("ends when its node answers no pings, so that its reader goes to another one", () => {

@@ -154,7 +154,7 @@ describe("an event stream", () => {
     expect(api.nodes.sockets[0]?.socket.closed).toBeNull();
     vi.advanceTimersByTime(1);
     expect(api.nodes.sockets[0]?.socket.closed).toBe(1000);
-    expect(await text).toMatch(/^retry: 500\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
+    expect(await text).toMatch(/^retry: \d+\n\nevent: caught-up\n.*\n\n(: nothing yet\n\n)*$/);
   });
 });
 
@@ -213,7 +213,7 @@ describe("events", () => {
     api.cluster.restart(opened?.node ?? 0);
     api.cluster.pass(0);
     expect(await response.text()).toMatch(
-      /^retry: 500\n\nid: 2\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
+      /^retry: \d+\n\nid: 2\nevent: record\n.*"data":"1"}\n\nevent: caught-up\n.*\n\n$/,
     );
   });
 
@@ -225,7 +225,7 @@ describe("events", () => {
     const response = await ask(`?from=${from}`);
     await api.send("POST", "/v1/logs/a/close");
     await api.cluster.wait(1_000);
-    expect(await response.text()).toMatch(new RegExp(`^retry: 500\nid: ${id}\n\n`));
+    expect(await response.text()).toMatch(new RegExp(`^retry: \\d+\nid: ${id}\n\n`));
   });
 
   test("are not opened for a request of headers alone", async () => {
