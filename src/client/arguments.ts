@@ -5,13 +5,13 @@
 // condition is not sent at all. So the client checks each type, and leaves most ranges to the server.
 
 /** What a value must be, in words that complete "must be", and the test for it. */
-export type Rule = readonly [expected: string, fits: (value: unknown) => boolean];
+export type TypeRule = readonly [expected: string, fits: (value: unknown) => boolean];
 
 /** A rule for each option. The type check fails if a new option has none. */
-export type Rules<Options> = Readonly<Record<keyof Options, Rule>>;
+export type Rules<Options> = Readonly<Record<keyof Options, TypeRule>>;
 
 /** Returns the value. Throws a `TypeError` if it breaks the rule. */
-export function checked<T>(name: string, value: T, [expected, fits]: Rule): T {
+export function checkedValue<T>(name: string, value: T, [expected, fits]: TypeRule): T {
   if (fits(value)) return value;
   throw new TypeError(`${name} must be ${expected}, but is ${shown(value)}.`);
 }
@@ -21,11 +21,11 @@ export function checked<T>(name: string, value: T, [expected, fits]: Rule): T {
  * an option is not set.
  */
 export function checkedOptions<T extends object>(options: T, rules: NoInfer<Rules<T>>): T {
-  for (const [name, value] of Object.entries(checked("options", options, anObject))) {
+  for (const [name, value] of Object.entries(checkedValue("options", options, anObject))) {
     if (value === undefined) continue;
     if (!Object.hasOwn(rules, name))
       throw new TypeError(`${name} is not one of the options ${Object.keys(rules).join(", ")}.`);
-    checked(name, value, rules[name as keyof T]);
+    checkedValue(name, value, rules[name as keyof T]);
   }
   return options;
 }
@@ -35,7 +35,7 @@ export function checkedOptions<T extends object>(options: T, rules: NoInfer<Rule
  * `Map`, or a promise after a forgotten `await`, would become `{}`.
  */
 export function checkedJson<T>(name: string, value: T): T {
-  checked(name, value, aJsonValue);
+  checkedValue(name, value, aJsonValue);
   if (typeof value === "object" && value !== null && !("toJSON" in value))
     for (const [field, member] of Object.entries(value)) checkedJson(field, member);
   return value;
@@ -50,54 +50,57 @@ function shown(value: unknown): string {
   return Object(value) === value || typeof value === "bigint" ? `of type ${classOf(value)}` : String(value);
 }
 
-export const oneOf = (...values: readonly unknown[]): Rule => [
+export const among = (...values: readonly unknown[]): TypeRule => [
   values.map((value) => JSON.stringify(value)).join(" or "),
   (value) => values.includes(value),
 ];
 
-export const either = (...rules: readonly Rule[]): Rule => [
+export const either = (...rules: readonly TypeRule[]): TypeRule => [
   rules.map(([expected]) => expected).join(" or "),
   (value) => rules.some(([, fits]) => fits(value)),
 ];
 
 /** An object that has this field and no other. */
-export const only = (field: string, [, fits]: Rule): Rule => [
+export const only = (field: string, [, fits]: TypeRule): TypeRule => [
   `{ ${field} }`,
   (value) => String(Object.keys(Object(value))) === field && fits(Object(value)[field]),
 ];
 
-const matching = (expected: string, pattern: RegExp): Rule => [
+const matching = (expected: string, pattern: RegExp): TypeRule => [
   expected,
   (value) => typeof value === "string" && pattern.test(value),
 ];
 
-export const aString: Rule = ["a string", (value) => typeof value === "string"];
-export const aName: Rule = matching("a non-empty string", /./s);
+export const aString: TypeRule = ["a string", (value) => typeof value === "string"];
+export const aName: TypeRule = matching("a non-empty string", /./s);
 /** A URL resolves dots. `log(".").deleteSnapshot()` would otherwise delete the log called `snapshot`. */
-export const aPathSegment: Rule = matching('a non-empty string other than "." and ".."', /^(?!\.{0,2}$)/);
+export const aPathSegment: TypeRule = matching('a non-empty string other than "." and ".."', /^(?!\.{0,2}$)/);
 /** A header loses the spaces around its value, so two different ids could otherwise become the same. */
-export const anId: Rule = matching("1 to 255 visible ASCII characters without a comma", /^[!-+\--~]{1,255}$/);
-export const aBoolean: Rule = oneOf(true, false);
-export const anAmount: Rule = ["a number from 0", (value) => typeof value === "number" && value >= 0];
-export const aCount: Rule = [
+export const anId: TypeRule = matching(
+  "1 to 255 visible ASCII characters without a comma",
+  /^[!-+\--~]{1,255}$/,
+);
+export const aBoolean: TypeRule = among(true, false);
+export const anAmount: TypeRule = ["a number from 0", (value) => typeof value === "number" && value >= 0];
+export const aCount: TypeRule = [
   "an integer from 0",
   (value) => Number.isSafeInteger(value) && Number(value) >= 0,
 ];
-export const aDate: Rule = [
+export const aDate: TypeRule = [
   "a valid Date",
   (value) => classOf(value) === "Date" && !Number.isNaN(Number(value)),
 ];
-export const aDuration: Rule = either(anAmount, aName);
-export const aFunction: Rule = ["a function", (value) => typeof value === "function"];
-export const anArray: Rule = ["an array", Array.isArray];
-export const anObject: Rule = ["a plain object", (value) => classOf(value) === "Object"];
-export const aByteArray: Rule = ["a Uint8Array", (value) => classOf(value) === "Uint8Array"];
-export const aSignal: Rule = ["an AbortSignal", (value) => "aborted" in Object(value)];
-export const aSchema: Rule = ["a Standard Schema", (value) => "~standard" in Object(value)];
+export const aDuration: TypeRule = either(anAmount, aName);
+export const aFunction: TypeRule = ["a function", (value) => typeof value === "function"];
+export const anArray: TypeRule = ["an array", Array.isArray];
+export const anObject: TypeRule = ["a plain object", (value) => classOf(value) === "Object"];
+export const aByteArray: TypeRule = ["a Uint8Array", (value) => classOf(value) === "Uint8Array"];
+export const aSignal: TypeRule = ["an AbortSignal", (value) => "aborted" in Object(value)];
+export const aSchema: TypeRule = ["a Standard Schema", (value) => "~standard" in Object(value)];
 /** For an option that has a check of its own. */
-export const notNull: Rule = ["a value", (value) => value !== null];
+export const notNull: TypeRule = ["a value", (value) => value !== null];
 
-const aJsonValue: Rule = [
+const aJsonValue: TypeRule = [
   "a JSON value",
   (value) => {
     if (typeof value === "number" || value instanceof Date) return Number.isFinite(Number(value));

@@ -1,6 +1,6 @@
 // The client's API for operators: status, membership, splits and tenants.
 
-import { aCount, aName, anObject, checked, checkedOptions } from "./arguments.ts";
+import { aCount, aName, anObject, checkedOptions, checkedValue } from "./arguments.ts";
 import type { ClusterConfiguration, ClusterStatus, Region } from "./cluster-status.ts";
 import { type Connection, pathSegment } from "./connection.ts";
 import { membersChangeRules, shardRules, signalIn } from "./option-rules.ts";
@@ -115,7 +115,7 @@ export class Cluster {
    * @example await cluster.limit("acme/", { bytes: 1e9, appendsPerSecond: 100 });
    */
   async limit(prefix: string, limits: Partial<Limits>, options: Signalled = {}): Promise<Limits> {
-    checked("limits", limits, anObject);
+    checkedValue("limits", limits, anObject);
     const signal = signalIn(options);
     const path = `cluster/tenants/${pathSegment(prefix)}/limits`;
     return this.#connection.ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
@@ -146,7 +146,7 @@ export class Cluster {
    * @example await cluster.transfer(2);
    */
   async transfer(node: number, options: InShard = {}): Promise<Leadership> {
-    checked("node", node, aCount);
+    checkedValue("node", node, aCount);
     const { shard, signal } = checkedOptions(options, shardRules);
     return this.#connection.ask("POST", "cluster/leader", {
       query: { shard },
@@ -186,7 +186,7 @@ export class Cluster {
    * @example const { nodes, segments } = await cluster.purge("main");
    */
   async purge(name: string, options: Signalled = {}): Promise<Purged> {
-    checked("name", name, aName);
+    checkedValue("name", name, aName);
     const signal = signalIn(options);
     const call = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
     return this.#connection.ask("POST", "cluster/purge", call);

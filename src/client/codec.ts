@@ -2,7 +2,7 @@
 // the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { aByteArray, anObject, aString, checked } from "./arguments.ts";
+import { aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
 import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
@@ -204,7 +204,7 @@ function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
   // JSON would turn a `Headers` object or a `Map` into `{}`.
-  if (headers !== undefined) checked("headers", headers, anObject);
+  if (headers !== undefined) checkedValue("headers", headers, anObject);
   const json = jsonTextOf(record);
   if (json === undefined) return JSON.stringify({ data, base64: bytes && toBase64(bytes), headers });
   return `{"json":${json}${headers === undefined ? "" : `,"headers":${JSON.stringify(headers)}`}}`;
@@ -214,9 +214,9 @@ function ofOneForm<T extends Partial<Record<"json" | "data" | "bytes", unknown>>
   value: T,
   called: string,
 ): T {
-  if (value.data !== undefined) checked("data", value.data, aString);
+  if (value.data !== undefined) checkedValue("data", value.data, aString);
   // An `ArrayBuffer` has no `length`, and would be stored as an empty record.
-  if (value.bytes !== undefined) checked("bytes", value.bytes, aByteArray);
+  if (value.bytes !== undefined) checkedValue("bytes", value.bytes, aByteArray);
   if ([value.json, value.data, value.bytes].filter((form) => form !== undefined).length === 1) return value;
   throw new TypeError(`${called} needs exactly one of json, data and bytes.`);
 }

@@ -6,7 +6,7 @@
 //   Suppose that an append is stored but its response is lost, and the retry is refused because the token has
 //   expired. Reporting `unauthorized` would tell the caller that nothing was stored.
 
-import { aPathSegment, checked, checkedJson } from "./arguments.ts";
+import { aPathSegment, checkedJson, checkedValue } from "./arguments.ts";
 import { camelCased, isProblem, OutcomeUnknownError } from "./errors.ts";
 import {
   type AttemptFailure,
@@ -288,4 +288,4 @@ export function logPath(name: string, below?: string): string {
 
 /** Encodes a name for a path. Throws a `TypeError` if the path would lead to something else. */
 export const pathSegment = (name: string): string =>
-  encodeURIComponent(checked("A name", name, aPathSegment));
+  encodeURIComponent(checkedValue("A name", name, aPathSegment));

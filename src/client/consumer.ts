@@ -1,4 +1,4 @@
-import { aCount, checked, checkedOptions } from "./arguments.ts";
+import { aCount, checkedOptions, checkedValue } from "./arguments.ts";
 import { type Connection, pathSegment } from "./connection.ts";
 import { consumerChangeRules, signalIn } from "./option-rules.ts";
 import type { Signalled } from "./options.ts";
@@ -55,7 +55,7 @@ export class Consumer {
    * @example await consumer.move(0);
    */
   async move(position: number, options: Signalled = {}): Promise<ConsumerState> {
-    return this.write({ position: checked("position", position, aCount) }, undefined, options);
+    return this.write({ position: checkedValue("position", position, aCount) }, undefined, options);
   }
 
   /**

@@ -1,7 +1,7 @@
 // A definition pairs a log's name with its schema, so that writers, readers and handlers share their types.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { anObject, aString, checked, either } from "./arguments.ts";
+import { anObject, aString, checkedValue, either } from "./arguments.ts";
 
 /** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
 export interface LogDefinition<In = unknown, Out = In> {
@@ -76,8 +76,8 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
 /** Normalizes a name to a definition. Throws a `TypeError` for a family or any other value. */
 export function definitionOf<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
   if (typeof log === "string") return { name: log, schema: undefined };
-  checked("A log", log, either(aString, anObject));
+  checkedValue("A log", log, either(aString, anObject));
   if ("pattern" in log) throw new TypeError(`"${log.pattern}" is a family of logs. Choose one with of().`);
-  checked("A log's name", log.name, aString);
+  checkedValue("A log's name", log.name, aString);
   return log;
 }

@@ -8,7 +8,15 @@ import {
   type BatchNumber,
   type ProducerPool,
 } from "./appending.ts";
-import { aBoolean, aCount, anObject, aSignal, checked, checkedJson, checkedOptions } from "./arguments.ts";
+import {
+  aBoolean,
+  aCount,
+  anObject,
+  aSignal,
+  checkedJson,
+  checkedOptions,
+  checkedValue,
+} from "./arguments.ts";
 import {
   decode,
   decodePages,
@@ -185,7 +193,7 @@ export class Log<In = unknown, Out = In> {
     value: SnapshotInput,
     options: SnapshotOptions = {},
   ): Promise<SnapshotSaved> {
-    checked("before", before, aCount);
+    checkedValue("before", before, aCount);
     const { trim, signal } = checkedOptions(options, { trim: aBoolean, signal: aSignal });
     const call = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
     return this.#connection.json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
@@ -222,7 +230,7 @@ export class Log<In = unknown, Out = In> {
    */
   async create(settings: LogSettings = {}, options: Signalled = {}): Promise<LogCreated> {
     const signal = signalIn(options);
-    const json = snakeCased(checkedJson("settings", checked("settings", settings, anObject)));
+    const json = snakeCased(checkedJson("settings", checkedValue("settings", settings, anObject)));
     return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
 
@@ -253,7 +261,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.trim(1_000);
    */
   async trim(before: number, options: Signalled = {}): Promise<LogChanged> {
-    checked("before", before, aCount);
+    checkedValue("before", before, aCount);
     const signal = signalIn(options);
     return this.#connection.ask("POST", this.#path("trim"), { json: { before }, signal, isRepeatable: true });
   }
@@ -279,7 +287,7 @@ export class Log<In = unknown, Out = In> {
     token: string | null,
     options: Signalled & { readonly expected?: string | null } = {},
   ): Promise<LogChanged> {
-    checked("token", token, aFencingToken);
+    checkedValue("token", token, aFencingToken);
     const { expected, signal } = checkedOptions(options, { expected: aFencingToken, signal: aSignal });
     // With `expected`, a retry would be refused if the first attempt has already changed the token.
     const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };

@@ -6,6 +6,7 @@ import {
   aDate,
   aDuration,
   aFunction,
+  among,
   aName,
   anAmount,
   anArray,
@@ -17,7 +18,6 @@ import {
   checkedOptions,
   either,
   notNull,
-  oneOf,
   only,
 } from "./arguments.ts";
 import type { Signalled } from "./options.ts";
@@ -34,10 +34,10 @@ export const clientRules = {
   headers: aFunction,
   onAttempt: aFunction,
   fetch: aFunction,
-  WebSocket: either(aFunction, oneOf(null)),
+  WebSocket: either(aFunction, among(null)),
 };
 
-export const aFencingToken = either(aName, oneOf(null));
+export const aFencingToken = either(aName, among(null));
 
 const writeRules = { expectedSeq: aCount, fencingToken: aName, signal: aSignal };
 export const appendRules = { ...writeRules, close: aBoolean, id: anId };
@@ -52,12 +52,12 @@ export const producerRules = {
 
 const aStart = either(
   aCount,
-  oneOf("earliest", "tail", "snapshot"),
+  among("earliest", "tail", "snapshot"),
   only("last", aCount),
   only("time", either(aCount, aDate)),
 );
 
-export const queryRules = { consistency: oneOf("linearizable", "local", "cached"), signal: aSignal };
+export const queryRules = { consistency: among("linearizable", "local", "cached"), signal: aSignal };
 export const readRules = { ...queryRules, from: aStart, until: aCount };
 export const pageRules = {
   ...readRules,
@@ -72,10 +72,10 @@ export const tailRules = {
   allowMissing: aBoolean,
   onCaughtUp: aFunction,
   onStatus: aFunction,
-  via: oneOf("websocket", "events", "poll"),
+  via: among("websocket", "events", "poll"),
 };
 
-export const consumeRules = { lease: aDuration, commit: oneOf("manual"), follow: aBoolean, signal: aSignal };
+export const consumeRules = { lease: aDuration, commit: among("manual"), follow: aBoolean, signal: aSignal };
 export const consumerChangeRules = { position: aCount, lease: anObject };
 
 export const logsRules = { prefix: aString, contains: aString, forksOf: aName, signal: aSignal };
@@ -87,7 +87,7 @@ export const membersChangeRules = { add: anArray, remove: anArray, expectedIndex
 export const handlerLogRules = { log: aName, signal: aSignal };
 export const replayRules = {
   ...handlerLogRules,
-  from: either(aCount, aDate, oneOf("earliest")),
+  from: either(aCount, aDate, among("earliest")),
   emit: aBoolean,
   dryRun: aBoolean,
 };

@@ -37,8 +37,8 @@ export class RetryBudget {
    * Waits until a retry is allowed. That is at `deadline` at the latest, which is a time of
    * `performance.now`, so no request fails only because others have used up the budget.
    *
-   * Each request polls with its own timer. In a Worker, a shared timer or promise would belong to one request,
-   * and all others would hang if that request were cancelled.
+   * Each request polls with its own timer. In a Worker, a shared timer or promise would belong to one
+   * request, and all others would hang if that request were cancelled.
    */
   async permit(deadline: number, signal?: AbortSignal): Promise<void> {
     const until = Math.min(deadline, performance.now() + HOLD_MS_MAX);

@@ -11,8 +11,8 @@ import {
   anAmount,
   aSchema,
   aString,
-  checked,
   checkedOptions,
+  checkedValue,
   notNull,
 } from "../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
@@ -134,9 +134,9 @@ const optionRules = {
 /** A misspelled `onFailure`, for example, would let the handler skip a record at which it should stop. */
 function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
   try {
-    checked("the name", name, aString);
+    checkedValue("the name", name, aString);
     checkedOptions(options, optionRules);
-    checked("the third argument", run, aFunction);
+    checkedValue("the third argument", run, aFunction);
   } catch (error) {
     throw new TypeError(`The handler "${name}": ${(error as TypeError).message}`);
   }

@@ -5,7 +5,7 @@
 // time, only one of them calls the model.
 
 import { randomId } from "../appending.ts";
-import { aFunction, aName, checked, checkedOptions } from "../arguments.ts";
+import { aFunction, aName, checkedOptions, checkedValue } from "../arguments.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
 import {
@@ -150,7 +150,7 @@ export class Answers {
 }
 
 /** Without the check, all users whose `chat` is missing would share the chat "undefined". */
-const listNameOf = (chat: string): string => `${checked("chat", chat, aName)}/answers`;
+const listNameOf = (chat: string): string => `${checkedValue("chat", chat, aName)}/answers`;
 
 export function answerOf(client: Timberline, chat: string, id: string, options: AnswerOptions): AnswerLog {
   return new AnswerLog(client.log(`${listNameOf(chat)}/${id}`), options);

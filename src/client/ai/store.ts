@@ -5,7 +5,7 @@
 // writer died. So this store poses as the writer's only viewer, writes what it receives to one log, and
 // serves the real viewers from that log.
 
-import { aName, aString, checked, checkedOptions } from "../arguments.ts";
+import { aName, aString, checkedOptions, checkedValue } from "../arguments.ts";
 import { unlessAborted } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
 import { AnswerLog, type AnswerOptions, answerRules, broken, claim, stopped, type Writer } from "./answer.ts";
@@ -87,7 +87,7 @@ class Store {
   }
 
   answer(streamId: string): AnswerLog {
-    checked("streamId", streamId, aName);
+    checkedValue("streamId", streamId, aName);
     const { prefix = "streams/" } = this.#options;
     // An id may begin with `_` or `-`, but a part of a log's name may not.
     return new AnswerLog(this.#client.log(`${prefix}stream-${streamId}`), this.#options);

@@ -215,7 +215,7 @@ function lastEventId({ c, query }: Paged): PageStart | null {
 /** An event stream sends a keep-alive after a silence of between this time and twice this time, in ms. */
 const IDLE_MS = 15_000;
 
-/** A node that restarts ends all its streams at once. The jitter keeps their readers from returning together. */
+/** A node that restarts ends all its streams at once. The jitter spreads their reconnects. */
 const reconnectAfterMs = (): number => 250 + Math.floor(Math.random() * 1_000);
 const utf8 = new TextEncoder();
 
