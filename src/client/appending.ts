@@ -1,8 +1,8 @@
 // Appends over HTTP, exactly once.
 //
 // Every batch carries a producer id, an epoch and a sequence number. The log recognizes a retry by these
-// three, without comparing the records. Hence the invariant: a batch number that has been sent is never used
-// for different records.
+// three and a fingerprint of the records. Two appends may have equal records, hence the invariant: a batch
+// number that has been sent is never used for another append.
 
 import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
@@ -25,10 +25,11 @@ export interface AppendOptions extends Signalled {
   /** Closes the log with this batch. That can't be undone. @default false */
   readonly close?: boolean | undefined;
   /**
-   * An idempotency key for this batch, in visible ASCII without commas. If the log already has a batch with
-   * this id, nothing is stored, and you get that batch's position with `duplicate: true`. Use it if your
-   * program may repeat the call, for example after a crash. The log remembers the id for as long as it has
-   * the records, even in the archive, and for at least seven days.
+   * An idempotency key for this batch, in visible ASCII without commas. If the log already has these records
+   * under this id, nothing is stored, and you get their position with `duplicate: true`. If it has other
+   * records under it, the append throws `batch-mismatch`. Use it if your program may repeat the call, for
+   * example after a crash. The log remembers the id for as long as it has the records, even in the archive,
+   * and for at least seven days.
    * @default only the client's own retries are recognized
    */
   readonly id?: string | undefined;
@@ -102,6 +103,7 @@ export async function appendBatch(
       "Producer-Id": producer.id,
       "Producer-Epoch": String(producer.epoch),
       "Producer-Seq": String(producer.seq),
+      ...(producer.nonce !== undefined && { "Producer-Nonce": String(producer.nonce) }),
     },
     body: `{"records":[${records.join(",")}]}`,
     signal,
@@ -131,6 +133,8 @@ export interface BatchNumber {
   readonly id: string;
   readonly epoch: number;
   readonly seq: number;
+  /** Tells apart the producers that share an id and an epoch. */
+  readonly nonce?: number;
 }
 
 /**
@@ -158,7 +162,7 @@ export class ProducerPool {
       }
       // A number that has left the client is never used for other records, whatever the answer was.
       // Suppose that a proxy sent this batch twice, and the second copy is stored after the refusal of the
-      // first. The log would take the next batch for a retry, and acknowledge it without storing it.
+      // first. The log would refuse the next batch, or take it for a retry if its records are equal.
       this.#free.push({ id: batch.id, epoch: batch.epoch + 1, seq: 0 });
       throw error;
     }

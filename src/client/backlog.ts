@@ -2,7 +2,7 @@
 // the batches. delivery.ts sends them.
 //
 // Invariants: batches leave the backlog in order, and a batch is sealed when it is first sent. If a record
-// could join it later, the log might acknowledge the retry as a duplicate without storing that record.
+// could join it later, the log would refuse the retry as a different batch.
 
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
@@ -184,7 +184,8 @@ export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   readonly name?: string | undefined;
   /**
    * Orders the producers that share a name, and must be higher than the previous producer's epoch. Set it if
-   * you number your runs, or don't trust your clocks.
+   * you number your runs, or don't trust your clocks. Of two producers with the same epoch, the first to
+   * store a batch wins, and the other fails with `stale-producer-epoch`.
    * @default Date.now()
    */
   readonly epoch?: number | undefined;
@@ -196,35 +197,41 @@ export interface ProducerIdentity extends Pick<AppendTerms, "fencingToken"> {
   readonly expectedSeq?: number | undefined;
 }
 
-/**
- * Each epoch of the public API maps to this many epochs on the wire, and a producer starts at a random one.
- * So two producers that start in the same millisecond rarely collide, and there is room to `renew`.
- */
+/** Each epoch of the public API maps to this many epochs on the wire, so that there is room to `renew`. */
 const EPOCHS_EACH = 1_000;
 
-/** The range from which `takeOver` picks an epoch: one second's worth. */
-const TAKE_OVER_EPOCHS = 1_000 * EPOCHS_EACH;
+/** Returns 52 random bits. */
+const randomNonce = (): number => Number.parseInt(randomId().slice(0, 13), 16);
 
 /** Numbers the batches of a backlog. The parameter `at` is an index into that backlog. */
 export class Sequencer {
   readonly #identity: ProducerIdentity;
-  readonly #id: string;
-  #epoch: number;
-  #seq = 0;
+  readonly #createdAt = Date.now();
+  /** The number of the backlog's first batch. Null until it is needed. */
+  #next: BatchNumber | null = null;
   #hasStored = false;
 
   /** Throws a `TypeError` if the name is not valid. */
   constructor(identity: ProducerIdentity) {
-    const { name = randomId(), epoch = Date.now() } = identity;
-    if (!/^[!-+\--~]{1,255}$/.test(name))
+    const { name } = identity;
+    if (name !== undefined && !/^[!-+\--~]{1,255}$/.test(name))
       throw new TypeError(`"${name}" is not 1 to 255 visible ASCII characters without a comma.`);
     this.#identity = identity;
-    this.#id = name;
-    this.#epoch = epoch * EPOCHS_EACH + Math.floor(Math.random() * EPOCHS_EACH);
   }
 
   batch(at: number): BatchNumber {
-    return { id: this.#id, epoch: this.#epoch, seq: this.#seq + at };
+    this.#next ??= this.#firstNumber();
+    return { ...this.#next, seq: this.#next.seq + at };
+  }
+
+  /**
+   * The constructor can't choose this number. It may run in a Worker's global scope, where asking for random
+   * values throws, and the time is 0.
+   */
+  #firstNumber(): BatchNumber {
+    const { name, epoch = this.#createdAt || Date.now() } = this.#identity;
+    const instance = name === undefined ? { id: randomId() } : { id: name, nonce: randomNonce() };
+    return { ...instance, epoch: epoch * EPOCHS_EACH, seq: 0 };
   }
 
   /**
@@ -239,23 +246,22 @@ export class Sequencer {
 
   /** Call this when the first batch is stored. */
   advance(): void {
-    this.#seq += 1;
+    this.#next = this.batch(1);
     this.#hasStored = true;
   }
 
   /** Moves to the next epoch, and renumbers the pending batches from 0. */
   renew(): void {
-    this.#epoch += 1;
-    this.#seq = 0;
+    this.#begin(this.batch(0).epoch + 1);
   }
 
-  /**
-   * Continues in a random epoch above a predecessor's. If two producers took over at once and both chose the
-   * very next epoch, the log would mistake the batches of one for retries of the other.
-   */
+  /** Continues above a predecessor's epoch, and above those that it may reach with `renew`. */
   takeOver(epoch: number): void {
-    this.#epoch = epoch + Math.floor(Math.random() * TAKE_OVER_EPOCHS);
-    this.renew();
+    this.#begin(epoch + EPOCHS_EACH);
+  }
+
+  #begin(epoch: number): void {
+    this.#next = { ...this.batch(0), epoch, seq: 0 };
   }
 
   /**
@@ -264,6 +270,6 @@ export class Sequencer {
    */
   isOfPredecessor(epoch: number): boolean {
     const newest = (Date.now() + 1) * EPOCHS_EACH;
-    return this.#identity.epoch === undefined && !this.#hasStored && epoch > newest;
+    return this.#identity.epoch === undefined && !this.#hasStored && epoch >= newest;
   }
 }

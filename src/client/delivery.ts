@@ -181,7 +181,6 @@ export class Delivery {
     try {
       this.#send(session);
       for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
-        this.#assertOwn(answer);
         this.#stored(answer);
         this.#windowBatches += 1;
         session.sent = lowered(session.sent, 1, "the batches in flight");
@@ -231,18 +230,6 @@ export class Delivery {
       sent < Math.min(requests_max, this.#windowBatches) &&
       bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
-  }
-
-  /**
-   * Throws if the log reports a duplicate for a batch that we sent only once. Another producer must then be
-   * using our name and epoch, and our records were not stored. Only a session can detect this, because over
-   * HTTP the Worker itself may have sent the batch twice.
-   */
-  #assertOwn({ duplicate }: Appended): void {
-    if (!duplicate || this.backlog.batches[0]?.isUncertain !== false) return;
-    const detail = "Another producer with this name has the same epoch.";
-    const { epoch } = this.#sequencer.batch(0);
-    throw new TimberlineError({ kind: "stale-producer-epoch", status: 403, detail, epoch });
   }
 
   /**

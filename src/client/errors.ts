@@ -94,6 +94,8 @@ interface Facts {
   "lease-held": { readonly holder: string | null; readonly until: number | null };
   "stale-producer-epoch": { readonly epoch: number };
   "producer-sequence-gap": { readonly expectedProducerSeq: number; readonly receivedProducerSeq: number };
+  /** Where the first batch with this `id` is, and when it was stored. `end` is exclusive. */
+  "batch-mismatch": { readonly start: number; readonly end: number; readonly timestamp: number };
   "batch-trimmed": {
     readonly earliest: number;
     readonly tail: number;

@@ -92,7 +92,8 @@ export class Log<In = unknown, Out = In> {
    * `application/json`, and refuses text and bytes.
    *
    * Throws `sequence-mismatch` or `fenced` if a condition fails, `invalid-value` if the schema rejects a
-   * value, and `log-closed` or `too-large` if the log can't accept the batch.
+   * value, `batch-mismatch` if `id` was used for other records, and `log-closed` or `too-large` if the log
+   * can't accept the batch.
    * @example
    * const { end } = await log.append({ json: { id: 1 } });
    * await log.append([{ json: { id: 2 } }, { json: { id: 3 } }], { expectedSeq: end });

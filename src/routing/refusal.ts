@@ -47,9 +47,11 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
   "beyond-tail": ({ tail }) =>
     `That position is past the end of the log, whose next sequence number is ${tail}.`,
   trimmed: ({ earliest }) => `Records before ${earliest} are trimmed: the log begins there now.`,
-  "stale-producer-epoch": ({ epoch }) => `The producer has moved on to epoch ${epoch}.`,
+  "stale-producer-epoch": ({ epoch }) => `Another instance of the producer has appended in epoch ${epoch}.`,
   "producer-sequence-gap": ({ expectedSeq, receivedSeq }) =>
     `The producer's next batch is ${expectedSeq}, not ${receivedSeq}.`,
+  "batch-mismatch": ({ start }) =>
+    `This key or number was already used for a different batch, which begins at position ${start}.`,
   "batch-trimmed": () =>
     "The batch was stored when it was first sent, and its records have been trimmed or archived since.",
   "content-type-mismatch": ({ contentType: type }) =>

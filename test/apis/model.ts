@@ -20,8 +20,8 @@ export interface ModelLog {
   readonly fork: { readonly source: string; readonly anchor: number } | null;
   readonly forks: ModelLog[];
   deleted: boolean;
-  /** The first sequence numbers of the batches, by producer. */
-  readonly starts: Map<string, number[]>;
+  /** The batches of each producer. Only those of the native API have a `text` to compare. */
+  readonly batches: Map<string, { start: number; text: string | null }[]>;
 }
 
 /** The expected answer to a request, and the expected position of an append. */
@@ -80,7 +80,15 @@ export class Model {
   }
 
   #add(name: string, log: Pick<ModelLog, "records" | "earliest" | "type" | "fork">): ModelLog {
-    const made = { name, closed: false, writerSeq: "", forks: [], deleted: false, starts: new Map(), ...log };
+    const made = {
+      name,
+      closed: false,
+      writerSeq: "",
+      forks: [],
+      deleted: false,
+      batches: new Map(),
+      ...log,
+    };
     this.logs.set(name, made);
     return made;
   }
@@ -167,11 +175,12 @@ function appendToStream(
 }
 
 function produce(log: ModelLog, { api, id, seq, text }: Extract<Operation, { kind: "produce" }>): Expected {
-  const starts = log.starts.get(id) ?? [];
-  const known = starts[seq];
-  if (known !== undefined) return api === "native" ? { status: 200, start: known } : { status: 204 };
-  if (seq > starts.length || log.closed || log.type === JSON_TYPE) return { status: 409 };
+  const batches = log.batches.get(id) ?? [];
+  const known = batches[seq];
+  if (known !== undefined && api !== "native") return { status: 204 };
+  if (known !== undefined) return known.text === text ? { status: 200, start: known.start } : { status: 422 };
+  if (seq > batches.length || log.closed || log.type === JSON_TYPE) return { status: 409 };
   const start = add(log, recordsOf("text/plain", [text]));
-  log.starts.set(id, [...starts, start]);
+  log.batches.set(id, [...batches, { start, text: api === "native" ? text : null }]);
   return api === "native" ? { status: 200, start } : { status: 200 };
 }

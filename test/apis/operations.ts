@@ -81,7 +81,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
       kind: fc.constant("produce"),
       api,
       name,
-      text,
+      text: fc.oneof(fc.constant("the same"), text),
       id: fc.constantFrom("p", "q"),
       seq: fc.nat(2),
     }),

@@ -1,4 +1,5 @@
 import { decide } from "../../src/core/log/decide.ts";
+import { withFingerprint } from "../../src/core/log/fingerprint.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/core/log/types.ts";
 import { appendedJson } from "../../src/protocol/records/schemas.ts";
@@ -44,9 +45,9 @@ export class FakeLog {
     close = false,
   }: Append): ReturnType<typeof appendedJson> {
     const isJson = records.every(({ json }) => json !== undefined);
-    const batch = { count: records.length, records: new Uint8Array(1) };
+    const batch = { count: records.length, records: new TextEncoder().encode(JSON.stringify(records)) };
     const command = appendCommand("orders", batch, {
-      producer,
+      producer: withFingerprint(producer, batch.records),
       expectedSeq: expected_seq ?? null,
       fencingToken: fencing_token ?? null,
       closes: close,

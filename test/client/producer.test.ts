@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
-import { Sequencer } from "../../src/client/backlog.ts";
 import { OutcomeUnknownError, TimberlineError } from "../../src/client/errors.ts";
 import type { Producer } from "../../src/client/producer.ts";
 import { inTime } from "./in-time.ts";
@@ -11,6 +10,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.useRealTimers();
+  vi.restoreAllMocks();
 });
 
 /** Each record is a batch of its own. */
@@ -345,14 +345,27 @@ describe("a producer with a name", () => {
     expect(await append(old, 3)).toEqual([stale]);
   });
 
-  it("shares no number with another one that follows the same predecessor", () => {
-    const epochs = Array.from({ length: 5 }, () => {
-      const sequencer = new Sequencer({ name: "importer" });
-      sequencer.takeOver(1_000);
-      return sequencer.batch(0).epoch;
+  it("shares no position with another one that follows the same predecessor", async () => {
+    const { server, log } = scene();
+    await append(log.producer(single), 1);
+    vi.setSystemTime(Date.now() - 3_600_000);
+    const positions = await Promise.all([append(log.producer(single), 2), append(log.producer(single), 2)]);
+    expect(positions.flat().sort()).toEqual([1, 2]);
+    expect(server.log.values).toEqual([1, 2, 2]);
+  });
+
+  it("can be created in a Worker's global scope, without a clock or random values", async () => {
+    const { log } = scene();
+    await append(log.producer(single), 1);
+    await vi.advanceTimersByTimeAsync(1);
+    vi.spyOn(Date, "now").mockReturnValue(0);
+    vi.spyOn(crypto, "getRandomValues").mockImplementation(() => {
+      throw new Error("not in the global scope");
     });
-    expect(Math.min(...epochs)).toBeGreaterThan(1_000);
-    expect(new Set(epochs).size).toBeGreaterThan(3);
+    const [named, unnamed] = [log.producer(single), log.producer()];
+    vi.restoreAllMocks();
+    expect(await append(named, 2)).toEqual([1]);
+    expect(await append(unnamed, 3)).toEqual([2]);
   });
 
   it("needs one that the server takes", () => {
@@ -372,16 +385,20 @@ describe("a producer with a name", () => {
     expect(await append(successor, 3)).toEqual([1]);
   });
 
-  it("notices another one with the same epoch", async () => {
-    const { server, log } = scene();
+  it.each([
+    ["equal records in a session", 1, {}],
+    ["other records in a session", 2, {}],
+    ["equal records over HTTP", 1, { WebSocket: null }],
+    ["other records over HTTP", 2, { WebSocket: null }],
+  ])("is not mistaken for one that started with it: %s", async (_, value, options) => {
+    const { server } = scene();
+    const log = server.connect(options).log("orders");
     vi.spyOn(Math, "random").mockReturnValue(0.5);
-    const both = [1, 2].map(() => log.producer({ ...single, epoch: 7 }));
-    const [first, second] = both as [Producer, Producer];
+    const [first, second] = [log.producer(single), log.producer(single)];
     expect(await append(first, 1)).toEqual([0]);
-    expect(await append(second, 2)).toEqual([unknown]);
+    expect(await append(second, value, 9)).toEqual([stale, stale]);
     expect(await append(first, 3)).toEqual([1]);
     expect(server.log.values).toEqual([1, 3]);
-    vi.restoreAllMocks();
   });
 
   it("begins only where it is told to, and goes on after that", async () => {

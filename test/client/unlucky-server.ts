@@ -95,10 +95,17 @@ export class UnluckyServer {
     await new Promise((resolve) => setTimeout(resolve, 1));
     signal?.throwIfAborted();
     const sent = new Headers(headers);
-    const [id, epoch, seq] = ["Id", "Epoch", "Seq"].map((name) => sent.get(`Producer-${name}`) ?? "");
+    const [id, epoch, seq, nonce] = ["Id", "Epoch", "Seq", "Nonce"].map(
+      (name) => sent.get(`Producer-${name}`) ?? "",
+    );
     const [expected, token] = ["expected_seq", "fencing_token"].map((name) => searchParams.get(name));
     const append: Append = {
-      producer: { id: String(id), epoch: Number(epoch), seq: Number(seq) },
+      producer: {
+        id: String(id),
+        epoch: Number(epoch),
+        seq: Number(seq),
+        ...(nonce && { nonce: Number(nonce) }),
+      },
       records: JSON.parse(String(body)).records,
       ...(expected == null ? {} : { expected_seq: Number(expected) }),
       ...(token == null ? {} : { fencing_token: token }),

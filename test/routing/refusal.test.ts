@@ -25,6 +25,7 @@ test.each([
   [412, "fenced", { tail: 9, fencingToken: null }, { tail: 9, fencing_token: null }],
   [403, "stale-producer-epoch", { epoch: 2 }, { epoch: 2 }],
   [409, "producer-sequence-gap", gap, shownGap],
+  [422, "batch-mismatch", { start: 1, end: 2, timestamp: 3 }, { start: 1, end: 2, timestamp: 3 }],
   [410, "batch-trimmed", { ...lost, producerSeq: 4 }, { ...lost, producer_seq: 4 }],
   [413, "batch-too-large", { bytes: 7, bytesMax: 6 }, { bytes: 7, bytes_max: 6 }],
   [416, "beyond-tail", { tail: 9 }, { tail: 9 }],

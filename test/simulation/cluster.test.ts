@@ -21,6 +21,8 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
     expect.arrayContaining([
       "client: record, done",
       "client: record, sequence-mismatch",
+      "client: record, batch-mismatch",
+      "client: record, stale-producer-epoch",
       "client: record, outcome-unknown",
       "client: a loop got a record",
       "reached: a client opened a WebSocket",

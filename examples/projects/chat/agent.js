@@ -4,7 +4,7 @@
  *
  *     npx node agent.js
  */
-import { Timberline } from "timberline/client";
+import { isProblem, Timberline } from "timberline/client";
 
 const { ROOM_URL = "http://127.0.0.1:8787", AGENT_PASSWORD = "" } = process.env;
 const headers = () => ({ Authorization: `Basic ${btoa(`agent:${AGENT_PASSWORD}`)}` });
@@ -15,5 +15,8 @@ for await (const { seq, json } of room.consume("agent")) {
   if (!json.text.startsWith("@agent")) continue;
   // Ask a model here.
   const text = `${json.name}, your message has ${json.text.length} characters.`;
-  await room.append({ json: { name: "agent", text } }, { id: `answer-${seq}` });
+  await room.append({ json: { name: "agent", text } }, { id: `answer-${seq}` }).catch((error) => {
+    // An earlier run has answered this message in other words.
+    if (!isProblem(error, "batch-mismatch")) throw error;
+  });
 }

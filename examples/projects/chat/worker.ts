@@ -6,7 +6,7 @@ import { auth } from "hono/utils/basic-auth";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { sha256 } from "hono/utils/crypto";
 import { client, scheduled, timberline } from "timberline";
-import type { Log } from "timberline/client";
+import { isProblem, type Log } from "timberline/client";
 import { emptyRoom, type Message, type Room, roomAfter } from "./room.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
@@ -36,9 +36,14 @@ app.put("/messages/:id{[\\w-]{1,64}}", bodyLimit({ maxSize: 4096 }), async (c) =
   const message = { name: nameOf(c.req.raw), text: await c.req.text() };
   // With the name in the id, nobody can suppress another's message by using its id first.
   const id = `message-${await sha256(message.name)}-${c.req.param("id")}`;
-  const { end } = await room.append({ json: message }, { id });
-  if (end >= nextSnapshot) c.executionCtx.waitUntil(saveRoom(end));
-  return c.body(null, 204);
+  try {
+    const { end } = await room.append({ json: message }, { id });
+    if (end >= nextSnapshot) c.executionCtx.waitUntil(saveRoom(end));
+    return c.body(null, 204);
+  } catch (error) {
+    if (isProblem(error, "batch-mismatch")) return c.text("This id belongs to another message.", 422);
+    throw error;
+  }
 });
 
 /** The number of messages at which this instance saves the next snapshot. */

@@ -38,6 +38,7 @@ test("an order that is sent several times gets one invoice, and counts once in D
   const place = async () => (await send(cookie, "POST", "orders", order)).status;
   expect(await Promise.all([place(), place()])).toEqual([201, 201]);
   expect(await place()).toBe(201);
+  expect((await send(cookie, "POST", "orders", { ...order, quantity: 3 })).status).toBe(422);
 
   await client.handlersIdle();
 

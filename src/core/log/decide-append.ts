@@ -22,7 +22,6 @@ import {
 import { BATCH_RECORDS_MAX, PRODUCER_MEMORY_MS } from "./limits.ts";
 import type { Altered, AppendOutcome, Outcome, Refusal } from "./outcome.ts";
 import { joinBatches } from "./records.ts";
-import { isSame } from "./settings.ts";
 import { type Scope, slotToStore } from "./slot.ts";
 import { isRenewalDue, plainAppend, plainState } from "./state.ts";
 import {
@@ -152,6 +151,8 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
   const last = remembered(tuple, subject) ?? closing(tuple, state);
   if (last !== null && tuple.epoch < last.epoch)
     return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
+  if (last !== null && isOtherInstance(tuple, last))
+    return refused({ reason: "stale-producer-epoch", epoch: last.epoch });
   const isNewEpoch = last !== null && tuple.epoch > last.epoch;
   const expectedSeq = last !== null && tuple.epoch === last.epoch ? last.seq + 1 : 0;
   if (tuple.seq === expectedSeq) return null;
@@ -159,14 +160,39 @@ function checkProducer(tuple: ProducerTuple, subject: Subject): Outcome | null {
     return refused({ reason: "log-closed", tail: view.tail(id).seq });
   if (tuple.seq > expectedSeq)
     return refused({ reason: "producer-sequence-gap", expectedSeq, receivedSeq: tuple.seq, isNewEpoch });
-  const lastSeq = expectedSeq - 1;
-  const batch = view.batch(id, tuple.id, tuple.epoch, tuple.seq);
-  const { earliest, closed } = state;
-  if (batch !== null && !isForgotten(batch, subject))
-    return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };
-  // An epoch's batches have no gaps, so this batch was stored. Its row was removed when its records were
-  // trimmed or archived.
-  const tail = view.tail(id).seq;
+  return checkRetry(tuple, expectedSeq - 1, subject);
+}
+
+/**
+ * Whether another instance of the producer has appended in this epoch first. Fingerprints can't tell. Suppose
+ * that two instances each send batches 0 and 1 without waiting. Their batches 0 may be equal. And if they
+ * differ, the loser's batch 1 would still look like the winner's next one.
+ */
+const isOtherInstance = (tuple: ProducerTuple, last: Omit<ProducerTuple, "id">): boolean =>
+  tuple.fingerprint !== undefined && tuple.epoch === last.epoch && tuple.nonce !== last.nonce;
+
+const hasOtherRecords = ({ fingerprint }: ProducerTuple, first: Omit<ProducerTuple, "id">): boolean =>
+  fingerprint !== undefined && fingerprint !== first.fingerprint;
+
+const hasSameNumber = (a: ProducerTuple, b: ProducerTuple): boolean =>
+  a.id === b.id && a.epoch === b.epoch && a.seq === b.seq && !isOtherInstance(a, b);
+
+/** The outcome for a number that has been used. `lastSeq` is the producer's newest number. */
+function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: Subject): Outcome {
+  const { view, incarnation } = subject;
+  const { earliest, closed, closedBy } = incarnation.state;
+  const batch = view.batch(incarnation.id, tuple.id, tuple.epoch, tuple.seq);
+  if (batch !== null && !isForgotten(batch, subject)) {
+    const first = appended(batch, batch.index, batch.term, lastSeq, closed);
+    const { start, end, timestamp } = first;
+    if (hasOtherRecords(tuple, batch)) return refused({ reason: "batch-mismatch", start, end, timestamp });
+    return { ...first, duplicate: true };
+  }
+  const tail = subject.tail.seq;
+  if (closedBy !== null && hasSameNumber(tuple, closedBy) && hasOtherRecords(tuple, closedBy))
+    return refused({ reason: "log-closed", tail });
+  // An epoch's batches have no gaps, so a batch with this number was stored. Its row was removed when its
+  // records were trimmed or archived.
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
@@ -259,7 +285,7 @@ export function decideClose({ producer }: CloseCommand, subject: Subject): Decis
   const { incarnation, tail } = subject;
   const { closed, closedBy } = incarnation.state;
   if (producer === null) return closed ? unchanged(subject) : change(subject, { closed: true });
-  if (closed && isSame(producer, closedBy)) return retry(subject);
+  if (closed && closedBy !== null && hasSameNumber(producer, closedBy)) return retry(subject);
   const verdict = checkProducer(producer, subject);
   const refusal = verdict?.kind === "refused" ? verdict.refusal : null;
   // A trimmed batch counts as a retry too: a close does not need the positions of the batch's records.

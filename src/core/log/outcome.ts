@@ -146,7 +146,7 @@ export type Refusal =
     }
   /** The command's fencing token was not the log's token. */
   | { readonly reason: "fenced"; readonly fencingToken: string | null; readonly tail: Seq }
-  /** A newer epoch of the producer has appended. */
+  /** A newer epoch of the producer has appended, or another instance has appended in this one. */
   | { readonly reason: "stale-producer-epoch"; readonly epoch: number }
   /** Earlier batches of the producer are missing. A new epoch begins at 0. */
   | {
@@ -155,6 +155,8 @@ export type Refusal =
       readonly receivedSeq: number;
       readonly isNewEpoch: boolean;
     }
+  /** The log has other records under this batch's number. The fields describe that first batch. */
+  | { readonly reason: "batch-mismatch"; readonly start: Seq; readonly end: Seq; readonly timestamp: number }
   /** A retry of a batch whose records have been trimmed or archived since. */
   | {
       readonly reason: "batch-trimmed";

@@ -3,12 +3,14 @@
  * default settings and rarely used fields.
  */
 import {
+  type Codec,
   CodecError,
   type Layout,
   listOf,
   nullable,
   pack,
   toBoolean,
+  toList,
   toNatural,
   toPosition,
   toRaftIndex,
@@ -20,7 +22,23 @@ import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
 import type { ChangeTimes, Expired, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
-export const producerCodec = tuple<ProducerTuple>({ id: toText, epoch: toNatural, seq: toNatural });
+/** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
+export const producerCodec: Codec<ProducerTuple, unknown[]> = {
+  write({ id, epoch, seq, fingerprint, nonce }) {
+    if (nonce !== undefined) return [id, epoch, seq, fingerprint ?? null, nonce];
+    return fingerprint === undefined ? [id, epoch, seq] : [id, epoch, seq, fingerprint];
+  },
+  read(field) {
+    const [id, epoch, seq, fingerprint = null, nonce = null] = toList(field);
+    return {
+      id: toText(id),
+      epoch: toNatural(epoch),
+      seq: toNatural(seq),
+      ...(fingerprint !== null && { fingerprint: toNatural(fingerprint) }),
+      ...(nonce !== null && { nonce: toNatural(nonce) }),
+    };
+  },
+};
 
 const forkCodec = tuple<Fork>({
   source: toRaftIndex,

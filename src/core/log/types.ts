@@ -24,6 +24,13 @@ export interface ProducerTuple {
   readonly id: string;
   readonly epoch: number;
   readonly seq: number;
+  /**
+   * A hash of the batch's records, set by the native API. Without it, the number alone identifies a retry, as
+   * Durable Streams and `emit` require.
+   */
+  readonly fingerprint?: number | undefined;
+  /** A random number that tells apart two instances of a producer that have chosen the same epoch. */
+  readonly nonce?: number | undefined;
 }
 
 /**

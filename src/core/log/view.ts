@@ -6,7 +6,15 @@
  * 8).
  */
 import type { Index, Term } from "../raft/types.ts";
-import { type Ancestor, type LogId, type LogState, type Segment, type Seq, toSeq } from "./types.ts";
+import {
+  type Ancestor,
+  type LogId,
+  type LogState,
+  type ProducerTuple,
+  type Segment,
+  type Seq,
+  toSeq,
+} from "./types.ts";
 
 /** One log under a name, from its creation to its deletion. Using the name again begins a new incarnation. */
 export interface Incarnation {
@@ -33,11 +41,9 @@ export interface Tail {
  * A batch that a producer has appended. If it has no records, it is the producer's command that closed the
  * log.
  */
-export interface ProducerBatch {
+export interface ProducerBatch extends Omit<ProducerTuple, "id"> {
   readonly index: Index;
   readonly term: Term;
-  readonly epoch: number;
-  readonly seq: number;
   readonly start: Seq;
   readonly count: number;
   readonly timestamp: number;

@@ -167,8 +167,8 @@ export class RecentLogs implements LogView {
     const bytes = entry.bytes + entry.records.length;
     this.#tails.set(log, { seq: toSeq(start + count), bytes, timestamp });
     if (producer === null) return;
-    const { id, epoch, seq } = producer;
-    this.#batches.set(keyOf(log, id), { index, term, epoch, seq, start, count, timestamp });
+    const { id, ...tuple } = producer;
+    this.#batches.set(keyOf(log, id), { index, term, start, count, timestamp, ...tuple });
   }
 
   #changed(entry: Exclude<LogEntry, AppendEntry>): void {

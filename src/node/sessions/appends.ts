@@ -11,6 +11,7 @@
  */
 
 import crc32c from "crc-32/crc32c.js";
+import { withFingerprint } from "../../core/log/fingerprint.ts";
 import type { AppendOutcome } from "../../core/log/outcome.ts";
 import { appendCommand } from "../../core/log/state.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
@@ -36,7 +37,7 @@ export async function appendInOrder(
   const command = appendCommand(message.log, batch, {
     contentType,
     expectedSeq: message.expected_seq ?? null,
-    producer: message.producer ?? null,
+    producer: withFingerprint(message.producer ?? null, batch.records),
     fencingToken: message.fencing_token ?? null,
     closes: message.close,
   });

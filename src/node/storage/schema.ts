@@ -52,6 +52,7 @@ const NODE_TABLE = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if an incarnation begins, changes or ends.
  * - `key` is set if a metadata entry changes.
+ * - `fingerprint` and `nonce` belong to the producer's numbers: see `ProducerTuple`.
  * - `source` is set in the state of a fork, and identifies the log that it was forked from.
  * - `until` is set for a segment of the archive, and is the position at which the segment ends.
  * - `swept` is 1 in a state that the sweeper must check, and `EMPTIED` in a batch without its records.
@@ -85,6 +86,8 @@ const ENTRIES_TABLE = `
     producer TEXT,
     producer_epoch INTEGER,
     producer_seq INTEGER,
+    fingerprint INTEGER,
+    nonce INTEGER,
     source INTEGER,
     until INTEGER,
     swept INTEGER,

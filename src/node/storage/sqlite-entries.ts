@@ -115,6 +115,8 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     producer: producer?.id ?? null,
     producer_epoch: producer?.epoch ?? null,
     producer_seq: producer?.seq ?? null,
+    fingerprint: producer?.fingerprint ?? null,
+    nonce: producer?.nonce ?? null,
     source: state?.fork?.source ?? null,
     until: logged.kind === "archive" ? logged.segment.until : null,
     swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,

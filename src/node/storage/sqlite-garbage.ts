@@ -41,6 +41,7 @@ import {
   readHeaders,
   rowsOf,
   toHeader,
+  tupleOf,
   updateRow,
 } from "./sqlite-header.ts";
 
@@ -316,7 +317,7 @@ export class CompactedRows {
   /** Turns a producer's batch into a tombstone. */
   #keepProducer(header: Header, id: string, promotion: Columns | undefined): void {
     const { idx, term, log, start, count, bytes, timestamp } = header;
-    const producer = { id, epoch: header.producer_epoch, seq: header.producer_seq };
+    const producer = { id, ...tupleOf(header) };
     const records = new Uint8Array(0);
     const left = encodeLogEntry({ kind: PLAIN, log, start, count, bytes, timestamp, producer, records });
     const { data, checksum } = createEntry(idx, term, "command", left);

@@ -6,7 +6,7 @@
  */
 
 import table from "crc-32/crc32c.js";
-import type { LogId, Seq } from "../../core/log/types.ts";
+import type { LogId, ProducerTuple, Seq } from "../../core/log/types.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
 import { damagedRow } from "./contract.ts";
@@ -30,6 +30,8 @@ export interface Header {
   readonly producer: string | null;
   readonly producer_epoch: number;
   readonly producer_seq: number;
+  readonly fingerprint: number | null;
+  readonly nonce: number | null;
   readonly source: LogId | null;
   readonly until: Seq | null;
   readonly swept: number | null;
@@ -48,8 +50,8 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 /** The columns that `toHeader` needs, in its order. */
 export const HEADER_COLUMNS =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
-  "producer_seq, source, until, swept, frees, obsolete, removes, previous, run, producer_run, state, " +
-  "header_checksum";
+  "producer_seq, fingerprint, nonce, source, until, swept, frees, obsolete, removes, previous, run, " +
+  "producer_run, state, header_checksum";
 
 /** `HEADER_COLUMNS` of one table in a join. */
 export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);
@@ -98,6 +100,14 @@ export function toHeader(row: readonly SqlValue[]): Header {
   for (const [at, name] of scalars.entries()) header[name] = row[at];
   return header as unknown as Header;
 }
+
+/** What identifies a row's batch among those of its producer. */
+export const tupleOf = (header: Header): Omit<ProducerTuple, "id"> => ({
+  epoch: header.producer_epoch,
+  seq: header.producer_seq,
+  ...(header.fingerprint !== null && { fingerprint: header.fingerprint }),
+  ...(header.nonce !== null && { nonce: header.nonce }),
+});
 
 /**
  * Reads all rows of a statement before the caller verifies any. If a check threw halfway through, the

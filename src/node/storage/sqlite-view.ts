@@ -37,6 +37,7 @@ import {
   readHeader,
   rowsOf,
   toHeader,
+  tupleOf,
 } from "./sqlite-header.ts";
 
 const LAST_OF_LOG = `WHERE idx = ${lastRowOf("?1", "?2")}`;
@@ -171,8 +172,8 @@ export const toTail = ({ start, count, bytes, timestamp }: Header): Tail => ({
 });
 
 function toProducerBatch(header: Header): ProducerBatch {
-  const { idx: index, term, producer_epoch: epoch, producer_seq: seq, start, count, timestamp } = header;
-  return { index, term, epoch, seq, start, count, timestamp };
+  const { idx: index, term, start, count, timestamp } = header;
+  return { index, term, start, count, timestamp, ...tupleOf(header) };
 }
 
 /** The metadata entry of a row with `ENTRY_COLUMNS`. Null if the row removes it. */

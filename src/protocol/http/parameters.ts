@@ -10,7 +10,7 @@ import {
 import type { ProducerTuple } from "../../core/log/types.ts";
 import { CLUSTER_NAME_RULE, clusterNamePattern } from "./cluster-name.ts";
 import { logNamePattern, NAME_PART } from "./log-name.ts";
-import { producerIdPattern } from "./producer-id.ts";
+import { isProducerId, producerIdPattern } from "./producer-id.ts";
 import { invalidParameter } from "./validation.ts";
 import * as z from "./zod.ts";
 
@@ -157,15 +157,47 @@ export const producerHeaders = {
     .describe("Counts the producer's batches from 0 within an epoch."),
 };
 
-type ProducerHeaders = z.infer<z.ZodObject<typeof producerHeaders>>;
+/** `producerHeaders` in the native API. Durable Streams has no nonce. */
+export const nativeProducerHeaders = {
+  ...producerHeaders,
+  "producer-nonce": naturalParameter()
+    .optional()
+    .describe("A random number for this instance of the producer. Only one instance can use an epoch."),
+};
+
+/**
+ * The header of draft-ietf-httpapi-idempotency-key-header. The draft asks for a quoted string (RFC 9651
+ * §3.3.3), but most clients send the bare key. Both forms name the same key.
+ */
+export const idempotencyKey = z
+  .string()
+  .transform((key) => /^"(.*)"$/.exec(key)?.[1]?.replace(/\\(["\\])/g, "$1") ?? key)
+  .refine(isProducerId, `must be 1 to ${PRODUCER_ID_LENGTH_MAX} visible ASCII characters without a comma`)
+  .optional()
+  .meta({
+    type: "string",
+    description:
+      "Stores the batch once, however often you send it. Other records under the same key are refused. " +
+      "Use either this header or the `Producer-*` headers.",
+  });
+
+type ProducerHeaders = z.infer<z.ZodObject<typeof nativeProducerHeaders>> & {
+  readonly "idempotency-key"?: string | undefined;
+};
 
 /**
  * The producer's tuple, or null if there is none. Throws the problem `invalid-request` if it is incomplete.
+ * An idempotency key is a producer with a single batch, like the client's option `id`.
  */
 export function producerOf(headers: ProducerHeaders): ProducerTuple | null {
   const { "producer-id": id, "producer-epoch": epoch, "producer-seq": seq } = headers;
-  if (id === undefined && epoch === undefined && seq === undefined) return null;
-  if (id !== undefined && epoch !== undefined && seq !== undefined) return { id, epoch, seq };
+  const { "producer-nonce": nonce, "idempotency-key": key } = headers;
+  if ((id ?? epoch ?? seq ?? nonce) === undefined)
+    return key === undefined ? null : { id: key, epoch: 0, seq: 0 };
+  if (key !== undefined)
+    throw invalidParameter("header", "idempotency-key", "can't be combined with the Producer-* headers");
+  if (id !== undefined && epoch !== undefined && seq !== undefined)
+    return { id, epoch, seq, ...(nonce !== undefined && { nonce }) };
   const message = "needs Producer-Id, Producer-Epoch and Producer-Seq together";
   throw invalidParameter("header", id === undefined ? "producer-id" : "producer-epoch", message);
 }

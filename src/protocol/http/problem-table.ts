@@ -18,10 +18,11 @@ export interface ProblemDefinition {
 export const logProblems = {
   "stale-producer-epoch": {
     status: 403,
-    title: "A newer epoch of the producer has appended",
+    title: "Another instance of the producer has taken over",
     description:
-      "`Producer-Epoch` is lower than `epoch`, the newest epoch of this producer in the log. Another " +
-      "instance has replaced this writer, so it must stop. Nothing was written.",
+      "`Producer-Epoch` is lower than `epoch`, the newest epoch of this producer in the log. Or an " +
+      "instance with another `Producer-Nonce` has used that epoch first. This writer must stop. " +
+      "Nothing was written.",
   },
   "log-not-found": {
     status: 404,
@@ -152,12 +153,20 @@ export const logProblems = {
     title: "The log to fork is deleted",
     description: "Only the forks of that log still exist. Fork one of them instead. Nothing was written.",
   },
+  "batch-mismatch": {
+    status: 422,
+    title: "The key or number belongs to other records",
+    description:
+      "The log has a different batch under this idempotency key, or under this number of the producer. " +
+      "That batch has the positions from `start` up to `end`, and was stored at `timestamp`. A retry " +
+      "must repeat its records byte for byte. New records need a new key or number. Nothing was written.",
+  },
   "batch-trimmed": {
     status: 410,
     title: "The batch was stored, but has since been trimmed or archived",
     description:
-      "An earlier attempt already stored this batch. Its records have since been trimmed or " +
-      "archived, so their positions are no longer known. Continue after `producer_seq`, the " +
+      "A batch with this number is already stored. Its records have since been trimmed or archived, " +
+      "so its position and fingerprint are no longer known. Continue after `producer_seq`, the " +
       "producer's newest batch, unless the log is `closed`. Nothing was written now.",
   },
   "sequence-mismatch": {
@@ -502,8 +511,8 @@ export const problemTable = {
     status: 503,
     title: "The outcome of the request is unknown",
     description:
-      "The request may have taken effect, or may still do so. An append with `Producer-Id`, " +
-      "`Producer-Epoch` and `Producer-Seq` can be sent again safely: it is stored once. Without " +
+      "The request may have taken effect, or may still do so. An append with `Idempotency-Key` " +
+      "or the `Producer-*` headers can be sent again safely: it is stored once. Without " +
       "these headers, read the log before you send it again. A conditional request may be refused " +
       "because its own first attempt succeeded, so check the log or the consumer first.",
   },

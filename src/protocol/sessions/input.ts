@@ -44,7 +44,7 @@ const append = z
     expected_seq: natural.optional().meta({ description: "Append only if this is the log's tail." }),
     fencing_token: fencingToken.optional(),
     producer: z
-      .strictObject({ id: producerId, epoch: natural, seq: natural })
+      .strictObject({ id: producerId, epoch: natural, seq: natural, nonce: natural.optional() })
       .optional()
       .meta({ description: "With a producer, the append happens exactly once." }),
     close: z
@@ -185,7 +185,8 @@ function isPlainAppend(value: unknown): value is PlainAppend {
 }
 
 function isProducer(value: unknown): boolean {
-  if (!isObject(value) || Object.keys(value).length !== 3) return false;
+  if (!isObject(value)) return false;
+  if (Object.keys(value).length !== (isNatural(value.nonce) ? 4 : 3)) return false;
   return isProducerId(value.id) && isNatural(value.epoch) && isNatural(value.seq);
 }
 

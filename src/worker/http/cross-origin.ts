@@ -33,7 +33,15 @@ export const requestHeaders: readonly string[] = [
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
 export const nativeCors: CorsPolicy = {
-  allowHeaders: [...requestHeaders, "If-Match", "MCP-Protocol-Version", "Mcp-Method", "Mcp-Name"],
+  allowHeaders: [
+    ...requestHeaders,
+    "Idempotency-Key",
+    "If-Match",
+    "Producer-Nonce",
+    "MCP-Protocol-Version",
+    "Mcp-Method",
+    "Mcp-Name",
+  ],
   exposeHeaders: [
     ...problemHeaders,
     ...Object.keys({ ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs }),

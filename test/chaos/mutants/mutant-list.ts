@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a producer's retry is stored again",
     file: "src/core/log/decide-append.ts",
-    original: "return { ...appended(batch, batch.index, batch.term, lastSeq, closed), duplicate: true };",
+    original: "return { ...first, duplicate: true };",
     fault: "return null;",
   },
   {

@@ -18,7 +18,13 @@ import { SmallArchive } from "./small-archive.ts";
 const names = ["a", "b", "c", "d"];
 const name = fc.constantFrom(...names);
 const small = fc.nat(3);
-const producer = fc.record({ id: fc.constantFrom("p", "q"), epoch: fc.nat(1), seq: small });
+const producer = fc.record({
+  id: fc.constantFrom("p", "q"),
+  epoch: fc.nat(1),
+  seq: small,
+  fingerprint: small,
+  nonce: fc.constant(7),
+});
 
 const state = small.map((byte) =>
   encodeRecords([{ format: "binary", headers: [], value: Uint8Array.of(byte) }]),
@@ -124,13 +130,13 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
       // Once its records are trimmed or archived, only a producer's last batch must be remembered.
       if (batch === null || (batch !== last && batch.start + batch.count <= Math.max(earliest, forgotten)))
         return null;
-      const { start, count, timestamp } = batch;
+      const { start, count, timestamp, fingerprint, nonce } = batch;
       const isTrimmed = start + count <= earliest;
       // A restored batch without records gets the time of the log's last change, and may be remembered for
       // longer.
       const since = count > 0 ? timestamp : state.createdAt;
       if (isTrimmed && since < changedAt - PRODUCER_MEMORY_MS) return null;
-      return { start, count, timestamp: count > 0 && timestamp };
+      return { start, count, fingerprint, nonce, timestamp: count > 0 && timestamp };
     });
   });
   const metadata = { kind: "metadata-list", name: it, prefix: "c:", after: null, limit: 9 } as const;

@@ -12,7 +12,12 @@ const natural = fc.maxSafeNat();
 const seq = natural.map(toSeq);
 const index = natural.map(toIndex);
 const text = fc.string({ unit: "grapheme" });
-const producer = fc.option(fc.record({ id: text, epoch: natural, seq: natural }));
+const producer = fc.option(
+  fc.record(
+    { id: text, epoch: natural, seq: natural, fingerprint: natural, nonce: natural },
+    { requiredKeys: ["id", "epoch", "seq"] },
+  ),
+);
 
 const bound = fc.option(natural);
 const base = { start: seq, bytes: natural, timestamp: natural };

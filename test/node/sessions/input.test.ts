@@ -18,6 +18,7 @@ const member = fc.constantFrom(
   ...['"expected_seq":1', '"close":true', '"producer":{"id":"p","epoch":0,"seq":1}', '"fencing_token":"t"'],
   ...['"producer":{"id":"p,","epoch":0,"seq":1}', '"producer":{"id":"p","epoch":0,"seq":0.5}', '"log":"a b"'],
   ...['"producer":{"id":"p","epoch":0}', '"producer":{"id":"p","epoch":0,"seq":1,"x":1}', '"producer":null'],
+  ...[7, -7, null].map((nonce) => `"producer":{"id":"p","epoch":0,"seq":1,"nonce":${nonce}}`),
   ...['"id":-1', '"id":9007199254740992', '"id":-0', '"__proto__":{}', '"kind":"follow"', '"producer":[]'],
   ...['"expected_seq":-1', '"other":1', '"log":""', '"records":[]', '"records":[{"data":"b"}]', '"id":"x"'],
 );

@@ -91,12 +91,13 @@ describe("an append", () => {
     ]);
   });
 
-  test("by a producer is stored once", async () => {
+  test("by a producer is stored once, and other records under its number are refused", async () => {
     const producer = { id: "p", epoch: 0, seq: 0 };
-    await say(append(0, { producer }), append(1, { producer }));
+    await say(append(0, { producer }), { ...append(0, { producer }), id: 1 }, append(2, { producer }));
     expect(wire.said.slice(1)).toMatchObject([
       { start: 0, duplicate: false },
       { start: 0, duplicate: true },
+      { problem: { type: "/problems/batch-mismatch", start: 0, end: 1 } },
     ]);
   });
 

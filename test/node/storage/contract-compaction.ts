@@ -4,7 +4,7 @@ import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../../src/core/log/types.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import { toStoredBatch } from "../../../src/node/storage/row.ts";
+import { toLogEntry, toStoredBatch } from "../../../src/node/storage/row.ts";
 import {
   appendTo,
   begun,
@@ -179,14 +179,17 @@ export function compactionContract(withStorage: WithStorage): void {
     "a producer's last batch stays known, and loses its trimmed records, %i rows at a time",
     (rowsMax) =>
       withStorage((storage) => {
-        const producer = { id: "p", epoch: 0, seq: 0 };
+        const producer = { id: "p", epoch: 0, seq: 0, fingerprint: 5, nonce: 6 };
         const secret = appendTo("a", { fill: 7, bytes: 5_000, producer });
         run(begun(storage), [create, secret, appendTo("a"), { kind: "trim", name: "a", before: 1 }]);
         const wanted = seen(storage) as object;
         compactTo(storage, 4);
         collectAllGarbage(storage, rowsMax);
         expect(indexes(storage)).toEqual([2, 3, 4]);
-        expect(storage.entries(toIndex(2), toIndex(2), 10_000)[0]?.data.length).toBeLessThan(50);
+        const tombstones = storage.entries(toIndex(2), toIndex(2), 10_000);
+        expect(tombstones[0]?.data.length).toBeLessThan(50);
+        // Snapshots, splits and backups copy the entry, not the columns of its row.
+        expect(tombstones.map(toLogEntry)).toMatchObject([{ producer }]);
         expect(seen(storage)).toEqual({ ...wanted, batches: expect.anything() });
         expect(storage.view(everything).lastBatch(toIndex(1), "p")).toMatchObject({
           index: 2,

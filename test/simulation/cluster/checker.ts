@@ -15,6 +15,8 @@ export interface Intent<T> {
   readonly effects: readonly string[];
   /** How many versions the log had when the call's producer began. An ended producer repeats its error. */
   readonly since?: number;
+  /** Whether the application chose the batch's id, and so may have used it for other records. */
+  readonly hasId?: boolean;
   /** What must be true of the log just before it takes effect. */
   readonly condition?: (before: Version | null) => boolean;
   /** Whether the log is as the result says. That must be so at some moment of the call. */
@@ -56,6 +58,16 @@ export class Checker {
       require(versions.some((one) => one !== null && matches(result, one)), "acknowledged means stored", () =>
         `${effects} in ${log} got ${JSON.stringify(result)}`);
       return result;
+    }
+    if (isProblem(result, "batch-mismatch")) {
+      require(intent.hasId === true, "the client uses no number twice", () => `${effects} in ${log}`);
+      const { start, end } = result.problem;
+      const isOtherBatch = (one: Version | null): boolean =>
+        one !== null &&
+        end <= one.records.length &&
+        !one.records.slice(start, end).some((record) => effects.includes(recordEffect(record)));
+      require(versions.some(isOtherBatch), "a retry is recognized", () =>
+        `${effects} in ${log} got ${result}`);
     }
     const { kind } = result.problem;
     if (kind === "batch-trimmed") {

@@ -26,6 +26,7 @@ function appending(log: string, records: readonly number[], options: AppendOptio
   return {
     log,
     effects: records.map(recordEffect),
+    hasId: options.id !== undefined,
     condition: (before) =>
       !before?.state.closed &&
       (expectedSeq === undefined || expectedSeq === (before?.records.length ?? 0)) &&
@@ -38,6 +39,19 @@ function append(turn: Turn, options: AppendOptions = {}, records = newRecords(tu
   const { log, checker } = turn;
   const batch = records.map((record) => ({ bytes: bytesOf(record) }));
   return checker.write(appending(log.name, records, options), () => log.append(batch, options));
+}
+
+/** Sends each record as a batch of a new producer, without waiting. Returns how many were acknowledged. */
+async function produce({ log, checker }: Turn, name: string, records: readonly number[]): Promise<number> {
+  const producer = log.producer({ name, batchRecords: 1 });
+  const writes = records.map((record) => {
+    const matches = ({ seq }: RecordPosition, version: Version) => version.records[seq] === record;
+    const intent = { ...appending(log.name, [record]), matches };
+    return checker.write(intent, () => producer.append({ bytes: bytesOf(record) }));
+  });
+  const positions = await Promise.all(writes);
+  await producer.close().catch(asProblem);
+  return positions.filter((position) => position !== null).length;
 }
 
 /** Runs a write with one effect. */
@@ -59,8 +73,21 @@ export const writers: Readonly<Record<string, Workload>> = {
 
   async ids(turn) {
     const records = newRecords(turn);
-    do await append(turn, { id: `id-${records[0]}` }, records);
-    while (turn.world.random.chance(0.4));
+    const { random } = turn.world;
+    // Now and then, the application makes the mistake of using the id for other records.
+    do await append(turn, { id: `id-${records[0]}` }, random.chance(0.2) ? newRecords(turn) : records);
+    while (random.chance(0.4));
+  },
+
+  /** Two producers of one name start in the same millisecond, in the log that is never deleted. */
+  async rivals(turn) {
+    const { client, names, world, unique } = turn;
+    const inFirstLog = { ...turn, log: client.log(names[0] ?? "") };
+    const name = `rival-${unique()}`;
+    const records = newRecords(turn);
+    const inputs = [records, world.random.chance(0.5) ? records : newRecords(turn)];
+    const acknowledged = await Promise.all(inputs.map((input) => produce(inFirstLog, name, input)));
+    require(acknowledged.includes(0), "only one producer owns an epoch", () => `${name} got ${acknowledged}`);
   },
 
   withoutProducer(turn) {

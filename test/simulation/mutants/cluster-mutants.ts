@@ -48,6 +48,30 @@ export const clusterMutants: readonly Mutant[] = [
     fault: "batch.isUncertain = false;",
   },
   {
+    name: "whole path: other records under a used id count as a duplicate",
+    file: "src/core/log/decide-append.ts",
+    original: "if (hasOtherRecords(tuple, batch))",
+    fault: "if (false)",
+  },
+  {
+    name: "whole path: a rival's equal records count as a duplicate",
+    file: "src/client/backlog.ts",
+    original: "{ id: name, nonce: randomNonce() }",
+    fault: "{ id: name }",
+  },
+  {
+    name: "whole path: a rival may send the next batch, though no duplicate",
+    file: "src/core/log/decide-append.ts",
+    original: "last !== null && isOtherInstance(tuple, last)",
+    fault: "last !== null && tuple.seq <= last.seq && isOtherInstance(tuple, last)",
+  },
+  {
+    name: "whole path: a session does not compare a duplicate",
+    file: "src/node/sessions/appends.ts",
+    original: "withFingerprint(message.producer ?? null, batch.records)",
+    fault: "message.producer ?? null",
+  },
+  {
     name: "whole path: a live reader goes on at its last record",
     file: "src/client/live-reader.ts",
     original: "(update.at(-1)?.seq ?? this.#next - 1) + 1",

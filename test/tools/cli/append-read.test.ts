@@ -142,6 +142,8 @@ describe("append and read", () => {
     const retry = () =>
       fetch(`${cluster.url}/v1/logs/trimmed/records`, { method: "POST", headers, body: "0" });
     await expect.poll(async () => (await retry()).status, { timeout: 60_000 }).toBe(410);
+    const shorter = await program.run("append", "trimmed", file("shorter", "other\n"), "--id", "p");
+    expect(shorter).toMatchObject({ code: 1, stderr: expect.stringContaining("from a longer input") });
     const again = await program.run("append", "trimmed", file("all", all), "--id", "p");
     expect(again.stdout).toMatch(/^Appended 3000 records, 2000 of them already stored/);
     expect((await program.run("read", "trimmed")).stdout).toBe(all.slice(begin.length));

@@ -74,11 +74,13 @@ test.each([
           expect(withoutPosition(await run("read", copy, "--json"))).toBe(lines);
           await run("export", log, "-o", file);
           const whole = readFileSync(file, "utf8");
-          expect(whole.replaceAll(/,"producer":\{"id":"p","epoch":0,"seq":\d+\}\}$/gm, "}")).toBe(read);
+          expect(
+            whole.replaceAll(/,"producer":\{"id":"p","epoch":0,"seq":\d+(,"fingerprint":\d+)?\}\}$/gm, "}"),
+          ).toBe(read);
           // Only an import can choose the times of its batches.
           const rising = [...drawn.take(sent.length)].sort((a, b) => a - b);
           const dated = whole.replaceAll(
-            /^(\{"seq":\d+,"timestamp":)\d+([^\n]*"seq":(\d+)\}\}\n)/gm,
+            /^(\{"seq":\d+,"timestamp":)\d+([^\n]*"seq":(\d+)(?:,"fingerprint":\d+)?\}\}\n)/gm,
             (_line, before, after, seq) => `${before}${rising[seq]}${after}`,
           );
           expect(dated).not.toBe(whole);
@@ -370,13 +372,14 @@ describe("an exported log", () => {
   test("is imported with positions, times, headers and producers", async () => {
     const log = client.log("source");
     await log.create();
-    await log.append([{ json: { n: 1 }, headers: { a: "b" } }, { data: "é\n" }], { id: "both" });
+    const both = [{ json: { n: 1 }, headers: { a: "b" } }, { data: "é\n" }];
+    await log.append(both, { id: "both" });
     await log.append({ bytes: new Uint8Array([0, 255]) });
     await log.trim(1);
     await run("export", "source", "-o", path("source.ndjson"));
     for (let time = 0; time < 2; time += 1) await run("import", "target", path("source.ndjson"));
     expect(await exported("target")).toBe(readFileSync(path("source.ndjson"), "utf8"));
-    expect(await client.log("target").append({ data: "again" }, { id: "both" })).toMatchObject({
+    expect(await client.log("target").append(both, { id: "both" })).toMatchObject({
       duplicate: true,
     });
     expect(await program.run("import", "source", path("source.ndjson"))).toMatchObject({ code: 3 });

@@ -101,6 +101,10 @@ const refusals: {
     { expectedSeq: 1, receivedSeq: 2, isNewEpoch: false },
     { expectedProducerSeq: 1, receivedProducerSeq: 2 },
   ],
+  "batch-mismatch": [
+    { start: toSeq(1), end: toSeq(2), timestamp: 3 },
+    { start: 1, end: 2, timestamp: 3 },
+  ],
   "batch-trimmed": [
     { earliest: toSeq(1), tail: toSeq(2), producerSeq: 3, closed: false },
     { earliest: 1, tail: 2, producerSeq: 3, closed: false },

@@ -173,7 +173,9 @@ describe("what the document names", () => {
       "authorization",
       "content-type",
       "if-match",
+      "idempotency-key",
       "producer-id",
+      "producer-nonce",
       "cache-control",
       "last-event-id",
     ];

@@ -1,6 +1,7 @@
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
 import { client, type Permissions, scheduled, timberline } from "timberline";
+import { isProblem } from "timberline/client";
 import * as z from "zod";
 import { Order, orders } from "../logs.ts";
 import { jsonBody, limits } from "./input.ts";
@@ -17,8 +18,13 @@ app.post("/api/orders", limits, jsonBody(Order.extend({ id: z.uuid() })), async 
   const user = await userOf(c.req.raw);
   if (user === null) return c.text("Log in first.", 401);
   const { id, ...order } = c.req.valid("json");
-  const { start } = await client.log(orders.of({ id: user.id })).append({ json: order }, { id });
-  return c.json({ order: start }, 201);
+  try {
+    const { start } = await client.log(orders.of({ id: user.id })).append({ json: order }, { id });
+    return c.json({ order: start }, 201);
+  } catch (error) {
+    if (isProblem(error, "batch-mismatch")) return c.text("This id belongs to another order.", 422);
+    throw error;
+  }
 });
 
 app.get("/api/spending", async (c) => {

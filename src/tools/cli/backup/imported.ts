@@ -22,6 +22,8 @@ const recordLine = z.object({
       id: z.string().refine(isStoredProducerId, "is not the name of a producer"),
       epoch: natural,
       seq: natural,
+      fingerprint: natural.optional(),
+      nonce: natural.optional(),
     })
     .optional(),
   headers: z.custom<HeadersInput>(isHeaders, "must be an object of strings").default({}),

@@ -7,11 +7,10 @@ import { type AppendTerms, appendBatch, type BatchNumber } from "../../../client
 import { type Connection, logPath } from "../../../client/connection.ts";
 import { isProblem } from "../../../client/errors.ts";
 import type { LogDescription } from "../../../client/log-description.ts";
-import { readLines } from "../../../client/reading.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from "../../../core/log/limits.ts";
 import { CliError } from "../failure.ts";
 import { say } from "../output.ts";
-import { bytesIn, type Outgoing } from "./records.ts";
+import type { Outgoing } from "./records.ts";
 
 /**
  * Where batches go, and with which options. `expectedSeq` is the position of the first record, and no other
@@ -67,7 +66,7 @@ export async function* appendBatches(
   for await (const { records, isLast } of batches) {
     const expectedSeq = target.expectedSeq === undefined ? undefined : (total.end ?? target.expectedSeq);
     const terms = { expectedSeq, close: isLast ? target.close : undefined };
-    const send = () => appendOnce(records, batch, { ...target, ...terms });
+    const send = () => appendOnce({ records, isLast }, batch, { ...target, ...terms });
     const { start, end, closed, duplicate, timestamp } = await send().catch(async (error: unknown) => {
       if (!isLive || storedAt === undefined || !isProblem(error, "producer-sequence-gap")) throw error;
       // The pipe was quiet for so long that our records were trimmed and the log forgot this producer. Start
@@ -104,25 +103,21 @@ type BatchPosition = Pick<Total, "start" | "end" | "closed"> & {
 };
 
 async function appendOnce(
-  records: readonly string[],
+  { records, isLast }: Batch,
   batch: BatchNumber,
   target: AppendTarget,
 ): Promise<BatchPosition> {
   const { connection, log, id, onCreated, ...options } = target;
   try {
     const position = await appendBatch(connection, log, records, batch, options);
-    const { start, end, duplicate, created } = position;
-    if (created) onCreated?.();
-    // The log detects duplicates by batch number alone. If the user reuses an ID with different input, the
-    // new records would be silently dropped, so compare them with what is stored.
-    if (duplicate && (end - start !== records.length || !(await wasAppended(records, start, target))))
-      throw new CliError(
-        `An append with the id ${id} has stored other records before. ` +
-          "To resume it, pass the same input. For a new input, change --id or leave it out.",
-      );
+    if (position.created) onCreated?.();
     return position;
   } catch (error) {
+    if (isProblem(error, "batch-mismatch")) throw otherInput(id, `at position ${error.problem.start}`);
     if (!isProblem(error, "batch-trimmed")) throw error;
+    // Once the records are trimmed or archived, the log can only compare the earlier run's last batch. An
+    // input that ends before that batch would pass without any comparison.
+    if (isLast && batch.seq < error.problem.producerSeq) throw otherInput(id, "from a longer input");
     // The batch's position is known only if no other writer could come between.
     const { expectedSeq: start = null } = target;
     const end = start === null ? null : start + records.length;
@@ -130,25 +125,11 @@ async function appendOnce(
   }
 }
 
-/**
- * Whether the log contains these records from `start` on. Assumes that it does if they were trimmed, or if
- * the token isn't allowed to read them.
- */
-async function wasAppended(
-  records: readonly string[],
-  start: number,
-  { connection, log }: AppendTarget,
-): Promise<boolean> {
-  const stored: string[] = [];
-  try {
-    const range = { from: start, until: start + records.length };
-    for await (const page of readLines(connection, logPath(log, "records"), range))
-      stored.push(...page.records);
-  } catch (error) {
-    if (isProblem(error, "forbidden", "trimmed")) return true;
-    throw error;
-  }
-  return Buffer.concat(stored.map(bytesIn)).equals(Buffer.concat(records.map(bytesIn)));
+function otherInput(id: string, where: string): CliError {
+  return new CliError(
+    `An append with the id ${id} has stored other records before, ${where}. ` +
+      "To resume it, pass the same input. For a new input, change --id or leave it out.",
+  );
 }
 
 /**

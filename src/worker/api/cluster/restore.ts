@@ -81,7 +81,15 @@ const text = z.string().refine((value) => value.isWellFormed(), "must be well-fo
 /** An origin names a file, a moment, and maybe a log. */
 const origin = text.min(1).max(LOG_NAME_LENGTH_MAX + TOKEN_LENGTH_MAX);
 const producerId = z.string().refine(isStoredProducerId, "must be the id of a producer");
-const producer = z.strictObject({ id: producerId, epoch: natural, seq: natural }).nullable();
+const producer = z
+  .strictObject({
+    id: producerId,
+    epoch: natural,
+    seq: natural,
+    fingerprint: natural.optional(),
+    nonce: natural.optional(),
+  })
+  .nullable();
 
 const archive = z.strictObject({ afterBytes: bound, afterAgeMs: bound });
 const retention = z.strictObject({ ageMs: bound, bytes: bound, records: bound });

@@ -1,12 +1,14 @@
+import { withFingerprint } from "../../../core/log/fingerprint.ts";
 import type { Refusal } from "../../../core/log/outcome.ts";
 import { appendCommand } from "../../../core/log/state.ts";
 import { allows } from "../../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import {
   fencingToken,
+  idempotencyKey,
   logParams,
+  nativeProducerHeaders,
   naturalParameter,
-  producerHeaders,
   producerOf,
 } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -47,7 +49,8 @@ const appendHeaders = z.object({
     .refine(Number.isSafeInteger, "must be at most 2^53 - 1")
     .optional()
     .meta({ type: "string", description: "The same condition as `expected_seq`: the log's `ETag`." }),
-  ...producerHeaders,
+  "idempotency-key": idempotencyKey,
+  ...nativeProducerHeaders,
 });
 
 /** What each value of the parameter `create` adds to the command. */
@@ -83,6 +86,7 @@ export const appendRecords = route({
     "fenced",
     "stale-producer-epoch",
     "producer-sequence-gap",
+    "batch-mismatch",
     "batch-trimmed",
     "too-large",
     "storage-full",
@@ -112,9 +116,9 @@ export const appendRecords = route({
         "if-match",
         "can't be combined with expected_seq, which means the same",
       );
+    const tuple = producerOf(headers);
     const conditions = {
       expectedSeq: query.expected_seq ?? tail ?? null,
-      producer: producerOf(headers),
       fencingToken: query.fencing_token ?? null,
       closes: query.close === "true",
     };
@@ -124,7 +128,8 @@ export const appendRecords = route({
     );
     const isAdmin = allows(grant, "admin", name);
     const creation = creations[isAdmin ? query.create : "false"];
-    const command = appendCommand(name, { count, records }, { ...conditions, ...creation, contentType });
+    const options = { ...conditions, ...creation, contentType, producer: withFingerprint(tuple, records) };
+    const command = appendCommand(name, { count, records }, options);
     const explain = isAdmin ? refusalProblem : refusalWithoutAdmin;
     const ctx = endingWithRequest(c, await context());
     return c.json(appendedJson(await execute(ctx, command, explain)));

@@ -24,7 +24,13 @@ const {
 const exportedRecord = recordOutput
   .extend({
     producer: z
-      .object({ id: z.string(), epoch: z.int(), seq: z.int() })
+      .object({
+        id: z.string(),
+        epoch: z.int(),
+        seq: z.int(),
+        fingerprint: z.int().optional().describe("A hash of the batch, which a retry must match."),
+        nonce: z.int().optional().describe("The batch's `Producer-Nonce`."),
+      })
       .optional()
       .describe("The producer and the batch that the record came from."),
   })

@@ -3,6 +3,7 @@
 
 import type { Context } from "hono";
 import { camelCased } from "../../../client/errors.ts";
+import { withFingerprint } from "../../../core/log/fingerprint.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
 import type { Created } from "../../../core/log/outcome.ts";
 import { type Settings, settingKeys, settingsTable } from "../../../core/log/settings.ts";
@@ -15,7 +16,7 @@ import {
   logName,
   logParams,
   logPrefix,
-  producerHeaders,
+  nativeProducerHeaders,
   producerOf,
 } from "../../../protocol/http/parameters.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
@@ -343,14 +344,14 @@ export const closeLog = route({
     "Idempotent. With a producer's headers, the close is that producer's next batch: if another " +
     "client has closed the log, the answer is `log-closed`.",
   allows: "append",
-  problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-trimmed"],
+  problems: [...noWrite, "log-closed", "stale-producer-epoch", "producer-sequence-gap", "batch-mismatch"],
   params: logParams,
-  headers: z.object(producerHeaders),
+  headers: z.object(nativeProducerHeaders),
   // Refuse any field in the body. The sender probably meant a condition, and a close can't be undone.
   body: z.strictObject({}).optional(),
   responses: changed,
   async handle({ params: { log: name }, headers, context }) {
-    const producer = producerOf(headers);
+    const producer = withFingerprint(producerOf(headers));
     return change(await context(), { kind: "close", name, producer });
   },
 });

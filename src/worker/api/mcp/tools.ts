@@ -118,7 +118,7 @@ const tools = new Map(
       async run({ log, records, idempotency_key, expected_seq }, ask) {
         const body = `{"records":${records}}`;
         // Hash the records together with the key. Models choose keys like "1", and reuse them. With the key
-        // alone, a second append of different records would be dropped as a duplicate.
+        // alone, a second append of different records would be refused.
         const id = `mcp:${await sha256(JSON.stringify(idempotency_key) + body)}`;
         const producer = { "Producer-Id": id, "Producer-Epoch": "0", "Producer-Seq": "0" };
         const headers = { "Content-Type": mediaTypes.json, ...producer };

@@ -241,6 +241,37 @@ describe("a producer", () => {
   });
 });
 
+describe("an Idempotency-Key", () => {
+  const send = (headers: Record<string, string>, ...texts: string[]) =>
+    api.append("a", JSON.stringify({ records: texts.map((text) => ({ data: text })) }), headers);
+  const key = { "Idempotency-Key": "k" };
+
+  test("stores a batch once, however the key and the body are written", async () => {
+    const duplicate = { ...(await send(key, "a")).json, duplicate: true };
+    for (const same of [key, { "Idempotency-Key": '"k"' }, producer(0, 0, "k")])
+      expect((await send(same, "a")).json).toEqual(duplicate);
+    expect((await api.append("a", "a", { ...key, "Content-Type": "text/plain" })).json).toEqual(duplicate);
+  });
+
+  test("refuses other records, and says where the first ones are", async () => {
+    await send({}, "earlier");
+    const { timestamp } = (await send(key, "a")).json;
+    const mismatch = problem(422, "batch-mismatch", { start: 1, end: 2, timestamp });
+    expect(await send(key, "b", "c", "d")).toMatchObject(mismatch);
+    expect(await send(producer(0, 0, "k"), "b")).toMatchObject(mismatch);
+    expect((await api.read("a")).json.tail).toBe(2);
+  });
+
+  test.each([
+    ...["", '""', "a, b", "x".repeat(256)].map((text) => ({ "Idempotency-Key": text })),
+    { ...key, ...producer(0, 0) },
+    { ...key, "Producer-Nonce": "1" },
+  ])("must be one valid key, without a producer: case %#", async (headers) => {
+    expect(await send(headers, "a")).toMatchObject(problem(400, "invalid-request"));
+    expect((await api.read("a")).json.tail).toBe(0);
+  });
+});
+
 describe("limits, to the byte:", () => {
   const text = (bytes: number) => "x".repeat(bytes);
 

@@ -150,6 +150,7 @@ describe("the OpenAPI document", () => {
         "fencing_token",
         "close",
         "if-match",
+        "idempotency-key",
         "producer-id",
         "producer-epoch",
         "producer-seq",

@@ -1,0 +1,82 @@
+import { describe, expect, test } from "vitest";
+import { decide } from "../../../src/core/log/decide.ts";
+import { fingerprintOf, withFingerprint } from "../../../src/core/log/fingerprint.ts";
+import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import type { AppendCommand, Command, ProducerTuple } from "../../../src/core/log/types.ts";
+import type { Storage } from "../../../src/node/storage/contract.ts";
+import { appendTo, begun, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
+import { memoryStorage } from "../../node/storage/node-database.ts";
+
+test.each([
+  ["", 0],
+  ["!", 0x72661cf4],
+  ["!C", 0xa0f7b07a],
+  ["test", 0xba6bd213],
+  ["The quick brown fox jumps over the lazy dog", 0x2e4ff723],
+])("the fingerprint of %j is its MurmurHash3, at any alignment", (text, hash) => {
+  expect(fingerprintOf(new TextEncoder().encode(` ${text}`).subarray(1))).toBe(hash);
+});
+
+const first = { id: "p", epoch: 0, seq: 0 };
+
+/** An append of the native API, with one record that consists of the byte `fill`. */
+function native(fill: number, tuple: Partial<ProducerTuple> = {}): AppendCommand {
+  const command = appendTo("a", { fill });
+  return { ...command, producer: withFingerprint({ ...first, ...tuple }, command.records) };
+}
+
+const close: Command = { kind: "close", name: "a", producer: withFingerprint(first) };
+
+function after(...commands: readonly Command[]): Storage {
+  const storage = begun(memoryStorage());
+  run(storage, [createCommand("a"), ...commands]);
+  return storage;
+}
+
+function answerTo(storage: Storage, command: Command) {
+  const decision = decide(command, storage.view(lastIndex(storage)), 1_000);
+  if (decision.kind === "propose") return "stored";
+  return decision.outcome.kind === "refused" ? decision.outcome.refusal : decision.outcome;
+}
+
+const mismatch = (start: number, end: number) => ({ reason: "batch-mismatch", start, end, timestamp: 1_000 });
+
+describe("a number that was used", () => {
+  test.each([0, 1, 2])("takes only the same records again: batch %i of three", (seq) => {
+    const storage = after(...[0, 1, 2].map((at) => native(at, { seq: at })));
+    expect(answerTo(storage, native(seq, { seq }))).toMatchObject({ start: seq, duplicate: true });
+    expect(answerTo(storage, native(9, { seq }))).toEqual(mismatch(seq, seq + 1));
+  });
+
+  test("takes any records without a fingerprint, as from Durable Streams or `emit`", () => {
+    const storage = after(native(1, { nonce: 5 }));
+    expect(answerTo(storage, appendTo("a", { fill: 2, producer: first }))).toMatchObject({ duplicate: true });
+  });
+
+  test("can't be a close once and an append once", () => {
+    expect(answerTo(after(native(1)), close)).toEqual(mismatch(0, 1));
+    expect(answerTo(after(close), native(1))).toEqual(mismatch(0, 0));
+    expect(answerTo(after(close), close)).toMatchObject({ duplicate: true });
+  });
+
+  test("is still compared if it closed the log long ago", () => {
+    const storage = after({ ...native(1), closes: true });
+    run(storage, [{ kind: "trim", name: "a", before: 1 }], { now: 2 * PRODUCER_MEMORY_MS });
+    expect(answerTo(storage, native(1))).toMatchObject({ reason: "batch-trimmed" });
+    expect(answerTo(storage, native(2))).toMatchObject({ reason: "log-closed" });
+  });
+
+  test("is free in a fork", () => {
+    expect(answerTo(after(native(1), forkOf("a", "b")), { ...native(2), name: "b" })).toBe("stored");
+  });
+});
+
+test("an epoch belongs to the instance that appends first", () => {
+  const storage = after(native(1, { nonce: 5 }));
+  for (const other of [{ nonce: 6 }, { nonce: 6, seq: 1 }, { nonce: 6, seq: 2 }, {}])
+    expect(answerTo(storage, native(1, other))).toEqual({ reason: "stale-producer-epoch", epoch: 0 });
+  expect(answerTo(storage, native(1, { nonce: 5 }))).toMatchObject({ duplicate: true });
+  expect(answerTo(storage, native(1, { nonce: 5, seq: 1 }))).toBe("stored");
+  expect(answerTo(storage, native(1, { nonce: 6, epoch: 1 }))).toBe("stored");
+});
