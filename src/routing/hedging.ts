@@ -166,11 +166,14 @@ export class SilentNodes {
     const silenceMaxMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
+    let isReported = false;
     const notify = (): number => {
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
       const quietInMs = leftAfter(Math.max(liveness.servedAt, confirmedAt), silenceMaxMs);
       if (quietInMs > 0) return quietInMs;
-      if (probe !== undefined && leftAfter(liveness.probedAt, silenceMaxMs) <= 0) {
+      // Once the call is slow, its hedges take over, and they have a budget. Otherwise each isolate would
+      // probe a region that hangs several times a second, for as long as it hangs.
+      if (probe !== undefined && !isReported && leftAfter(liveness.probedAt, silenceMaxMs) <= 0) {
         liveness.probedAt = now();
         void probe().then((isAlive) => {
           if (isAlive) liveness.confirmedAt = now();
@@ -179,6 +182,7 @@ export class SilentNodes {
       const silentInMs = leftAfter(confirmedAt, 2 * silenceMaxMs);
       if (silentInMs > 0) return Math.min(silentInMs, silenceMaxMs / 2);
       this.#silence(node, now());
+      isReported = true;
       onSlow();
       return silenceMaxMs;
     };

@@ -17,6 +17,9 @@ interface Answered<A> {
   readonly node: NodeAddress;
 }
 
+/** How long a hedge waits before it asks the only node that answers again: two election timeouts. */
+const QUIET_HEDGE_DELAYS = 10;
+
 /**
  * Asks the nearest node, and the next one as soon as a call fails or is slow. The first success wins. Throws
  * the problem of the last failure, such as `no-leader`, `moved` or `too-many-requests`.
@@ -27,6 +30,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   build: () => R,
 ): Promise<Answered<DoneAnswer<R>>> {
   const hedged = new HedgedCalls<Answered<AnswerOf<R>>>();
+  const { world } = calls.state;
   let { present } = calls;
   let order = readOrder(calls);
   let at = 0;
@@ -38,6 +42,8 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   // The reason to note for a lost answer. These requests change no log, so they must never end as
   // `outcome-unknown`.
   let ifLost: FailureReason = "timeout";
+  // Until this time, only the end of a call in flight leads to another call.
+  let quietUntil = 0;
 
   const nextIdleNode = (): NodeAddress | null => {
     const end = isLastRound ? order.length : at + order.length;
@@ -70,7 +76,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
       order = readOrder(calls);
       at = 0;
     }
-    const next = hedged.hasResult ? null : nextIdleNode();
+    const next = hedged.hasResult || world.now() < quietUntil ? null : nextIdleNode();
     if (next !== null) start(next);
     if (hedged.size === 0 && !hedged.hasResult) throw attempts.problem();
     const event = await hedged.next();
@@ -85,6 +91,10 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
     isLastRound = isFinal(answer) || reason === "archive-unavailable";
     const willRetry = !isLastRound || hasNewMembers || at < order.length;
     if (willRetry && !isServed) await beforeRetry(calls, attempts, hasNewMembers);
+    // Suppose that two of three regions hang. The third node answers at once that it knows no leader, and
+    // can't elect one alone. Asking it again and again gains nothing until one of the others answers.
+    const isAlone = attempts.isHedge && !hasNewMembers && hedged.size >= Math.max(2, order.length - 1);
+    quietUntil = isAlone ? world.now() + QUIET_HEDGE_DELAYS * hedgeMsOf(calls.call.env) : 0;
   }
 }
 

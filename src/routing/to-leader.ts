@@ -281,7 +281,7 @@ export class LeaderCall<R extends RoutedRequest> {
     // A majority must find the leader gone before an election succeeds. `toAny` begins with the nearest node
     // only, so make the others start their pings now too.
     const others = calls.nearestFirst().filter(({ id }) => id !== slow.id);
-    for (const node of others.slice(1)) void calls.probe(node);
+    for (const node of others.slice(1)) if (!calls.state.silent.hasFailed(node)) void calls.probe(node);
     const found = await toAny(calls, attempts, build).catch(nullIfProblem);
     if (found === null || found.answer.leader === slow.id) return null;
     const leftMs = sentAt + HEDGE_DELAYS_MIN * hedgeMsOf(call.env) - world.now();
