@@ -41,8 +41,8 @@ test("a write that fails for a session restarts its node (seed 2147)", async () 
 });
 
 test("a seed replays to the same history, whatever its thread has run before", async () => {
-  const first = await runsOf([6, 7, 8], true);
-  const second = await runsOf([8, 7, 6], true);
+  const first = await runsOf([6, 7, 8, 23], true);
+  const second = await runsOf([23, 8, 7, 6], true);
   expect(second.toReversed()).toEqual(first);
   expect(first[0]?.lines.join("\n")).toMatch(/client: record \d+ in log-\S+: done/);
 });

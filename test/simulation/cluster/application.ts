@@ -3,8 +3,9 @@ import type { Log } from "../../../src/client/log.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import type { Oracle } from "../splits/oracle.ts";
 import type { SplitWorld } from "../splits/world.ts";
-import type { Checker } from "./checker.ts";
+import { Checker } from "./checker.ts";
 import type { Edge } from "./edge.ts";
+import type { ClusterNetwork } from "./network.ts";
 
 /** What the applications of a run share. */
 export interface Scene {
@@ -17,6 +18,14 @@ export interface Scene {
   readonly unique: () => number;
   /** The records that a worker of a consumer has finished, each as its log and position. */
   readonly consumed: Set<string>;
+}
+
+export function sceneOf(world: SplitWorld, { oracle }: ClusterNetwork): Scene {
+  const { random } = world;
+  const names = Array.from({ length: random.between(1, 3) }, (_, at) => `log-${at}-${random.below(100)}`);
+  let last = 0;
+  const unique = (): number => ++last;
+  return { world, oracle, names, unique, checker: new Checker(world, oracle), consumed: new Set() };
 }
 
 /** One turn of an application. */

@@ -90,7 +90,7 @@ export class Edge {
     const exchange = async (): Promise<void> => {
       const isLate = world.strikes(plan.network.slow, "request late");
       await world.sleep(random.float() * (isLate ? plan.network.extraDelayMsMax : 10));
-      const response = await this.#serve(url, init);
+      const response = await this.serve(url, init);
       this.#inFlight.delete(fail);
       if (!isBroken && !init.signal?.aborted) return resolve(response);
       socketIn(response)?.close();
@@ -103,7 +103,8 @@ export class Edge {
     return promise;
   }
 
-  async #serve(url: string, init: RequestInit): Promise<Response> {
+  /** Hands a request straight to the Worker. */
+  async serve(url: string, init: RequestInit): Promise<Response> {
     const env = varsOf(this.#world.plan);
     const request = new Request(url, { ...init, signal: null });
     const response = await this.#app.fetch(Object.assign(request, { cf: locations[this.#region] }), env);

@@ -1,5 +1,6 @@
 import type { SplitWorld } from "../splits/world.ts";
 import { epochMs } from "../world/wall-clock.ts";
+import { scopedCallback } from "./request-scope.ts";
 import { SimulatedSocket } from "./socket.ts";
 
 /**
@@ -49,7 +50,7 @@ function timersOf(world: SplitWorld) {
       run();
     };
     // As in Node.js, a timer takes at least a millisecond.
-    cancels.set(id, world.after(Math.max(1, ms), fire));
+    cancels.set(id, world.after(Math.max(1, ms), scopedCallback(fire)));
     return id;
   };
   const clear = (id: number): void => cancels.get(id)?.();

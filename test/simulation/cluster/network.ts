@@ -13,6 +13,7 @@ import { noHandlers } from "../../node/no-handlers.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";
 import type { SplitWorld } from "../splits/world.ts";
+import { scopedCall } from "./request-scope.ts";
 import type { Frame } from "./socket.ts";
 import { SocketHost } from "./socket-host.ts";
 
@@ -65,8 +66,10 @@ export class ClusterNetwork extends Network {
   ask<R extends Request>(from: Machine | null, clocks: Clocks, to: NodeAddress, request: R, terms: Terms) {
     const caller = { clocks, now: () => from?.now() ?? Date.now() };
     return askDated(caller, `${to.shard}/${to.id}`, request, terms.timeoutMs, async (sent, timeoutMs) => {
-      const reply = await this.#world.promise<DatedReply | null>((resolve) =>
-        this.exchange(from, to, sent, { ...terms, timeoutMs }, resolve),
+      const reply = await scopedCall(() =>
+        this.#world.promise<DatedReply | null>((resolve) =>
+          this.exchange(from, to, sent, { ...terms, timeoutMs }, resolve),
+        ),
       );
       if (reply === null) throw new TransportError("no answer");
       return { ...reply, answer: answerTo(request, reply.answer) };
@@ -121,12 +124,17 @@ export class ClusterNetwork extends Network {
 
   #wayMs(from: Machine | null, to: Machine | null): number {
     const { random, plan } = this.#world;
-    const here = from?.status?.identity.region;
-    const there = to?.status?.identity.region;
-    const usualMs = here && there ? roundTripMs(here, there) / 2 : 30;
     const isLate = this.#world.strikes(plan.network.slow, "message late");
     return (
-      (1 + usualMs) * (0.5 + random.float()) + (isLate ? random.float() * plan.network.extraDelayMsMax : 0)
+      usualWayMs(from, to) * (0.5 + random.float()) +
+      (isLate ? random.float() * plan.network.extraDelayMsMax : 0)
     );
   }
+}
+
+/** The mean time of one way. A Worker is equally far from all nodes. */
+export function usualWayMs(from: Machine | null, to: Machine | null): number {
+  const here = from?.status?.identity.region;
+  const there = to?.status?.identity.region;
+  return 1 + (here && there ? roundTripMs(here, there) / 2 : 30);
 }

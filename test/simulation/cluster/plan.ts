@@ -18,6 +18,9 @@ export function varsOf({ regions, shards }: SplitPlan) {
 /** Handlers set alarms and wake shards, which could hide a fault. So every other seed runs without them. */
 export const hasHandlers = (seed: number): boolean => seed % 2 === 0;
 
+/** Whether a seed plays a scenario of `load/` instead. Those cost several times as much as the others. */
+export const hasOpenLoad = (seed: number): boolean => seed % 24 === 23;
+
 /** The seed of a run's random numbers. Runs without handlers count 1, 2, 3, so that they leave none out. */
 export const streamOf = (seed: number): number => (hasHandlers(seed) ? seed : (seed + 1) / 2);
 

@@ -13,13 +13,14 @@ import { bootstrap, judged } from "../splits/simulate.ts";
 import { SplitWorld } from "../splits/world.ts";
 import type { Run } from "../summary.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
-import { runApplication, type Scene } from "./application.ts";
-import { Checker } from "./checker.ts";
+import { runApplication, type Scene, sceneOf } from "./application.ts";
 import { Edge } from "./edge.ts";
 import { simulateGlobals } from "./globals.ts";
 import { Pipeline } from "./handlers/pipeline.ts";
+import { drawScenario } from "./load/scenario.ts";
+import { simulateLoad } from "./load/simulate.ts";
 import { ClusterNetwork } from "./network.ts";
-import { drawClusterPlan, hasHandlers, regions, streamOf } from "./plan.ts";
+import { drawClusterPlan, hasHandlers, hasOpenLoad, regions, streamOf } from "./plan.ts";
 import { isPageOf, readers } from "./readers.ts";
 import { writers } from "./writers.ts";
 
@@ -33,6 +34,7 @@ const endMsMax = 1_800_000;
  * simulated clock, network and disk. Then it ends the faults, and judges what the applications saw.
  */
 export async function simulateCluster(seed: number, events: number, readable = false): Promise<Run> {
+  if (hasOpenLoad(seed)) return simulateLoad(seed, drawScenario(seed), readable);
   const world = new SplitWorld(streamOf(seed), readable, drawClusterPlan(seed));
   const network = new ClusterNetwork(world);
   const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
@@ -85,14 +87,6 @@ async function play(
   world.spawn(end());
   await world.runUntil(() => isOver || scheduler.now > deadline);
   require(isOver, "the run ends", () => "a call of the client never returns");
-}
-
-function sceneOf(world: SplitWorld, { oracle }: ClusterNetwork): Scene {
-  const { random } = world;
-  const names = Array.from({ length: random.between(1, 3) }, (_, at) => `log-${at}-${random.below(100)}`);
-  let last = 0;
-  const unique = (): number => ++last;
-  return { world, oracle, names, unique, checker: new Checker(world, oracle), consumed: new Set() };
 }
 
 /** A random subset of the workloads, some twice. Plain appends are always on: they create the logs. */

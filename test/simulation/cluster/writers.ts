@@ -21,7 +21,11 @@ const newRecords = ({ world, unique }: Turn): number[] =>
 /** A position that the log has passed, is at, or will probably reach. */
 const nearTail = ({ world, tail }: Turn): number => Math.max(0, tail + world.random.between(-1, 3));
 
-function appending(log: string, records: readonly number[], options: AppendOptions = {}): Intent<Appended> {
+export function appending(
+  log: string,
+  records: readonly number[],
+  options: AppendOptions = {},
+): Intent<Appended> {
   const { expectedSeq, fencingToken } = options;
   return {
     log,

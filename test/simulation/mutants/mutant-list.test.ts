@@ -4,11 +4,12 @@ import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
+import { loadMutants } from "./load-mutants.ts";
 import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 
-const clusterEdits = [...clusterMutants, ...handlerMutants].flatMap((mutant) =>
+const clusterEdits = [...clusterMutants, ...handlerMutants, ...loadMutants].flatMap((mutant) =>
   [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })),
 );
 

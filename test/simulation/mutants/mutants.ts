@@ -9,13 +9,14 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, URL } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
-import { hasHandlers } from "../cluster/plan.ts";
+import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
 import { simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
+import { loadMutants } from "./load-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
@@ -35,7 +36,7 @@ Faults that the simulator does not reach must fail their tests instead.
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-const wholePathMutants = [...clusterMutants, ...handlerMutants];
+const wholePathMutants = [...clusterMutants, ...handlerMutants, ...loadMutants];
 
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
 
@@ -54,11 +55,17 @@ async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<numbe
   return { found: runs.find(({ finding }) => finding !== null), count: runs.length };
 }
 
+/** The faults that a seed of the whole path looks for. */
+function mutantsOf(seed: number): readonly Mutant[] {
+  if (hasOpenLoad(seed)) return loadMutants;
+  return hasHandlers(seed) ? handlerMutants : clusterMutants;
+}
+
 /** Seeds that suit the fault. */
 function* seedsFor(mutant: Mutant): Generator<number> {
   const { suits = () => true } = mutant;
   const isOfItsKind = (seed: number): boolean =>
-    !wholePathMutants.includes(mutant) || hasHandlers(seed) === handlerMutants.includes(mutant);
+    !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
     if (isOfItsKind(seed) && suits(drawPlan(seed))) yield seed;
 }

@@ -9,6 +9,7 @@ const root = fileURLToPath(new URL("../../../", import.meta.url));
 const simulated = [
   "package.json",
   "scripts/options.ts",
+  "scripts/bench/reference/workload.ts",
   "dist/dashboard",
   "src",
   "test/simulation",

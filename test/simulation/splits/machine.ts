@@ -146,7 +146,9 @@ export class Machine extends BaseMachine<Disk> {
   ) {
     this.arrive((node) => {
       const check = this.#wire.oracle.asked(this, request);
+      let isRefused = false;
       node.request(request, timeoutMs, mayForward, (answer) => {
+        isRefused = answer.kind === "failure";
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
         if (this.oldInstance.isActive) this.#wire.oracle.committed(this, readable ?? 0);
@@ -168,6 +170,7 @@ export class Machine extends BaseMachine<Disk> {
           }
         });
       });
+      if (!isRefused) this.thread?.charge("admission");
     });
   }
 

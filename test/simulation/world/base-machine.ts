@@ -19,6 +19,7 @@ import type { Bucket } from "./bucket.ts";
 import { DiskFaults } from "./disk-faults.ts";
 import { OutputGate } from "./output-gate.ts";
 import { SupersededInstance } from "./superseded-instance.ts";
+import type { Thread } from "./thread.ts";
 import { WallClock } from "./wall-clock.ts";
 import type { Surroundings } from "./world.ts";
 
@@ -32,6 +33,8 @@ export type Input = (node: Node) => void;
 export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements Host {
   handlers = noHandlers;
   ballast: Host["ballast"] = null;
+  /** Null if work takes no time. */
+  thread: Thread | null = null;
   readonly name: string;
   readonly disk: Disk;
   readonly faults: DiskFaults;
@@ -58,8 +61,11 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.faults = new DiskFaults(world);
     this.disk = createDisk(this.faults);
     this.oldInstance = new SupersededInstance(world);
-    this.gate = new OutputGate(this.disk, world, (done) => this.step(done));
-    this.alarm = new Alarm(world, this.clock, () => this.#fire());
+    this.gate = new OutputGate(this.disk, world, (done) => {
+      const { instance } = this;
+      this.#inTurn(() => this.stepOf(instance, done));
+    });
+    this.alarm = new Alarm(world, this.clock, () => this.#inTurn(() => this.#fire()));
     this.#nodeAlarm = this.#loadAlarm();
     const way = () => ({ leave: (effect: () => void) => this.leave(effect), back: this.wayBack() });
     this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
@@ -182,8 +188,15 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   after(ms: number, run: () => void): () => void {
     const back = this.wayBack();
-    const timer = this.#world.scheduler.after(ms, () => back(run));
-    return () => timer.cancel();
+    let isCancelled = false;
+    const fire = (): void => {
+      if (!isCancelled) back(run);
+    };
+    const timer = this.#world.scheduler.after(ms, () => this.#inTurn(fire));
+    return () => {
+      isCancelled = true;
+      timer.cancel();
+    };
   }
 
   wakeAt(at: number): void {
@@ -230,6 +243,12 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   protected say(describe: () => string): void {
     this.#world.trace.say(this.#world.scheduler.now, () => `${this.name} ${describe()}`);
+  }
+
+  /** Timers, alarms and the disk wait for the thread, as calls do. */
+  #inTurn(event: () => void): void {
+    if (this.thread === null) event();
+    else this.thread.enqueue(event);
   }
 
   #fire(): void {

@@ -1,0 +1,124 @@
+/** Runs the whole path under open load. See "How load is simulated" in docs/development/internals.md. */
+
+import { ordersLog, producers, regions } from "../../../../scripts/bench/reference/workload.ts";
+import { optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
+import { require } from "../../checks/finding.ts";
+import { Histories } from "../../clients/history.ts";
+import { endFaults, FinalPhase } from "../../splits/final-phase.ts";
+import type { Machine } from "../../splits/machine.ts";
+import { Operator } from "../../splits/operator.ts";
+import type { SplitPlan } from "../../splits/plan.ts";
+import { bootstrap, judged } from "../../splits/simulate.ts";
+import { SplitWorld } from "../../splits/world.ts";
+import type { Run } from "../../summary.ts";
+import { sceneOf } from "../application.ts";
+import { Edge } from "../edge.ts";
+import { simulateGlobals } from "../globals.ts";
+import { drawClusterPlan } from "../plan.ts";
+import { checkGoals, type Figures, figuresOf, goals, type Observations, timelineOf } from "./goals.ts";
+import { LoadNetwork } from "./network.ts";
+import type { Scenario } from "./scenario.ts";
+import { Traffic } from "./traffic.ts";
+
+/** How long the load runs before the fault, and after it. */
+const beforeMs = 3_000;
+const afterMs = goals.recoveryMsMax + 3_000;
+/** The fraction of the usual load that reads. */
+const reads = 0.15;
+const runMsMax = 1_800_000;
+
+export interface LoadRun extends Run {
+  /** Null if a finding ended the run before the load did. */
+  readonly figures: Figures | null;
+  readonly timeline: readonly string[];
+}
+
+/** Plays a scenario, and checks both safety and the goals. */
+export async function simulateLoad(seed: number, scenario: Scenario, readable = false): Promise<LoadRun> {
+  const world = new SplitWorld(seed, readable, planOf(seed));
+  const network = new LoadNetwork(world, scenario.capacity);
+  const edges = producers.slice(0, scenario.isolates).map(({ region }) => new Edge(world, network, region));
+  for (const edge of edges) await edge.load();
+  let figures: Figures | null = null;
+  let timeline: readonly string[] = [];
+  let isOver = false;
+  const play = async (): Promise<void> => {
+    bootstrap(world, network);
+    // Random faults would blur the figures, so the scenario's fault is the only one.
+    endFaults(world, network);
+    const scene = sceneOf(world, network);
+    const observed = await observe(world, network, new Traffic(scene, scenario, edges), scenario);
+    figures = figuresOf(scenario, observed);
+    timeline = timelineOf(observed);
+    checkGoals(scenario, figures);
+    await new FinalPhase({ world, network, histories: new Histories() }, new Operator(world, network)).run();
+    scene.checker.finish();
+    isOver = true;
+  };
+  const restoreGlobals = simulateGlobals(world);
+  const run = await judged(seed, world, network, async () => {
+    world.spawn(play());
+    await world.runUntil(() => isOver || world.scheduler.now > runMsMax);
+    require(isOver, "the run ends", () => "a call of the client never returns");
+  }).finally(restoreGlobals);
+  return { ...run, figures, timeline };
+}
+
+/** The cluster of the reference application: three distant nodes, the paid plan, and default options. */
+function planOf(seed: number): SplitPlan {
+  const plan = drawClusterPlan(seed);
+  const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
+  return { ...plan, nodes: regions.length, regions, shards: 1, options, decay: null };
+}
+
+async function observe(
+  world: SplitWorld,
+  network: LoadNetwork,
+  traffic: Traffic,
+  scenario: Scenario,
+): Promise<Observations> {
+  await warmUp(world, network, traffic, scenario);
+  await traffic.send(scenario.perSecond, beforeMs, reads);
+  if (scenario.isLone) await traffic.drain();
+  const [faultAt, callsBefore, termBefore] = [world.scheduler.now, network.workerCalls, termOf(network)];
+  await runFault(world, network, traffic, scenario);
+  const [healedAt, calls] = [world.scheduler.now, network.workerCalls - callsBefore];
+  await traffic.send(scenario.perSecond, afterMs, reads);
+  await traffic.drain();
+  return { samples: traffic.samples, faultAt, healedAt, calls, elections: termOf(network) - termBefore };
+}
+
+/** Lets each isolate find the first leader, so that this doesn't count towards the usual latency. */
+async function warmUp(world: SplitWorld, network: LoadNetwork, traffic: Traffic, { isolates }: Scenario) {
+  while (!network.machines.some(isLeader)) await world.sleep(world.timeoutMs);
+  for (let isolate = 0; isolate < isolates; isolate++) {
+    traffic.append(isolate, ordersLog(0));
+    await world.sleep(100);
+  }
+  await traffic.drain();
+  traffic.samples.length = 0;
+}
+
+async function runFault(world: SplitWorld, network: LoadNetwork, traffic: Traffic, scenario: Scenario) {
+  const { fault, faultMs, mode, capacity, perSecond, isLone } = scenario;
+  const leaders = network.machines.filter(isLeader);
+  const followers = network.machines.filter((one) => !isLeader(one));
+  const lost = {
+    leader: leaders,
+    followers,
+    "leader and follower": [...leaders, world.random.pick(followers)],
+  };
+  world.coverage.count(`load: ${fault === "burst" ? "a burst" : `an outage of ${fault}`}`);
+  world.say(() => `the fault begins: ${JSON.stringify(scenario)}`);
+  if (fault === "burst") world.spawn(traffic.send(3 * capacity - perSecond, faultMs, 0));
+  else network.beginOutage(lost[fault], mode);
+  if (isLone) traffic.append(0, ordersLog(0), "id");
+  await (isLone ? world.sleep(faultMs) : traffic.send(perSecond, faultMs, reads));
+  network.endOutage();
+  world.say(() => "the fault ends");
+}
+
+const isLeader = ({ status }: Machine): boolean => status?.role === "leader";
+
+const termOf = ({ machines }: LoadNetwork): number =>
+  Math.max(...machines.map(({ status }) => status?.currentTerm ?? 0));
