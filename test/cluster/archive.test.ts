@@ -3,14 +3,15 @@ import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { startTimberline } from "../../src/tools/testing.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { Program } from "../tools/cli/program.ts";
 import { useCluster } from "./local-cluster.ts";
 import { appendText, createLog } from "./requests.ts";
 
 const storageBytesMax = 2_000_000;
 const recordBytes = 100_000;
-/** Together they have ten times the bytes that a node may store. */
-const count = (10 * storageBytesMax) / recordBytes;
+/** Together they have several times the bytes that a node may store. */
+const count = (searchSize({ usual: 3, nightly: 10 }) * storageBytesMax) / recordBytes;
 
 const vars = {
   TIMBERLINE_STORAGE_MAX_BYTES: String(storageBytesMax),
@@ -31,7 +32,7 @@ async function storageBytes(): Promise<number> {
   return Math.max(...Array.from(sizes, ([, size]) => Number(size)));
 }
 
-test("a log of ten times the size of its nodes is read, forked, trimmed and deleted, and leaves nothing", async () => {
+test("a log of several times the size of its nodes is read, forked, trimmed and deleted, and leaves nothing", async () => {
   const { url } = cluster;
   const logs = new Timberline({ url });
   const [source, fork] = [logs.log("source"), logs.log("fork")];

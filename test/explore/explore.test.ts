@@ -100,7 +100,8 @@ describe("the text of a value", () => {
 test("among many states, each is counted once and has the path that led to it", () => {
   const visited = new Visited();
   const count = 200_000;
-  for (let i = 0; i < count; i++) expect(visited.add([i, i % 7], Math.max(0, i - 1))).toBe(i);
+  const numbers = Array.from({ length: count }, (_, i) => visited.add([i, i % 7], Math.max(0, i - 1)));
+  expect(numbers.findIndex((number, i) => number !== i)).toBe(-1);
   for (let i = 0; i < count; i += 1_000) expect(visited.add([i, i % 7], 0)).toBeNull();
   expect(visited.size).toBe(count);
   expect(visited.pathTo(3)).toEqual([0, 1, 2, 3]);
