@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { startCluster } from "../../src/tools/local/cluster.ts";
 import { Run } from "../tools/cli/program.ts";
 import { standIns } from "./packages.ts";
 
@@ -17,7 +18,7 @@ export class Session {
   readonly #home: string;
   readonly #port: number;
   readonly #env: NodeJS.ProcessEnv;
-  readonly #endless: Run[] = [];
+  readonly #endless: { stop(): Promise<void> }[] = [];
 
   /** `home`: a folder that does not exist yet, in one with `node_modules`. */
   constructor(home: string, port: number) {
@@ -61,8 +62,7 @@ export class Session {
   /** Runs a script to its end, and returns what it printed. Throws, with that, if it fails. */
   async run(script: string): Promise<string> {
     // A new project brings its own cluster.
-    if (this.#endless.length === 0 && !script.includes("timberline init"))
-      await this.leaveRunning('timberline dev --data "$HOME/cluster"', null);
+    if (this.#endless.length === 0 && !script.includes("timberline init")) await this.#startCluster();
     const remember = `trap 'declare -p > "$HOME/variables"; pwd > "$HOME/directory"' EXIT`;
     const run = this.#bash(`${remember}\n${script}`);
     const { code, stdout } = await withWatchdog(run, run.ended);
@@ -83,6 +83,11 @@ export class Session {
   /** Ends all that runs. */
   async close(): Promise<void> {
     for (const run of this.#endless.splice(0)) await run.stop();
+  }
+
+  /** Starts the cluster that `timberline dev` would, without loading Miniflare again for each page. */
+  async #startCluster(): Promise<void> {
+    this.#endless.push(await startCluster({ data: join(this.#home, "cluster"), nodes: 3, port: this.#port }));
   }
 
   /** Where the last script ended. */
