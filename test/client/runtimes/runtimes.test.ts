@@ -6,12 +6,11 @@ import { afterAll, beforeAll, describe, it } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
-import { scenarios } from "../scenarios/scenarios.ts";
+import { scenariosFor } from "./chosen.ts";
 import { useRuntime } from "./in-process.ts";
 
 /** Less than that of a test, so that the output of a scenario that hangs is shown. */
 const timeoutMs = 110_000;
-const names = Object.keys(scenarios);
 const tool = (name: string): string =>
   join(createRequire(import.meta.url).resolve(`${name}/package.json`), "../../.bin", name);
 
@@ -19,9 +18,9 @@ describe.each([
   { runtime: "Node", command: ["node"] },
   { runtime: "Deno", command: [tool("deno"), "run", "--allow-net"] },
   { runtime: "Bun", command: [tool("bun"), "run"] },
-])("in $runtime", ({ command }) => {
+])("in $runtime", ({ runtime, command }) => {
   const run = useRuntime(...command);
-  it.each(names)("%s", (name) => run(name, timeoutMs));
+  it.each(scenariosFor(runtime))("%s", (name) => run(name, timeoutMs));
 });
 
 describe("in workerd", () => {
@@ -38,7 +37,7 @@ describe("in workerd", () => {
     rmSync(directory, { recursive: true });
   });
 
-  it.each(names)("%s", async (name) => {
+  it.each(scenariosFor("workerd"))("%s", async (name) => {
     const body = JSON.stringify({ name, setting: { url: cluster.url } });
     const outcome = await (await fetch(worker.url, { method: "POST", body })).text();
     if (outcome !== "passed") throw new Error(outcome);

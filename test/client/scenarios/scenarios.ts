@@ -6,7 +6,7 @@ import { followWhileLeadersCrash, readersEnd } from "./live-readers.ts";
 import { producerGoesOnAfterRestart, producesWhileLeadersCrash } from "./produce.ts";
 import type { Scenario } from "./scenario.ts";
 
-/** All scenarios: each runs in every runtime. */
+/** All scenarios. `runtimes/chosen.ts` says which of them run where. */
 export const scenarios: Readonly<Record<string, Scenario>> = {
   "appends happen exactly once while leaders crash": appendsWhileLeadersCrash,
   "a conflict carries the actual tail": conflictsCarryTheTail,
