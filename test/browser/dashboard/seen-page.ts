@@ -10,6 +10,9 @@ export const sizes = [
   { width: 390, height: 844 },
 ] as const;
 
+/** The only rules of axe whose results depend on the colours. */
+const colorRules = ["color-contrast", "link-in-text-block"];
+
 /** Opens a view of the dashboard at the root of a cluster: `logs` for `#/logs`. */
 export async function openView(browser: Chromium, cluster: string, view: string): Promise<OpenPage> {
   const opened = await browser.open(`${cluster}/#/${view}`);
@@ -24,10 +27,11 @@ export async function openView(browser: Chromium, cluster: string, view: string)
 export async function expectSound({ page, errors }: OpenPage, within = "html"): Promise<void> {
   // Not as a script of the dashboard, which its policy forbids.
   if (await page.evaluate("globalThis.axe === undefined")) await page.evaluate(axe.source);
-  // To describe each element that passes, and to send that here, would take longer than the checks.
-  const check = `axe.run("${within}", { resultTypes: ["violations"] }).then(({ violations }) => violations)`;
   for (const colorScheme of ["light", "dark"] as const) {
     await page.emulateMedia({ colorScheme });
+    // To describe each element that passes, and to send that here, would take longer than the checks.
+    const options = { resultTypes: ["violations"], ...(colorScheme === "dark" && { runOnly: colorRules }) };
+    const check = `axe.run("${within}", ${JSON.stringify(options)}).then(({ violations }) => violations)`;
     const violations = await page.evaluate<Result[]>(check);
     const findings = violations.map(({ id, nodes }) => [id, ...nodes.map(({ html }) => html)]);
     expect(findings, colorScheme).toEqual([]);
