@@ -54,7 +54,7 @@ describe("the project that timberline init makes", () => {
     const program = join(import.meta.dirname, "../../dist/tools/cli/cli.js");
     const { stdout } = await run(process.execPath, [program, "init", "My.Log"], { cwd: directory });
     expect(stdout).toContain("npm install\n  npm start\n");
-    await run("npm", ["install"], { cwd });
+    await run("npm", ["install", "--prefer-offline", "--no-audit", "--no-fund"], { cwd });
   }, 300_000);
 
   test("starts without a token, and takes the first append and a tail", async () => {

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
+import { searchSize } from "../suite/nightly.ts";
 import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
@@ -37,16 +38,24 @@ describe("the types of the package fit a strict project", () => {
     })),
   );
 
-  test.each(cases)("$file, resolved as $moduleResolution", async ({ file, options, compiler }) => {
-    // The old compiler can't read the declarations of the platforms any more.
-    const checks = { skipLibCheck: compiler === compilers.old, esModuleInterop: true };
-    const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true };
-    const compilerOptions = { target: "es2022", noEmit: true, ...checks, ...strict, ...options };
-    project.write("tsconfig.json", JSON.stringify({ compilerOptions, files: [file] }));
-    // Several threads repeat each other's work. The old compiler has only one.
-    const threads = compiler === compilers.old ? [] : ["--singleThreaded"];
-    await project.run(process.execPath, join(dirname(compiler), "bin/tsc"), "-p", ".", ...threads);
-  });
+  // Each file with the strictest resolution, and each resolution with one file.
+  const usual = cases.filter(
+    ({ file, moduleResolution }) => moduleResolution === "nodenext" || file === "page.ts",
+  );
+
+  test.each(searchSize({ usual, nightly: cases }))(
+    "$file, resolved as $moduleResolution",
+    async ({ file, options, compiler }) => {
+      // The old compiler can't read the declarations of the platforms any more.
+      const checks = { skipLibCheck: compiler === compilers.old, esModuleInterop: true };
+      const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true };
+      const compilerOptions = { target: "es2022", noEmit: true, ...checks, ...strict, ...options };
+      project.write("tsconfig.json", JSON.stringify({ compilerOptions, files: [file] }));
+      // Several threads repeat each other's work. The old compiler has only one.
+      const threads = compiler === compilers.old ? [] : ["--singleThreaded"];
+      await project.run(process.execPath, join(dirname(compiler), "bin/tsc"), "-p", ".", ...threads);
+    },
+  );
 });
 
 describe("the client", () => {
