@@ -64,9 +64,9 @@ export interface InShard extends Signalled {
  * `OutcomeUnknownError` if a change may have taken effect.
  */
 export class Cluster {
-  readonly #connection: Connection;
+  readonly #connection: () => Connection;
 
-  constructor(connection: Connection) {
+  constructor(connection: () => Connection) {
     this.#connection = connection;
   }
 
@@ -79,7 +79,7 @@ export class Cluster {
    */
   async status(options: InShard & { readonly timeoutMs?: number } = {}): Promise<ClusterStatus> {
     const { timeoutMs, shard, signal } = checkedOptions(options, { ...shardRules, timeoutMs: aCount });
-    return this.#connection.ask("GET", "cluster", { query: { timeout_ms: timeoutMs, shard }, signal });
+    return this.#connection().ask("GET", "cluster", { query: { timeout_ms: timeoutMs, shard }, signal });
   }
 
   /**
@@ -88,7 +88,7 @@ export class Cluster {
    */
   async metrics(options: Signalled = {}): Promise<string> {
     const signal = signalIn(options);
-    return this.#connection.request({ path: "/metrics", signal }, ({ text }) => text);
+    return this.#connection().request({ path: "/metrics", signal }, ({ text }) => text);
   }
 
   /**
@@ -98,7 +98,7 @@ export class Cluster {
   tenants(options: Signalled = {}): AsyncGenerator<Tenant, void, undefined> {
     const signal = signalIn(options);
     // This route has a fixed page size, so don't send the default `limit` of `list`.
-    return this.#connection.list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
+    return this.#connection().list("tenants", "cluster/tenants", { query: { limit: undefined }, signal });
   }
 
   /**
@@ -107,7 +107,7 @@ export class Cluster {
    */
   async tenant(prefix: string, options: Signalled = {}): Promise<Tenant> {
     const signal = signalIn(options);
-    return this.#connection.ask("GET", `cluster/tenants/${pathSegment(prefix)}`, { signal });
+    return this.#connection().ask("GET", `cluster/tenants/${pathSegment(prefix)}`, { signal });
   }
 
   /**
@@ -118,7 +118,7 @@ export class Cluster {
     checkedValue("limits", limits, anObject);
     const signal = signalIn(options);
     const path = `cluster/tenants/${pathSegment(prefix)}/limits`;
-    return this.#connection.ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
+    return this.#connection().ask("PUT", path, { json: limitsJson(limits), signal, isRepeatable: true });
   }
 
   /**
@@ -132,7 +132,7 @@ export class Cluster {
     const { shard, signal } = checkedOptions(options, shardRules);
     const json = { add: change.add, remove: change.remove, expected_index: change.expectedIndex };
     const isRepeatable = change.expectedIndex !== undefined;
-    return this.#connection.ask("POST", "cluster/members", {
+    return this.#connection().ask("POST", "cluster/members", {
       query: { shard },
       json,
       signal,
@@ -148,7 +148,7 @@ export class Cluster {
   async transfer(node: number, options: InShard = {}): Promise<Leadership> {
     checkedValue("node", node, aCount);
     const { shard, signal } = checkedOptions(options, shardRules);
-    return this.#connection.ask("POST", "cluster/leader", {
+    return this.#connection().ask("POST", "cluster/leader", {
       query: { shard },
       json: { node },
       signal,
@@ -164,7 +164,7 @@ export class Cluster {
    */
   async split(options: InShard = {}): Promise<SplitPlanned> {
     const { shard = "0", signal } = checkedOptions(options, shardRules);
-    return this.#connection.ask("POST", this.#splits(shard), { json: {}, signal });
+    return this.#connection().ask("POST", this.#splits(shard), { json: {}, signal });
   }
 
   /**
@@ -176,7 +176,7 @@ export class Cluster {
   async cancelSplit(into: string, options: InShard = {}): Promise<void> {
     const { shard = "0", signal } = checkedOptions(options, shardRules);
     const path = `${this.#splits(shard)}/${pathSegment(into)}`;
-    await this.#connection.ask("DELETE", path, { signal, isRepeatable: true });
+    await this.#connection().ask("DELETE", path, { signal, isRepeatable: true });
   }
 
   /**
@@ -189,7 +189,7 @@ export class Cluster {
     checkedValue("name", name, aName);
     const signal = signalIn(options);
     const call = { query: { timeout_ms: 60_000 }, json: { name }, signal, isRepeatable: true };
-    return this.#connection.ask("POST", "cluster/purge", call);
+    return this.#connection().ask("POST", "cluster/purge", call);
   }
 
   #splits(shard: string): string {

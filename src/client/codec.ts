@@ -3,7 +3,6 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
-import type { ApiCall } from "./connection.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
 
@@ -103,7 +102,10 @@ export interface WireSnapshot extends Omit<Snapshot, "isSnapshot" | "bytes"> {
 }
 
 /** The body that saves a snapshot. Throws a `TypeError` unless the value has exactly one form. */
-export function encodeSnapshot(value: SnapshotInput): Required<Pick<ApiCall, "headers" | "body">> {
+export function encodeSnapshot(value: SnapshotInput): {
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string | Uint8Array<ArrayBuffer>;
+} {
   const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
   const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
   return { headers: { "Content-Type": type }, body: bytes ?? data ?? stringified(json) };

@@ -1,4 +1,4 @@
-// The client's HTTP layer: tokens, time limits and retries. failure.ts classifies each failed attempt.
+// The client's HTTP layer: time limits and retries. failure.ts classifies each failed attempt.
 //
 // Invariants:
 // - A write that may have taken effect is retried only if it is marked `isRepeatable`.
@@ -17,8 +17,9 @@ import {
   unanswered,
   unread,
 } from "./failure.ts";
+import { Login } from "./login.ts";
 import type { TimberlineOptions } from "./options.ts";
-import { backoffMs, pause, unlessAborted } from "./pause.ts";
+import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
 import { RetryBudget } from "./retry-budget.ts";
 
 /** How long an attempt waits for a response to begin. This is longer than the server looks for a leader. */
@@ -74,9 +75,13 @@ interface JsonCall extends Omit<ApiCall, "method" | "path" | "body"> {
   readonly json?: object | undefined;
 }
 
-/** Sends requests to the cluster, and repeats them as long as that is safe and may help. */
+/**
+ * Sends one user's requests to the cluster, and repeats them as long as that is safe and may help. An
+ * operation keeps the connection that it began with, so it can't continue as another user.
+ */
 export class Connection {
   readonly options: TimberlineOptions;
+  readonly login: Login;
   /** The absolute base URL, or null if the client was given a relative URL outside a browser. */
   readonly #root: string | null;
   /** The newest committed index that this client has seen. */
@@ -89,6 +94,7 @@ export class Connection {
 
   constructor(options: TimberlineOptions) {
     this.options = options;
+    this.login = new Login(options.token);
     // A caller who sets `retryForMs` gets those retries even before the first answer.
     this.#isKnown = options.retryForMs !== undefined;
     this.#root = rootOf(String(options.url));
@@ -156,11 +162,18 @@ export class Connection {
   async request<T>(call: ApiCall, read: (answer: BufferedResponse) => T): Promise<T> {
     this.#requireRoot();
     const { history = { isUncertain: false }, signal } = call;
+    const stop = new AbortController();
+    const releaseSignal = signal && whenAborted(signal, () => stop.abort(signal.reason));
+    const releaseLogin = this.login.whenEnded((reason) => stop.abort(reason));
     try {
-      return await this.#retry(call, history, read);
-    } catch (error) {
+      return await this.#retry({ ...call, signal: stop.signal }, history, read);
+    } catch (thrown) {
       signal?.throwIfAborted();
+      const error = stop.signal.aborted ? stop.signal.reason : thrown;
       throw history.isUncertain && !isConclusive(error) ? new OutcomeUnknownError(error) : error;
+    } finally {
+      releaseSignal?.();
+      releaseLogin();
     }
   }
 
@@ -186,9 +199,8 @@ export class Connection {
   }
 
   /** Returns the bearer token, if any. `refused` is a token that the server has just rejected. */
-  async token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
-    const { token } = this.options;
-    return typeof token === "function" ? unlessAborted(Promise.resolve(token(refused)), signal) : token;
+  token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
+    return this.login.token(signal, refused);
   }
 
   async #retry<T>(call: ApiCall, history: AttemptHistory, read: (answer: BufferedResponse) => T): Promise<T> {
@@ -209,9 +221,9 @@ export class Connection {
       if ("value" in result) return result.value;
       const { fate, error, retryAfterMs } = result;
       if (fate !== "unknown") history.isUncertain = isUncertain;
-      // The refused token may just be old, so each request asks the token function once for a new one.
+      // The refused token may be old, or the previous user's, so each request asks once for a new one.
       const mayRefresh = typeof this.options.token === "function" && refusedToken === undefined;
-      if (mayRefresh && error.problem.kind === "unauthorized") {
+      if (mayRefresh && isProblem(error, "unauthorized", "forbidden")) {
         refusedToken = token;
         continue;
       }

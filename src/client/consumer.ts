@@ -31,11 +31,11 @@ export interface ConsumerChange {
  */
 export class Consumer {
   readonly name: string;
-  readonly #connection: Connection;
+  readonly #connection: () => Connection;
   readonly #path: string;
 
   /** `path` leads to the log's consumers. */
-  constructor(name: string, connection: Connection, path: string) {
+  constructor(name: string, connection: () => Connection, path: string) {
     this.name = name;
     this.#connection = connection;
     this.#path = `${path}/${pathSegment(name)}`;
@@ -46,7 +46,7 @@ export class Consumer {
    * @example const { position, lease } = await consumer.get();
    */
   async get(options: Signalled = {}): Promise<ConsumerState> {
-    return this.#connection.ask("GET", this.#path, { signal: signalIn(options) });
+    return this.#connection().ask("GET", this.#path, { signal: signalIn(options) });
   }
 
   /**
@@ -63,7 +63,7 @@ export class Consumer {
    * @example await consumer.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path, { signal: signalIn(options) });
+    return this.#connection().ask("DELETE", this.#path, { signal: signalIn(options) });
   }
 
   /**
@@ -79,6 +79,6 @@ export class Consumer {
     checkedOptions({ version }, { version: aCount });
     const condition = version === 0 ? { "If-None-Match": "*" } : { "If-Match": `"${version}"` };
     const conditional = version === undefined ? {} : { headers: condition, isRepeatable: true };
-    return this.#connection.ask("PUT", this.#path, { json, ...conditional, signal: signalIn(options) });
+    return this.#connection().ask("PUT", this.#path, { json, ...conditional, signal: signalIn(options) });
   }
 }

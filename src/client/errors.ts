@@ -121,6 +121,8 @@ export type OwnProblemName =
   | "unreachable"
   /** The answer does not come from the API, but for example from a proxy. */
   | "unexpected-answer"
+  /** The token function threw, did not answer, or returned something else. See the error's `cause`. */
+  | "no-token"
   /** A value does not fit the log's schema. */
   | "invalid-value";
 

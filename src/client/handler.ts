@@ -73,10 +73,10 @@ const COUNT_PAGES_MAX = 10;
 export class Handler {
   /** The name under which the handler is declared. */
   readonly name: string;
-  readonly #connection: Connection;
+  readonly #connection: () => Connection;
   readonly #path: string;
 
-  constructor(name: string, connection: Connection) {
+  constructor(name: string, connection: () => Connection) {
     this.name = name;
     this.#connection = connection;
     this.#path = `handlers/${pathSegment(name)}`;
@@ -88,7 +88,7 @@ export class Handler {
    */
   async get(options: Signalled = {}): Promise<HandlerState> {
     const signal = signalIn(options);
-    return this.#connection.ask("GET", this.#path, { signal });
+    return this.#connection().ask("GET", this.#path, { signal });
   }
 
   /**
@@ -97,7 +97,7 @@ export class Handler {
    */
   async pause(options: Signalled = {}): Promise<void> {
     const signal = signalIn(options);
-    return this.#connection.ask("POST", `${this.#path}/pause`, { signal, isRepeatable: true });
+    return this.#connection().ask("POST", `${this.#path}/pause`, { signal, isRepeatable: true });
   }
 
   /**
@@ -106,7 +106,7 @@ export class Handler {
    */
   async resume(options: Signalled = {}): Promise<void> {
     const signal = signalIn(options);
-    return this.#connection.ask("POST", `${this.#path}/resume`, { signal, isRepeatable: true });
+    return this.#connection().ask("POST", `${this.#path}/resume`, { signal, isRepeatable: true });
   }
 
   /**
@@ -122,12 +122,12 @@ export class Handler {
     let cursor: string | undefined;
     for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
       const call = { query: { log, ...start, cursor }, signal };
-      const page = await this.#connection.ask<Page<{ records: number }>>("GET", path, call);
+      const page = await this.#connection().ask<Page<{ records: number }>>("GET", path, call);
       records += page.records;
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
     }
-    if (!dryRun) await this.#connection.ask("POST", path, { json: { log, ...start, emit }, signal });
+    if (!dryRun) await this.#connection().ask("POST", path, { json: { log, ...start, emit }, signal });
     return { records, complete: cursor === undefined };
   }
 
@@ -138,11 +138,12 @@ export class Handler {
   async *deadLetters(
     options: Omit<DeadLetterOptions, "seq"> = {},
   ): AsyncGenerator<DeadLetter, void, undefined> {
+    const connection = this.#connection();
     const { log, signal } = checkedOptions(options, handlerLogRules);
     let cursor: string | undefined;
     do {
       const call = { path: `${this.#path}/dead-letters`, query: { log, cursor }, signal };
-      const page = await this.#connection.request(call, ({ text }) => ({
+      const page = await connection.request(call, ({ text }) => ({
         ...(JSON.parse(text) as Page<object>),
         letters: partsOf(memberOf(text, "dead_letters") ?? ""),
       }));
@@ -181,15 +182,17 @@ export class Handler {
    * @example await client.handler("old-invoicing").delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
+    const connection = this.#connection();
     const signal = signalIn(options);
     const history = { isUncertain: false };
     const call = { signal, history, isRepeatable: true };
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
-    while (!(await this.#connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
+    while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
       history.isUncertain = true;
   }
 
   async #changeLetters(action: "retry" | "dismiss", options: DeadLetterOptions) {
+    const connection = this.#connection();
     const { log, seq, signal } = checkedOptions(options, { ...handlerLogRules, seq: aCount });
     const path = `${this.#path}/dead-letters/${action}`;
     let count = 0;
@@ -197,7 +200,7 @@ export class Handler {
     do {
       // Once a page has changed something, a later refusal must not suggest that nothing happened.
       const call = { json: { log, seq, cursor }, signal, history: { isUncertain: count > 0 } };
-      const page = await this.#connection.ask<Page<{ count: number }>>("POST", path, call);
+      const page = await connection.ask<Page<{ count: number }>>("POST", path, call);
       count += page.count;
       cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);

@@ -10,7 +10,7 @@
 import { advanced } from "../core/soft-invariant.ts";
 import { parseRecord, type WireRecord } from "./codec.ts";
 import type { Connection, QueryParameters } from "./connection.ts";
-import { isRefusal, TimberlineError } from "./errors.ts";
+import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { piecesOf } from "./failure.ts";
 import { backoffMs, pause, whenAborted } from "./pause.ts";
 import {
@@ -39,9 +39,10 @@ export interface TailOptions<From = Position>
   readonly onCaughtUp?: () => void;
   /**
    * Called with `live` whenever the loop has caught up, and with `connecting` when its connection is lost.
+   * If the token function then fails, it is called again with that error.
    * @default none
    */
-  readonly onStatus?: (status: "connecting" | "live") => void;
+  readonly onStatus?: (status: "connecting" | "live", error?: Error) => void;
   /**
    * Forces one transport, with no fallback. Use it if you know that a proxy breaks the others.
    * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the
@@ -239,6 +240,7 @@ export class LiveReader {
         return await this.#page({ ...options, from: this.#next, retryForMs: Number.POSITIVE_INFINITY });
       } catch (error) {
         if (isRefusal(error)) throw error;
+        if (isProblem(error, "no-token")) this.#options.onStatus?.("connecting", error);
         await pause(backoffMs(attempt), this.#signal);
       }
     }
@@ -367,6 +369,7 @@ async function* followEvents(
   const lost = new AbortController();
   const lose = (): void => lost.abort();
   const release = whenAborted(signal, lose);
+  const releaseLogin = connection.login.whenEnded(lose);
   const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
   // The server sends its first bytes immediately, so the first timeout can be shorter.
   let timer = setTimeout(lose, BEAT_MS);
@@ -388,6 +391,7 @@ async function* followEvents(
   } finally {
     clearTimeout(timer);
     release();
+    releaseLogin();
     lose();
   }
 }

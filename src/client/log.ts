@@ -74,10 +74,10 @@ export class Log<In = unknown, Out = In> {
   readonly name: string;
   /** Checks each value that is appended or read. */
   readonly schema: Schema<In, Out>;
-  readonly #connection: Connection;
+  readonly #connection: () => Connection;
   readonly #pool: ProducerPool;
 
-  constructor(name: string, connection: Connection, schema: Schema<In, Out>, pool: ProducerPool) {
+  constructor(name: string, connection: () => Connection, schema: Schema<In, Out>, pool: ProducerPool) {
     this.name = name;
     this.#connection = connection;
     this.schema = schema;
@@ -103,9 +103,10 @@ export class Log<In = unknown, Out = In> {
     options: AppendOptions = {},
   ): Promise<Appended> {
     const { id } = checkedOptions(options, appendRules);
+    const connection = this.#connection();
     const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
     const send = (producer: BatchNumber): Promise<Appended> =>
-      appendBatch(this.#connection, this.name, batch, producer, options);
+      appendBatch(connection, this.name, batch, producer, options);
     // An idempotency key acts as a producer with a single batch, so a repeated call looks like a retry.
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }
@@ -116,7 +117,7 @@ export class Log<In = unknown, Out = In> {
    * @example await using producer = log.producer({ name: "importer" });
    */
   producer(options: ProducerOptions = {}): Producer<In> {
-    return new Producer(this.#connection, this.name, this.schema, checkedOptions(options, producerRules));
+    return new Producer(this.#connection(), this.name, this.schema, checkedOptions(options, producerRules));
   }
 
   /**
@@ -131,7 +132,7 @@ export class Log<In = unknown, Out = In> {
       isCrowded: _,
       ttlS: __,
       ...page
-    } = await wirePage(this.#connection, this.#path("records"), options);
+    } = await wirePage(this.#connection(), this.#path("records"), options);
     const records = await decode(this.schema, page.records);
     return { ...page, records, ...(snapshot && { snapshot: decodeSnapshot<State>(snapshot) }) };
   }
@@ -154,8 +155,8 @@ export class Log<In = unknown, Out = In> {
   read<State = unknown>(options: FromSnapshot<ReadOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   read(options: ReadOptions<Start> = {}): Records<Out, unknown> {
     checkedOptions(options, readRules);
-    const pageAt = (range: PageOptions) =>
-      pageOfLoop(this.#connection, this.#path("records"), options.from, range);
+    const connection = this.#connection();
+    const pageAt = (range: PageOptions) => pageOfLoop(connection, this.#path("records"), options.from, range);
     const pages = (signal: AbortSignal) => readPages({ ...options, signal }, pageAt);
     return new Records((signal) => decodePages(this.schema, pages(signal)), options.signal);
   }
@@ -178,8 +179,8 @@ export class Log<In = unknown, Out = In> {
   tail<State = unknown>(options: FromSnapshot<TailOptions>): Records<Out, SnapshotOrRecord<State, Out>>;
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
     checkedOptions(options, tailRules);
-    const open = (stop: AbortSignal) =>
-      new LiveReader(this.#connection, this.#path("records"), options, stop);
+    const connection = this.#connection();
+    const open = (stop: AbortSignal) => new LiveReader(connection, this.#path("records"), options, stop);
     return new Records((signal) => decodePages(this.schema, open(signal).pages()), options.signal);
   }
 
@@ -197,7 +198,7 @@ export class Log<In = unknown, Out = In> {
     checkedValue("before", before, aCount);
     const { trim, signal } = checkedOptions(options, { trim: aBoolean, signal: aSignal });
     const call = { method: "PUT", path: this.#path("snapshot"), query: { before, trim }, signal };
-    return this.#connection.json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
+    return this.#connection().json({ ...call, ...encodeSnapshot(value), isRepeatable: true });
   }
 
   /**
@@ -208,9 +209,9 @@ export class Log<In = unknown, Out = In> {
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): Promise<Snapshot<State> | null> {
     checkedOptions(options, queryRules);
-    const query = consistencyParameters(this.#connection, options.consistency);
+    const query = consistencyParameters(this.#connection(), options.consistency);
     const call = { path: this.#path("snapshot"), query, signal: options.signal };
-    const { snapshot } = await this.#connection.json<{ readonly snapshot: WireSnapshot | null }>(call);
+    const { snapshot } = await this.#connection().json<{ readonly snapshot: WireSnapshot | null }>(call);
     return snapshot && decodeSnapshot(snapshot);
   }
 
@@ -220,7 +221,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.deleteSnapshot();
    */
   async deleteSnapshot(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path("snapshot"), { signal: signalIn(options) });
+    return this.#connection().ask("DELETE", this.#path("snapshot"), { signal: signalIn(options) });
   }
 
   /**
@@ -232,7 +233,7 @@ export class Log<In = unknown, Out = In> {
   async create(settings: LogSettings = {}, options: Signalled = {}): Promise<LogCreated> {
     const signal = signalIn(options);
     const json = snakeCased(checkedJson("settings", checkedValue("settings", settings, anObject)));
-    return this.#connection.ask("PUT", this.#path(), { json, signal, isRepeatable: true });
+    return this.#connection().ask("PUT", this.#path(), { json, signal, isRepeatable: true });
   }
 
   /**
@@ -242,8 +243,8 @@ export class Log<In = unknown, Out = In> {
    */
   async describe(options: Pick<ReadOptions, "consistency" | "signal"> = {}): Promise<LogDescription> {
     const { consistency, signal } = checkedOptions(options, queryRules);
-    const query = consistencyParameters(this.#connection, consistency);
-    return this.#connection.ask("GET", this.#path(), { query, signal });
+    const query = consistencyParameters(this.#connection(), consistency);
+    return this.#connection().ask("GET", this.#path(), { query, signal });
   }
 
   /**
@@ -254,7 +255,7 @@ export class Log<In = unknown, Out = In> {
   async fork(name: string, options: ForkOptions = {}): Promise<LogCreated> {
     const { until, signal } = checkedOptions(options, { until: aCount, signal: aSignal });
     const json = { fork: { source: this.name, until } };
-    return this.#connection.ask("PUT", logPath(name), { json, signal, isRepeatable: true });
+    return this.#connection().ask("PUT", logPath(name), { json, signal, isRepeatable: true });
   }
 
   /**
@@ -264,7 +265,11 @@ export class Log<In = unknown, Out = In> {
   async trim(before: number, options: Signalled = {}): Promise<LogChanged> {
     checkedValue("before", before, aCount);
     const signal = signalIn(options);
-    return this.#connection.ask("POST", this.#path("trim"), { json: { before }, signal, isRepeatable: true });
+    return this.#connection().ask("POST", this.#path("trim"), {
+      json: { before },
+      signal,
+      isRepeatable: true,
+    });
   }
 
   /**
@@ -273,7 +278,7 @@ export class Log<In = unknown, Out = In> {
    */
   async close(options: Signalled = {}): Promise<LogChanged> {
     const signal = signalIn(options);
-    return this.#connection.ask("POST", this.#path("close"), { signal, isRepeatable: true });
+    return this.#connection().ask("POST", this.#path("close"), { signal, isRepeatable: true });
   }
 
   /**
@@ -292,7 +297,7 @@ export class Log<In = unknown, Out = In> {
     const { expected, signal } = checkedOptions(options, { expected: aFencingToken, signal: aSignal });
     // With `expected`, a retry would be refused if the first attempt has already changed the token.
     const call = { json: { token, expected }, signal, isRepeatable: expected === undefined };
-    return this.#connection.ask("POST", this.#path("fence"), call);
+    return this.#connection().ask("POST", this.#path("fence"), call);
   }
 
   /**
@@ -301,7 +306,7 @@ export class Log<In = unknown, Out = In> {
    * @example await log.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    return this.#connection.ask("DELETE", this.#path(), { signal: signalIn(options) });
+    return this.#connection().ask("DELETE", this.#path(), { signal: signalIn(options) });
   }
 
   /**
@@ -315,9 +320,12 @@ export class Log<In = unknown, Out = In> {
    */
   consume(name: string, options: ConsumeOptions = {}): Consumption<Out> {
     const { follow = true } = checkedOptions(options, consumeRules);
+    // The whole loop belongs to the current user.
+    const connection = this.#connection();
+    const log = new Log(this.name, () => connection, this.schema, this.#pool);
     return new Consumption(
-      this.consumer(name),
-      (range) => (follow ? this.tail(range) : this.read(range)),
+      log.consumer(name),
+      (range) => (follow ? log.tail(range) : log.read(range)),
       options,
     );
   }
@@ -338,8 +346,8 @@ export class Log<In = unknown, Out = In> {
     options: Pick<ReadOptions, "consistency" | "signal"> = {},
   ): AsyncGenerator<ConsumerState, void, undefined> {
     checkedOptions(options, queryRules);
-    const query = consistencyParameters(this.#connection, options.consistency);
-    return this.#connection.list("consumers", this.#path("consumers"), { query, signal: options.signal });
+    const query = consistencyParameters(this.#connection(), options.consistency);
+    return this.#connection().list("consumers", this.#path("consumers"), { query, signal: options.signal });
   }
 
   #path(below?: string): string {

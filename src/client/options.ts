@@ -1,11 +1,12 @@
 /**
- * A bearer token, or a function that returns one.
+ * A bearer token, or a function that returns one, either as a string or as the body of a response.
  *
- * The client caches the function's result until shortly before the token's `exp` claim, so don't share a
- * client between users. If the server refuses a token, the function is called again with that token. If the
- * function throws, the request fails with the same error, but a live reader that has already started retries.
+ * The client caches the token until shortly before its `exp` claim, or until `reset`. If the server refuses a
+ * token, the function is called again with that token. A call fails if it throws, takes over ten seconds, or
+ * returns something else, such as an error page. After three failures a request throws `no-token`, but hooks
+ * and live readers that have started keep trying.
  */
-export type TokenSource = string | ((refused?: string) => string | Promise<string>);
+export type TokenSource = string | ((refused?: string) => string | Response | Promise<string | Response>);
 
 /** One attempt of a request, for logs, metrics and traces. */
 export interface Attempt {

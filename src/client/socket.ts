@@ -68,6 +68,7 @@ export class Socket<Message> {
   received = 0;
   #silentBeats = 0;
   #isOver = false;
+  #releaseLogin: () => void = () => {};
   #wake: () => void = () => {};
 
   private constructor(socket: WebSocket, heartbeat: Heartbeat, signal: AbortSignal) {
@@ -97,7 +98,9 @@ export class Socket<Message> {
     signal.throwIfAborted();
     const url = connection.url(path, query).replace(/^http/, "ws");
     const bearer = token === undefined ? [] : [TOKEN_PROTOCOL + toBase64Url(new TextEncoder().encode(token))];
-    return new Socket(new Given(url, [PROTOCOL, ...bearer]), heartbeat, signal);
+    const socket = new Socket<Message>(new Given(url, [PROTOCOL, ...bearer]), heartbeat, signal);
+    socket.#releaseLogin = connection.login.whenEnded(socket.close);
+    return socket;
   }
 
   /** Sends a message, or drops it if the connection is lost. */
@@ -147,6 +150,7 @@ export class Socket<Message> {
   readonly #end = (): void => {
     this.#isOver = true;
     clearInterval(this.#timer);
+    this.#releaseLogin();
     this.#signal.removeEventListener("abort", this.close);
     this.#wake();
   };

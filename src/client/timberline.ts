@@ -1,11 +1,10 @@
-// The client's main class. It owns what all handles share: the connection, the cached token, and the producer
+// The client's main class. It owns what all handles share: the current user's connection, and the producer
 // ids that make single appends safe to retry.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { aSchema, checkedOptions } from "./arguments.ts";
 import { Cluster } from "./cluster.ts";
-import { fromBase64Url } from "./codec.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerState } from "./handler-state.ts";
@@ -13,7 +12,7 @@ import { Log } from "./log.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
 import { clientRules, logsPageRules, logsRules, signalIn } from "./option-rules.ts";
-import type { Signalled, TimberlineOptions, TokenSource } from "./options.ts";
+import type { Signalled, TimberlineOptions } from "./options.ts";
 import { consistencyParameters, type ReadOptions } from "./reading.ts";
 
 export interface LogsOptions extends Signalled {
@@ -64,12 +63,35 @@ const IDLE_WAIT_MS = 20_000;
  * await client.log("orders").append({ json: { id: 1 } });
  */
 export class Timberline {
-  readonly #connection: Connection;
+  #latest: Connection;
   readonly #pools = new Map<string, ProducerPool>();
 
   constructor(options: TimberlineOptions) {
     checkedOptions(options, clientRules);
-    this.#connection = new Connection({ ...options, token: cachedToken(options.token) });
+    this.#latest = new Connection({ ...options });
+  }
+
+  /**
+   * Makes the client forget its user. Call it after each login and logout, whether you use tokens or cookies.
+   * The client also resets itself if a new token has another `sub` claim, or without one, another `prefix`.
+   *
+   * Requests, readers and producers that began earlier fail with `unauthorized`, or with an
+   * `OutcomeUnknownError` if a write was already sent. Hooks drop their records and start again. Handles stay
+   * valid, and their next call acts as the new user.
+   * @example client.reset();
+   */
+  reset(): void {
+    this.#latest.login.end();
+  }
+
+  /**
+   * Calls `listener` once, at the next reset, so that you can drop what the previous user has read. Returns a
+   * function that unsubscribes.
+   * @example const unsubscribe = client.onNextReset(() => console.log("The user has changed."));
+   */
+  onNextReset(listener: () => void): () => void {
+    // A listener that throws must not keep the previous user's sockets open.
+    return this.#connection().login.whenEnded(() => queueMicrotask(listener));
   }
 
   /**
@@ -95,7 +117,7 @@ export class Timberline {
    */
   logs(options: LogsOptions = {}): AsyncGenerator<LogDescription, void, undefined> {
     const { signal } = checkedOptions(options, logsRules);
-    return this.#connection.list("logs", "logs", { query: logsQuery(options), signal });
+    return this.#connection().list("logs", "logs", { query: logsQuery(options), signal });
   }
 
   /**
@@ -104,8 +126,8 @@ export class Timberline {
    */
   async logsPage(options: LogsPageOptions = {}): Promise<LogsPage> {
     const { signal, limit, cursor, consistency } = checkedOptions(options, logsPageRules);
-    const query = { ...logsQuery(options), ...consistencyParameters(this.#connection, consistency) };
-    return this.#connection.ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
+    const query = { ...logsQuery(options), ...consistencyParameters(this.#connection(), consistency) };
+    return this.#connection().ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
   }
 
   /**
@@ -116,7 +138,7 @@ export class Timberline {
   async handlers(options: Signalled = {}): Promise<readonly HandlerState[]> {
     const signal = signalIn(options);
     type List = { readonly handlers: readonly HandlerState[] };
-    return (await this.#connection.ask<List>("GET", "handlers", { signal })).handlers;
+    return (await this.#connection().ask<List>("GET", "handlers", { signal })).handlers;
   }
 
   /**
@@ -133,7 +155,7 @@ export class Timberline {
     const signal = signalIn(options);
     const call = { path: "handlers-idle", query: { wait: IDLE_WAIT_MS }, signal };
     for (;;) {
-      const { idle } = await this.#connection.json<{ readonly idle: boolean }>(call);
+      const { idle } = await this.#connection().json<{ readonly idle: boolean }>(call);
       if (idle) return;
     }
   }
@@ -154,6 +176,15 @@ export class Timberline {
     return new Cluster(this.#connection);
   }
 
+  readonly #connection = (): Connection => {
+    const { login, options, index } = this.#latest;
+    if (login.hasEnded) {
+      this.#latest = new Connection(options);
+      this.#latest.saw(index);
+    }
+    return this.#latest;
+  };
+
   #poolOf(name: string): ProducerPool {
     const pool = this.#pools.get(name) ?? new ProducerPool();
     // Re-insert the pool, so that the map's first key is always the least recently used.
@@ -162,35 +193,5 @@ export class Timberline {
     const [oldest] = this.#pools.keys();
     if (this.#pools.size > POOLS_MAX && oldest !== undefined) this.#pools.delete(oldest);
     return pool;
-  }
-}
-
-/** A token is replaced this long before it expires, because requests take time and clocks differ. */
-const SPARE_MS = 10_000;
-
-/** Wraps a token function so that it is called again only if its last token was refused or expires soon. */
-function cachedToken(source: TokenSource | undefined): TokenSource | undefined {
-  if (typeof source !== "function") return source;
-  let last: Promise<string> | null = null;
-  return async (refused) => {
-    const seen = last;
-    const token = await seen?.catch(() => undefined);
-    if (token !== undefined && token !== refused && expiryOf(token) > Date.now() + SPARE_MS) return token;
-    // Concurrent requests share one call of the function.
-    if (last === null || last === seen) last = Promise.resolve(refused).then(source);
-    return last;
-  };
-}
-
-/**
- * When a signed token expires, in milliseconds since the epoch. Any other token is good until it is refused.
- */
-function expiryOf(token: string): number {
-  try {
-    const [, claims = ""] = token.split(".");
-    const { exp } = JSON.parse(new TextDecoder().decode(fromBase64Url(claims))) as { readonly exp?: number };
-    return exp === undefined ? Number.POSITIVE_INFINITY : exp * 1_000;
-  } catch {
-    return Number.POSITIVE_INFINITY;
   }
 }

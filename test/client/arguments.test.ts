@@ -228,7 +228,13 @@ it("the table has every method that takes options", () => {
   const missing = all.filter(
     (one) => !one.endsWith("constructor") && !methods.some(([name]) => name === one),
   );
-  expect(missing).toEqual(["Timberline.handler", "Timberline.cluster", "Log.consumer"]);
+  expect(missing).toEqual([
+    "Timberline.reset",
+    "Timberline.onNextReset",
+    "Timberline.handler",
+    "Timberline.cluster",
+    "Log.consumer",
+  ]);
 });
 
 it("the error names the option and what is wrong with it", async () => {

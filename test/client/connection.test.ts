@@ -190,7 +190,7 @@ describe("an append without an answer", () => {
     });
     await expect(log.append({ json: 1 })).rejects.toMatchObject({
       name: "OutcomeUnknownError",
-      cause: { message: "no login" },
+      cause: { problem: { kind: "no-token" }, cause: { message: "no login" } },
     });
   });
 });

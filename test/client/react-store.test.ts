@@ -1,4 +1,5 @@
 import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import * as z from "zod";
 import { Timberline, type TimberlineOptions } from "../../src/client/index.ts";
 import { LogStore } from "../../src/client/react/store.ts";
 import { Fold, List, type View } from "../../src/client/react/views.ts";
@@ -15,18 +16,23 @@ const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 const counting = () => new Fold({ initial: 0, reduce: (count) => count + 1 });
 
 /** A store whose network can fail. `shown` has what it has notified its subscriber of. */
-function watch<Value extends object>(view: View<Value>, options: Partial<TimberlineOptions> = {}) {
+function watch<Value extends object>(
+  view: View<Value>,
+  options: Partial<TimberlineOptions> = {},
+  schema?: z.ZodType,
+) {
   const server = new FakeServer(options);
   const network = { isDown: false };
   const fetch = async (url: string, init: RequestInit): Promise<Response> => {
     if (network.isDown) throw new TypeError("offline");
     return server.options.fetch?.(url, init) ?? expect.unreachable();
   };
-  const store = new LogStore(new Timberline({ ...server.options, fetch }).log("orders"), view);
+  const client = new Timberline({ ...server.options, fetch });
+  const store = new LogStore(client, { name: "orders", schema }, view);
   const shown: unknown[] = [];
   const unsubscribe = store.subscribe(() => shown.push(store.current()));
   onTestFinished(unsubscribe);
-  return { server, network, store, shown, unsubscribe };
+  return { client, server, network, store, shown, unsubscribe };
 }
 
 it.each([
@@ -48,20 +54,80 @@ it.each([
 });
 
 it("outlasts an outage at its start", async () => {
-  const { network, shown } = watch(counting());
+  const { network, store } = watch(counting());
   network.isDown = true;
   await pass(200_000);
+  expect(store.current()).toMatchObject({
+    status: "connecting",
+    error: { problem: { kind: "unreachable" } },
+  });
   network.isDown = false;
   await pass(6_000);
-  expect(shown).toEqual([{ status: "live", state: 0 }]);
+  expect(store.current()).toEqual({ status: "live", state: 0 });
 });
 
-it("outlasts a token function that can't fetch at its start", async () => {
-  const token = vi.fn(async () => "a token").mockRejectedValueOnce(new TypeError("Failed to fetch"));
-  const { shown } = watch(counting(), { token });
-  await pass(6_000);
-  expect(shown).toEqual([{ status: "live", state: 0 }]);
+it.each<[string, () => Promise<string | Response>]>([
+  ["throws", () => Promise.reject(new Error("Not logged in yet"))],
+  ["never answers", () => new Promise(() => {})],
+  ["returns a page of HTML", async () => "<html>\n<h1>502</h1>\n</html>"],
+  ["returns a failed response", async () => new Response("Unavailable", { status: 502 })],
+])("reports a token function that %s, and recovers", async (_, broken) => {
+  const token = vi.fn(broken);
+  const { server, store } = watch(counting(), { token });
+  await pass(40_000);
+  expect(store.current()).toMatchObject({ status: "connecting", error: { problem: { kind: "no-token" } } });
+  expect(server.requests).toEqual([]);
+  token.mockImplementation(async () => new Response("token\n"));
+  await pass(15_000);
+  expect(store.current()).toEqual({ status: "live", state: 0 });
 });
+
+it("reports a token function that fails only later", async () => {
+  const token = vi.fn(async () => "").mockResolvedValueOnce("token");
+  const { server, store } = watch(counting(), { token, WebSocket: null });
+  await pass(1_000);
+  server.answers.push(problem("unauthorized", 401));
+  await pass(70_000);
+  expect(store.current()).toMatchObject({ status: "connecting", error: { problem: { kind: "no-token" } } });
+});
+
+it("fails with the TypeError of a schema", async () => {
+  const bug = new TypeError("a bug");
+  const { server, store } = watch(
+    counting(),
+    {},
+    z.number().transform(() => {
+      throw bug;
+    }),
+  );
+  server.tail = 1;
+  await pass(100);
+  expect(store.current()).toEqual({ status: "failed", state: 0, error: bug });
+});
+
+it.each<[View<object>, object, object]>([
+  [new List({}), { records: [] }, { records: [{ seq: 0 }] }],
+  [counting(), { state: 0 }, { state: 1 }],
+])(
+  "drops what it shows at a reset, and starts again even after a failure (%#)",
+  async (view, empty, full) => {
+    const { client, server, shown } = watch(view);
+    server.tail = 1;
+    await pass(100);
+    server.answers.push(problem("unauthorized", 401));
+    client.reset();
+    await pass(1_000);
+    client.reset();
+    await pass(1_000);
+    expect(shown).toMatchObject([
+      { status: "live", ...full },
+      { status: "connecting", ...empty },
+      { status: "failed", ...empty },
+      { status: "connecting", ...empty },
+      { status: "live", ...full },
+    ]);
+  },
+);
 
 it("notifies once when it has caught up, and once for many messages within a frame", async () => {
   const { server, shown } = watch(counting());

@@ -105,17 +105,17 @@ describe("a live reader", () => {
 
   it("asks for another token when one has expired", async () => {
     const tokens: string[] = [];
-    const token = (refused?: string): string => `token ${tokens.push(refused ?? "")}`;
+    const token = (refused?: string): string => `token-${tokens.push(refused ?? "")}`;
     const server = new FakeServer({ token });
     const values = valuesOf(server);
     const socket = await server.socket(0);
-    expect(socket.protocols).toEqual(["timberline.v1", "timberline.bearer.dG9rZW4gMQ"]);
+    expect(socket.protocols).toEqual(["timberline.v1", "timberline.bearer.dG9rZW4tMQ"]);
     server.answers.push(problem("unauthorized", 401));
     socket.begin();
     socket.lose();
     (await server.socket(1)).say({ reader: 0, kind: "closed", next: 0 });
     expect(await values).toEqual([]);
-    expect(tokens).toEqual(["", "token 1"]);
+    expect(tokens).toEqual(["", "token-1"]);
   });
 
   it("tries again if no new token can be had, but not before it has begun", async () => {

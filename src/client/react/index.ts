@@ -35,7 +35,8 @@ export function useLog<Json, State>(
 ): LiveState<State>;
 /**
  * Returns the newest records of a log, and re-renders when more arrive. It waits for a log that does not
- * exist yet, and reconnects automatically. Throws a `TypeError` unless `limit` is a positive integer.
+ * exist yet, and reconnects automatically. After `client.reset()` it drops its records and starts again.
+ * Throws a `TypeError` unless `limit` is a positive integer.
  * @param client create it once, outside the component, because a new client restarts the read
  * @param log a definition or a name. With `null`, nothing is read and the status stays `connecting`.
  * @example const { records, status } = useLog(client, "orders", { limit: 20 });
@@ -56,7 +57,7 @@ export function useLog(
   // reconnect each time.
   const { view, store } = useMemo(() => {
     const view = "reduce" in options ? new Fold(options) : new List(options);
-    return { view, store: new LogStore<object>(definition && client.log(definition), view) };
+    return { view, store: new LogStore<object>(client, definition, view) };
   }, [client, definition?.name, mode]);
   useEffect(() => {
     if (view instanceof Fold && "reduce" in options) view.options = options;

@@ -3,7 +3,9 @@
 
 import { TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
+import type { LogDefinition } from "../log-definition.ts";
 import { backoffMs, pause } from "../pause.ts";
+import type { Timberline } from "../timberline.ts";
 import type { View } from "./views.ts";
 
 /** Whether what a component shows is up to date. */
@@ -13,23 +15,32 @@ export interface LiveStatus {
    * if the log is empty, closed or not created yet. It is `failed` once reading has stopped with `error`.
    */
   readonly status: "connecting" | "live" | "failed";
-  /** If the status is `failed`, a `TimberlineError` or whatever your own function threw. */
+  /**
+   * If the status is `failed`, a `TimberlineError` or whatever your schema or `reduce` threw. While it is
+   * `connecting`, this may say what the hook is waiting for, such as the problem `no-token`.
+   */
   readonly error: Error | undefined;
 }
 
 /** Changes within this time, about one frame, are rendered together. */
 const RENDER_MS = 16;
+/** The pause after a reset. It lets React unmount the previous user's components before they read again. */
+const RESTART_MS = 100;
 
 /** A store for React's `useSyncExternalStore`. It reads the log only while it has a subscriber. */
 export class LogStore<Value extends object> {
+  readonly #client: Timberline;
   readonly #log: Log | null;
   readonly #view: View<Value>;
+  readonly #empty: Value & LiveStatus;
   #current: Value & LiveStatus;
 
-  constructor(log: Log | null, view: View<Value>) {
-    this.#log = log;
+  constructor(client: Timberline, log: LogDefinition | null, view: View<Value>) {
+    this.#client = client;
+    this.#log = log && client.log(log);
     this.#view = view;
-    this.#current = { ...view.value(), status: "connecting", error: undefined };
+    this.#empty = { ...view.value(), status: "connecting", error: undefined };
+    this.#current = this.#empty;
   }
 
   /** Returns the same object until the subscriber is notified, as React requires. */
@@ -38,9 +49,28 @@ export class LogStore<Value extends object> {
   /** Starts reading, and returns a function that stops it. */
   readonly subscribe = (notify: () => void): (() => void) => {
     const stop = new AbortController();
-    if (this.#log !== null) void this.#run(this.#log, stop.signal, notify);
-    return () => stop.abort();
+    if (this.#log !== null) void this.#runForEachUser(this.#log, stop.signal, notify);
+    return () => {
+      stop.abort();
+      // React may hide a component and show it again. The store would not hear of a reset in between.
+      this.#current = this.#empty;
+    };
   };
+
+  async #runForEachUser(log: Log, signal: AbortSignal, notify: () => void): Promise<void> {
+    while (!signal.aborted) {
+      const reset = new AbortController();
+      const unsubscribe = this.#client.onNextReset(() => reset.abort());
+      const ended = AbortSignal.any([signal, reset.signal]);
+      void this.#run(log, ended, notify);
+      await new Promise((resolve) => ended.addEventListener("abort", resolve));
+      unsubscribe();
+      if (signal.aborted) return;
+      this.#current = this.#empty;
+      notify();
+      await pause(RESTART_MS);
+    }
+  }
 
   async #run(log: Log, signal: AbortSignal, notify: () => void): Promise<void> {
     let status: LiveStatus["status"];
@@ -51,7 +81,8 @@ export class LogStore<Value extends object> {
       isScheduled = false;
       // Hold changes back while catching up, or the component would flicker through old states.
       const showsChange = hasChanged && status !== "connecting";
-      if (signal.aborted || (!showsChange && status === this.#current.status)) return;
+      const isSame = !showsChange && status === this.#current.status && error === this.#current.error;
+      if (signal.aborted || isSame) return;
       this.#current = { ...(showsChange ? this.#view.value() : this.#current), status, error };
       if (showsChange) hasChanged = false;
       notify();
@@ -60,26 +91,23 @@ export class LogStore<Value extends object> {
       if (!isScheduled) setTimeout(publish, RENDER_MS);
       isScheduled = true;
     };
-    const onStatus = (next: LiveStatus["status"]): void => {
+    const onStatus = (next: LiveStatus["status"], reason?: Error): void => {
       status = next;
+      // Keep the reason during the next attempt, or a message would flicker.
+      error = reason ?? (next === "connecting" ? error : undefined);
       schedule();
     };
-    let hasRead = false;
     const onChange = (): void => {
-      hasRead = true;
       hasChanged = true;
       schedule();
     };
     onStatus("connecting");
     try {
       const options = { signal, onStatus, allowMissing: true };
-      // A `TypeError` before the first record can't be a bug in `reduce`. It is what a token function throws
-      // when its `fetch` fails, so it is worth a retry.
-      const isTemporary = (thrown: unknown) => isOutage(thrown) || (!hasRead && thrown instanceof TypeError);
-      await throughOutages(() => this.#view.follow(log, options, onChange), isTemporary, signal);
+      const onOutage = (reason: Error) => onStatus("connecting", reason);
+      await throughOutages(() => this.#view.follow(log, options, onChange), onOutage, signal);
     } catch (thrown) {
-      error = thrown instanceof Error ? thrown : new Error(String(thrown));
-      onStatus("failed");
+      onStatus("failed", thrown instanceof Error ? thrown : new Error(String(thrown)));
     }
   }
 }
@@ -90,21 +118,23 @@ export class LogStore<Value extends object> {
  */
 async function throughOutages(
   follow: () => Promise<void>,
-  isTemporary: (error: unknown) => boolean,
+  onOutage: (error: Error) => void,
   signal: AbortSignal,
 ): Promise<void> {
   for (let attempt = 1; ; attempt += 1) {
     try {
       return await follow();
     } catch (error) {
-      if (!isTemporary(error)) throw error;
+      if (!isOutage(error)) throw error;
+      onOutage(error);
       await pause(backoffMs(attempt), signal);
     }
   }
 }
 
-function isOutage(error: unknown): boolean {
+function isOutage(error: unknown): error is TimberlineError {
   if (!(error instanceof TimberlineError)) return false;
   const { kind, status } = error.problem;
-  return kind === "unreachable" || status === 429 || (status >= 500 && kind !== "misconfigured");
+  if (kind === "unreachable" || kind === "no-token") return true;
+  return status === 429 || (status >= 500 && kind !== "misconfigured");
 }

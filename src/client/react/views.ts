@@ -91,8 +91,6 @@ export class Fold<State> implements View<{ readonly state: State }> {
     this.#state = this.#initial;
     let next = 0;
     const add = (record: LogRecord): void => {
-      // Notify first. The store retries after a `TypeError` until it hears of a record, and would otherwise
-      // mistake a bug in `reduce` for a failed `fetch`.
       onChange();
       this.#state = this.options.reduce(this.#state, record);
       next = record.seq + 1;

@@ -29,7 +29,7 @@ export class Worker {
     this.#api = api;
     this.#fault = fault ?? ((method) => (method === "PUT" ? this.faults.shift() : undefined));
     const connection = new Connection({ url: root, fetch: (url, init) => this.#fetch(url, init) });
-    this.consumer = new Consumer("c", connection, "logs/a/consumers");
+    this.consumer = new Consumer("c", () => connection, "logs/a/consumers");
   }
 
   /** Follows a log that has the records before `tail` and gets no others. */

@@ -1,0 +1,133 @@
+// The credentials of one user, from the client's creation or reset until its next reset.
+//
+// Invariant: a login never hands out a token after it has ended, nor one that names another user. Suppose
+// that Ada's append is waiting for a retry while she logs out and Bob logs in. It must not be sent as Bob's.
+
+import { fromBase64Url } from "./codec.ts";
+import { TimberlineError } from "./errors.ts";
+import type { TokenSource } from "./options.ts";
+import { backoffMs, pause, unlessAborted } from "./pause.ts";
+
+/** A token is replaced this long before it expires, because requests take time and clocks differ. */
+const SPARE_MS = 10_000;
+/** How long a request waits for one call of the token function, and how many calls it tries. */
+const CALL_MS = 10_000;
+const CALLS_MAX = 3;
+
+type TokenFunction = Exclude<TokenSource, string>;
+
+interface Token {
+  readonly text: string;
+  /** In milliseconds since the epoch. A token without claims is good until it is refused. */
+  readonly expiresAt: number;
+  /** The claim `sub`, or else `prefix`. */
+  readonly user: unknown;
+}
+
+/** Provides a user's tokens, and tells their requests and sockets when to stop. */
+export class Login {
+  readonly #source: TokenSource | undefined;
+  /** Not an `AbortSignal`: a Worker shares its client between requests, which can't share a signal. */
+  readonly #listeners = new Set<(reason: TimberlineError) => void>();
+  #endedBy: TimberlineError | null = null;
+  #token: Token | null = null;
+  #user: unknown;
+  /** The call of the token function in flight. Concurrent requests share it. */
+  #call: Promise<Token> | null = null;
+
+  constructor(source: TokenSource | undefined) {
+    this.#source = source;
+  }
+
+  get hasEnded(): boolean {
+    return this.#endedBy !== null;
+  }
+
+  end(): void {
+    const detail = "The client's user has changed since this began.";
+    this.#endedBy ??= new TimberlineError({ kind: "unauthorized", status: 401, detail });
+    for (const stop of this.#listeners) stop(this.#endedBy);
+    this.#listeners.clear();
+  }
+
+  /** Calls `stop` when the login ends, or immediately if it has. Returns a function that unsubscribes. */
+  whenEnded(stop: (reason: TimberlineError) => void): () => void {
+    if (this.#endedBy === null) this.#listeners.add(stop);
+    else stop(this.#endedBy);
+    return () => this.#listeners.delete(stop);
+  }
+
+  /** Throws `no-token` if the token function keeps failing, and `unauthorized` if the login has ended. */
+  async token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
+    if (this.#token?.text === refused) this.#token = null;
+    for (let attempt = 1; ; attempt += 1) {
+      this.#throwIfEnded();
+      if (typeof this.#source !== "function") return this.#source;
+      if (this.#token !== null && this.#token.expiresAt > Date.now() + SPARE_MS) return this.#token.text;
+      try {
+        return this.#accept(await this.#ask(this.#source, signal, refused));
+      } catch (error) {
+        signal?.throwIfAborted();
+        this.#throwIfEnded();
+        if (attempt === CALLS_MAX) throw noToken(error);
+        await pause(backoffMs(attempt), signal);
+      }
+    }
+  }
+
+  /** Each caller has its own timer, because a Worker drops the timers of a request that is cancelled. */
+  async #ask(source: TokenFunction, signal?: AbortSignal, refused?: string): Promise<Token> {
+    this.#call ??= Promise.resolve(refused).then(source).then(tokenIn);
+    const call = this.#call;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const late = new Promise<never>((_, reject) => {
+      timer = setTimeout(() => reject(new Error("It did not answer in time.")), CALL_MS);
+    });
+    try {
+      return await unlessAborted(Promise.race([call, late]), signal);
+    } finally {
+      clearTimeout(timer ?? 0);
+      if (this.#call === call) this.#call = null;
+    }
+  }
+
+  #accept(token: Token): string {
+    this.#user ??= token.user;
+    // Nobody has reset the client, perhaps because the user has changed in another tab.
+    if (token.user !== undefined && token.user !== this.#user) this.end();
+    this.#throwIfEnded();
+    this.#token = token;
+    return token.text;
+  }
+
+  #throwIfEnded(): void {
+    if (this.#endedBy !== null) throw this.#endedBy;
+  }
+}
+
+function noToken(cause: unknown): TimberlineError {
+  const detail = `The token function failed: ${cause instanceof Error ? cause.message : String(cause)}`;
+  return new TimberlineError({ kind: "no-token", status: 0, detail }, cause);
+}
+
+/** Visible ASCII that does not begin like HTML or JSON. */
+const tokenPattern = /^(?![<{"])[!-~]+$/;
+
+/** Checks the result of a token function. The error does not quote it, because it may contain a secret. */
+async function tokenIn(result: string | Response): Promise<Token> {
+  const body = result instanceof Response ? await result.text() : result;
+  if (result instanceof Response && !result.ok) throw new Error(`It got the status ${result.status}.`);
+  const text = typeof body === "string" ? body.trim() : "";
+  if (!tokenPattern.test(text)) throw new Error("Its result is not a token.");
+  const { exp = Number.POSITIVE_INFINITY, sub, prefix } = claimsOf(text);
+  return { text, expiresAt: exp * 1_000, user: sub ?? prefix };
+}
+
+function claimsOf(token: string): { readonly exp?: number; readonly sub?: string; readonly prefix?: string } {
+  try {
+    const [, claims = ""] = token.split(".");
+    return Object(JSON.parse(new TextDecoder().decode(fromBase64Url(claims))));
+  } catch {
+    return {};
+  }
+}
