@@ -26,8 +26,8 @@ const maxWorkers = 4;
  * processes.
  */
 const core = [
-  "test/{core,protocol,routing,node,runner,worker,dashboard}/**/*.test.ts",
-  "test/{client/wording,explore,site}/*.test.ts",
+  "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**/*.test.ts",
+  "test/{explore,site}/*.test.ts",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
   "test/simulation/{short,splits/*}.test.ts",
 ];

@@ -27,9 +27,9 @@ const quickly = ["--noCheck", "--checkers", "1"];
 await rm("dist", { recursive: true, force: true });
 buildDashboard();
 // Later projects overwrite the files that they share with earlier ones, so the client gets a browser's types.
-await compile("workers", ["src"], ["src/dashboard", "src/client", ...nodeSources]);
+await compile("workers", ["src"], ["src/dashboard", "src/client", "src/wording", ...nodeSources]);
 await compile("node", nodeSources);
-await compile("browser", ["src/client"]);
+await compile("browser", ["src/client", "src/wording"]);
 // `npx timberline` runs it in this folder.
 await chmod("dist/tools/cli/cli.js", 0o755);
 for (const name of ["tools/strict/strict", "tools/distance/distance", "tools/rehearsal/worker", "worker"])

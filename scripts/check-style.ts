@@ -31,7 +31,7 @@ const rules: readonly Rule[] = [
 ];
 
 /** Each of these is one concept that two layers declare, because neither may import the other's. */
-const declaredTwice = ["AccountLimit", "Region", "TimberlineNode"];
+const declaredTwice = ["Region", "TimberlineNode"];
 
 const exporters = new Map<string, string>();
 

@@ -5,25 +5,29 @@ import { expect, test } from "vitest";
 /** The places of ARCHITECTURE.md, each with the others that it may import. */
 const places: Readonly<Record<string, readonly string[]>> = {
   core: [],
-  protocol: ["core"],
-  routing: ["core", "protocol"],
-  node: ["core", "protocol", "routing"],
-  runner: ["core", "protocol", "client"],
-  worker: ["core", "protocol", "routing", "client"],
+  isolate: ["core"],
+  protocol: ["core", "isolate"],
+  routing: ["core", "isolate", "protocol"],
+  node: ["core", "isolate", "protocol", "routing"],
+  runner: ["core", "isolate", "protocol", "client"],
+  worker: ["core", "isolate", "protocol", "routing", "client"],
   client: ["core", "protocol"],
-  dashboard: ["core", "protocol", "client"],
-  tools: ["core", "protocol", "routing", "client"],
+  wording: ["core", "client"],
+  dashboard: ["core", "protocol", "client", "wording"],
+  tools: ["core", "protocol", "routing", "client", "wording"],
 };
 
 /** The packages that a place must not reach, not even through other files. */
 const foreignPackages: Readonly<Record<string, RegExp>> = {
   core: /^(cloudflare:|node:|hono)/,
+  isolate: /^(cloudflare:|node:|hono)/,
   protocol: /^(cloudflare:|node:)/,
   routing: /^(cloudflare:|node:|hono)/,
   node: /^(node:|hono)/,
   runner: /^node:/,
   worker: /^node:/,
   client: /^(cloudflare:|node:|hono)/,
+  wording: /^(cloudflare:|node:|hono)/,
   dashboard: /^(cloudflare:|node:|hono)/,
 };
 
@@ -32,8 +36,8 @@ const above: Readonly<Record<string, RegExp>> = {
   "core/raft": /^core\/(log|backup)\//,
   "core/log": /^core\/backup\//,
   "protocol/transport": /^protocol\/(?!transport)/,
-  "node/storage": /^(protocol|routing|node\/(?!storage))/,
-  "node/{archive,reading,requests,splits,tasks}": /^(routing|node\/sessions|protocol\/http)\//,
+  "node/storage": /^(isolate|protocol|routing)\//,
+  "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
   "worker/streams": /^worker\/api\//,
@@ -41,6 +45,26 @@ const above: Readonly<Record<string, RegExp>> = {
   "client/react": /^(?!client\/|react$)/,
   "tools/local": /^(core|routing|protocol\/transport)\//,
 };
+
+/** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
+const nodeLayers = [
+  ["storage", "alarm.ts", "measures.ts"],
+  ["known-splits.ts"],
+  ["propose.ts"],
+  ["host.ts"],
+  ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts"],
+  ["archive", "alarm-scheduler.ts"],
+  ["reading"],
+  ["handlers", "requests"],
+  ["splits"],
+  ["task-list.ts"],
+  ["wiring.ts"],
+  ["serving", "status.ts"],
+  ["member.ts"],
+  ["node.ts"],
+  ["sessions", "object-host.ts"],
+  ["timberline-node.ts"],
+];
 
 const src = join(import.meta.dirname, "../src");
 const filesIn = (folder: string): string[] => globSync(`${folder}/**/*.{ts,tsx}`, { cwd: src });
@@ -88,6 +112,16 @@ test.each(Object.entries(above))("%s/ imports nothing from above", (folder, refu
   const imports = filesIn(folder).flatMap(importsOf);
   expect(imports).not.toEqual([]);
   expect(imports.filter(({ target }) => refused.test(target))).toEqual([]);
+});
+
+test("the parts of node/ import only from lower layers, so they form no cycle", () => {
+  expect(readdirSync(join(src, "node")).sort()).toEqual(nodeLayers.flat().sort());
+  const partOf = (file: string) => file.split("/")[1] ?? "";
+  const layerOf = (file: string) => nodeLayers.findIndex((parts) => parts.includes(partOf(file)));
+  const imports = filesIn("node")
+    .flatMap(importsOf)
+    .filter(({ file, target }) => target.startsWith("node/") && partOf(target) !== partOf(file));
+  expect(imports.filter(({ file, target }) => layerOf(target) >= layerOf(file))).toEqual([]);
 });
 
 test("only four files take objects from the bindings, so that no call leaves the jurisdiction", () => {

@@ -21,7 +21,7 @@ interface AppendContext {
 }
 
 /**
- * Serves a client's append. Like `src/node/requests/serve-command.ts`, it answers only when the outcome is
+ * Serves a client's append. Like `src/node/serving/serve-command.ts`, it answers only when the outcome is
  * certain.
  */
 export function serveAppend(

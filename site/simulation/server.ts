@@ -34,7 +34,7 @@ export class Server {
   #raft: Raft | null = null;
   #waiting = new Waiting();
   /** Mail that waits until all earlier writes are durable. */
-  #outbox: [to: NodeId, mail: Mail][] = [];
+  #unsent: [to: NodeId, mail: Mail][] = [];
   #syncs = 0;
   #cancelAlarm = (): void => {};
 
@@ -69,7 +69,7 @@ export class Server {
   crash(): void {
     this.#raft = null;
     this.#waiting = new Waiting();
-    this.#outbox = [];
+    this.#unsent = [];
     this.#syncs = 0;
     this.#cancelAlarm();
     this.disk.crash();
@@ -94,7 +94,7 @@ export class Server {
     serveAppend(
       { raft, log: this.disk.log, waiting: this.#waiting, now: this.#setup.agenda.now },
       request,
-      (reply) => this.#outbox.push([CLIENT, { type: "Reply", attempt, reply }]),
+      (reply) => this.#unsent.push([CLIENT, { type: "Reply", attempt, reply }]),
     );
   }
 
@@ -104,7 +104,7 @@ export class Server {
     if (raft === null) return;
     run(raft);
     const { writes, messages, reads } = this.disk.endCycle(raft, this.clock.now());
-    for (const message of messages) this.#outbox.push([message.to, message]);
+    for (const message of messages) this.#unsent.push([message.to, message]);
     this.#waiting.settle(raft.state, reads);
     if (writes.length > 0) this.#awaitDisk(raft);
     else if (this.#syncs === 0) this.#release();
@@ -130,7 +130,7 @@ export class Server {
   }
 
   #release(): void {
-    for (const [to, mail] of this.#outbox.splice(0)) this.#setup.send(to, mail);
+    for (const [to, mail] of this.#unsent.splice(0)) this.#setup.send(to, mail);
   }
 
   #armAlarm(): void {

@@ -6,17 +6,9 @@ import { type ComponentChildren, createContext } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ClusterStatus } from "../client/cluster-status.ts";
 import { isProblem } from "../client/errors.ts";
-import { handlerIssues } from "../client/wording/handlers.ts";
-import {
-  down,
-  type Health,
-  healthOf,
-  lacksMajority,
-  shardsIn,
-  warning,
-  well,
-} from "../client/wording/health.ts";
-import { count } from "../client/wording/text.ts";
+import { handlerIssues } from "../wording/handlers.ts";
+import { down, type Health, healthOf, lacksMajority, shardsIn, warning, well } from "../wording/health.ts";
+import { count } from "../wording/text.ts";
 import { withElections } from "./cluster/changes.ts";
 import { type LagSample, useLagHistory } from "./handlers/lag.tsx";
 import { historyHook, type QueryState, useInterval, useQuery } from "./hooks.ts";

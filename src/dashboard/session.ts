@@ -6,7 +6,7 @@ import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { isProblem, TimberlineError } from "../client/errors.ts";
 import { Timberline } from "../client/timberline.ts";
-import { signedPermissions } from "../client/wording/settings.ts";
+import { signedPermissions } from "../wording/settings.ts";
 
 /** The address of the API. The dashboard is part of it, with its files at `dashboard/`. */
 export const url = new URL("..", import.meta.url);

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Cluster, Limits, Tenant } from "../client/cluster.ts";
-import { tenantColumns, tenantName } from "../client/wording/settings.ts";
+import { tenantColumns, tenantName } from "../wording/settings.ts";
 import { useQuery } from "./hooks.ts";
 import { useSession } from "./session.ts";
 import {

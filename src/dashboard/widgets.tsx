@@ -1,7 +1,7 @@
 /** The forms, dialogs, menus and tables that the dashboard's views share. */
 import { type ComponentChildren, type ComponentProps, createContext, type TargetedSubmitEvent } from "preact";
 import { useContext, useEffect, useId, useRef, useState } from "preact/hooks";
-import { relativeTime } from "../client/wording/text.ts";
+import { relativeTime } from "../wording/text.ts";
 import type { QueryState } from "./hooks.ts";
 import { messageOf } from "./session.ts";
 

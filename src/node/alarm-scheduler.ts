@@ -1,4 +1,4 @@
-import type { Clock } from "../protocol/transport/time.ts";
+import type { Clock } from "../isolate/time.ts";
 import type { NodeDeps } from "./host.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 

@@ -11,9 +11,9 @@ import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
+import type { Splits } from "./known-splits.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { NewEntry, ProposeResult } from "./propose.ts";
-import type { Splits } from "./splits/splits.ts";
 import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
 

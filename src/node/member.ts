@@ -2,8 +2,8 @@
 // writes that Raft asks for, sends the messages, and answers waiting requests.
 //
 // One iteration is called a cycle. Inputs that arrive while a write is in flight are queued, and run together
-// in the next cycle (group commit), Raft's messages first. Requests enter through `requests/admission.ts`,
-// and the background tasks are listed in `tasks/task-list.ts`.
+// in the next cycle (group commit), Raft's messages first. Requests enter through `serving/admission.ts`,
+// and the background tasks are listed in `task-list.ts`.
 //
 // Invariants:
 // - A cycle may write several times, but it sends one round of messages and waits for the disk at most once.
@@ -15,9 +15,9 @@ import type { Message } from "../core/raft/messages.ts";
 import { mayTrail, type Persist } from "../core/raft/ready.ts";
 import { lowered } from "../core/soft-invariant.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
+import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import type { Host } from "./host.ts";
-import { CycleOutput, type MessageReply } from "./outbox.ts";
-import { serveCoalesced } from "./requests/serve-command.ts";
+import { serveCoalesced } from "./serving/serve-command.ts";
 import type { Boot, Write } from "./storage/contract.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
@@ -29,7 +29,7 @@ export class Member {
   readonly deps: MemberDeps;
   #inputs: Input[] = [];
   /** The output of the current cycle. */
-  #outbox = new CycleOutput();
+  #output = new CycleOutput();
   /**
    * What the current cycle has written, if anything:
    * - `before`: state that is stored before the messages are sent.
@@ -64,8 +64,8 @@ export class Member {
     if (tick !== undefined) inputs.push(tick);
     this.#inputs = [];
     this.#wrote = null;
-    const outbox = new CycleOutput();
-    this.#outbox = outbox;
+    const output = new CycleOutput();
+    this.#output = output;
     const { commitIndex } = raft.state;
     try {
       // No transaction is needed: each write is atomic, and a crash between two is no worse than one after
@@ -83,14 +83,14 @@ export class Member {
     // write makes the same check, and if the messages only carry new entries, the flush below is soon enough.
     const needsCheck = this.#wrote === null || raft.state.commitIndex > commitIndex;
     const isCheckedByWrite = this.#wrote === "before" || this.#wrote === "removed";
-    if (needsCheck && !isCheckedByWrite && !outbox.isEmpty) storage.assertCurrent();
-    outbox.send(this.deps);
+    if (needsCheck && !isCheckedByWrite && !output.isEmpty) storage.assertCurrent();
+    output.send(this.deps);
     storage.flush();
     storageLimit.review(now());
     if (this.#wrote === "before" || this.#wrote === "behind" || raft.awaitsOwnCopy) this.#awaitDisk();
-    outbox.reply();
+    output.reply();
     // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
-    waiting.settle(outbox.reads);
+    waiting.settle(output.reads);
     counters.watchLeader(raft.state);
     readers.review();
     for (const task of tasks) task.afterCycle?.();
@@ -142,7 +142,7 @@ export class Member {
       compaction.written(persist);
       storageLimit.gauge.written(persist);
     }
-    this.#outbox.add(afterPersist, reply);
+    this.#output.add(afterPersist, reply);
   }
 
   /**
@@ -206,7 +206,7 @@ export class Member {
     enter(() => {
       // Any message may depose this leader, so first propose the appends that it has queued.
       serveCoalesced(this.deps);
-      this.#outbox.addReply(reply);
+      this.#output.addReply(reply);
       readers.report(messages);
       raft.reportStorage(storageLimit.bytes);
       for (const message of messages) {

@@ -36,8 +36,8 @@ import { Damaged, faultyAnswers } from "./damaged.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
-import { admit } from "./requests/admission.ts";
 import { salvageBlock, salvageRows } from "./salvage.ts";
+import { admit } from "./serving/admission.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
@@ -199,7 +199,7 @@ export class Node {
   /**
    * Serves a request, and calls `give` exactly once. If `mayForward` is set, a follower may forward the
    * request to its leader. Returns a function that cancels the request when the caller disconnects. Appends
-   * and reads continue in `requests/admission.ts`.
+   * and reads continue in `serving/admission.ts`.
    */
   request(
     request: Request,

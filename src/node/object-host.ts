@@ -5,7 +5,7 @@
 import type { Message } from "../core/raft/messages.ts";
 import type { RaftTrace } from "../core/raft/trace.ts";
 import type { NodeId } from "../core/raft/types.ts";
-import type { Alarm } from "../protocol/platform/alarm.ts";
+import { Clock, Deadlines } from "../isolate/time.ts";
 import {
   archivePrefix,
   askBootstrapRecord,
@@ -16,8 +16,8 @@ import {
 } from "../protocol/transport/calls.ts";
 import type { NodeCall } from "../protocol/transport/request-codec.ts";
 import type { Answer, NodeAddress, Request } from "../protocol/transport/requests.ts";
-import { Clock, Deadlines } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
+import type { Alarm } from "./alarm.ts";
 import { Bucket } from "./archive/bucket.ts";
 import type { HandlerHost, Host } from "./host.ts";
 import type { ObjectCounters } from "./measures.ts";

@@ -7,8 +7,8 @@ import { holds } from "../core/log/slot.ts";
 import type { LogEntry } from "../core/log/types.ts";
 import type { Incarnation } from "../core/log/view.ts";
 import type { Raft } from "../core/raft/raft.ts";
-import type { RecentLogs } from "./reading/recent.ts";
-import type { Splits } from "./splits/splits.ts";
+import type { Splits } from "./known-splits.ts";
+import type { RecentLogs } from "./storage/recent.ts";
 
 interface Deps {
   readonly raft: Raft;

@@ -13,7 +13,6 @@ import { CodecError } from "../core/log/packed.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
-import { Alarm } from "../protocol/platform/alarm.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
@@ -23,6 +22,7 @@ import { decodeMessages, encodeMessages } from "../protocol/transport/message-co
 import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
+import { Alarm } from "./alarm.ts";
 import { ObjectCalls } from "./handlers/object-calls.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";

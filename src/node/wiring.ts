@@ -1,28 +1,28 @@
 import { Raft } from "../core/raft/raft.ts";
+import { RateLimiter } from "../isolate/rate-limiter.ts";
+import { Clock } from "../isolate/time.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
-import { RateLimiter } from "../protocol/transport/rate-limiter.ts";
-import { Clock } from "../protocol/transport/time.ts";
 import { AlarmScheduler } from "./alarm-scheduler.ts";
 import { BlockCache } from "./archive/block-cache.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { Handlers } from "./handlers/handlers.ts";
 import type { Host, NodeDeps } from "./host.ts";
+import { Splits } from "./known-splits.ts";
 import { NodeCounters } from "./measures.ts";
 import { type NewEntry, type ProposeResult, proposeEntry } from "./propose.ts";
-import { RecentEntries, RecentLogs } from "./reading/recent.ts";
 import { Replica } from "./reading/replica.ts";
 import { Load } from "./requests/load.ts";
 import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
-import { Splits } from "./splits/splits.ts";
 import { Splitter } from "./splits/splitter.ts";
 import type { Boot } from "./storage/contract.ts";
+import { RecentEntries, RecentLogs } from "./storage/recent.ts";
 import { WriteBehind } from "./storage/write-behind.ts";
+import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
-import { createTasks } from "./tasks/task-list.ts";
 
 /** All components of a member. The drive loop holds them, and other code picks the ones that it needs. */
 export type MemberDeps = Readonly<ReturnType<typeof wire>>;

@@ -8,7 +8,7 @@ import { clusterNameOf } from "../core/log/slot.ts";
 import type { Command } from "../core/log/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { ProblemName } from "../protocol/http/problem-table.ts";
-import { type AccountLimit, describeLimit } from "../protocol/transport/account-limit.ts";
+import { type AccountLimitName, describeLimit } from "../protocol/transport/account-limit.ts";
 import type { Failure, FailureReason } from "../protocol/transport/requests.ts";
 import type { NodeCalls } from "./node-calls.ts";
 import { Throttle, type TrafficClass } from "./throttle.ts";
@@ -36,7 +36,7 @@ export const isShardLost = (error: unknown): boolean =>
   error instanceof ProblemError && error.cause instanceof ProblemError && error.cause.kind === "node-lost";
 
 /** Adds the Cloudflare account limit that caused a problem, if any, to its message and its JSON fields. */
-export function withLimit(problem: ProblemError, limit: AccountLimit | undefined): ProblemError {
+export function withLimit(problem: ProblemError, limit: AccountLimitName | undefined): ProblemError {
   if (limit === undefined) return problem;
   const { kind, message, options } = problem;
   const described = describeLimit(limit, Date.now());
@@ -45,10 +45,14 @@ export function withLimit(problem: ProblemError, limit: AccountLimit | undefined
 }
 
 /** The problem for a request that a limit of the Cloudflare account has blocked. */
-export const limitReached = (limit: AccountLimit | undefined): ProblemError =>
+export const limitReached = (limit: AccountLimitName | undefined): ProblemError =>
   withLimit(new ProblemError("account-limit", "The request can't be served right now."), limit);
 
-export function failureProblem(reason: FailureReason, cluster: string, limit?: AccountLimit): ProblemError {
+export function failureProblem(
+  reason: FailureReason,
+  cluster: string,
+  limit?: AccountLimitName,
+): ProblemError {
   if (reason === "account-limit") return limitReached(limit);
   if (reason === "outcome-unknown") return withLimit(outcomeUnknown(), limit);
   const noLeader = `No leader of the cluster ${cluster} answered in time. Check the status of its nodes.`;
@@ -91,7 +95,7 @@ export class Attempts {
   #attempts = 0;
   #last: FailureReason = "not-leader";
   #mayHaveHappened: boolean;
-  #limit: AccountLimit | undefined;
+  #limit: AccountLimitName | undefined;
   #hasMetEmpty = false;
   #hasBootstrapped = false;
   #hasChecked = false;
@@ -125,7 +129,7 @@ export class Attempts {
   }
 
   /** Notes why the last attempt failed. */
-  note(reason: FailureReason, limit: AccountLimit | undefined): void {
+  note(reason: FailureReason, limit: AccountLimitName | undefined): void {
     this.#limit ??= limit;
     this.#last = reason;
     this.#throttle.failed(reason);

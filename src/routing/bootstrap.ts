@@ -13,10 +13,10 @@
 import { clusterNameOf } from "../core/log/slot.ts";
 import { bootstrapIdentity, type Identity, isMember } from "../core/raft/configuration.ts";
 import type { NodeId } from "../core/raft/types.ts";
+import { within } from "../isolate/time.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { withLimit } from "./attempts.ts";
 import { inIdentity, recordAddressOf, type Shard, shardsOf } from "./shard.ts";

@@ -2,6 +2,7 @@
 
 import type { Outcome } from "../core/log/outcome.ts";
 import type { AppendCommand } from "../core/log/types.ts";
+import { reportingSlow } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import {
   askBootstrapRecord,
@@ -15,7 +16,6 @@ import {
   startNode,
 } from "../protocol/transport/calls.ts";
 import { isFailure } from "../protocol/transport/requests.ts";
-import { reportingSlow } from "../protocol/transport/time.ts";
 import { createApi } from "./context.ts";
 import { assertSameJurisdiction, type NodesEnv, nodesOf, pinJurisdiction } from "./jurisdiction.ts";
 import { checkSetup } from "./setup.ts";

@@ -1,7 +1,8 @@
 // Checks the Worker's variables and bindings before the first call to a node. Without this check, a wrong
 // binding would look like an outage, and each request would be retried until its deadline.
 
-import { declarations } from "../protocol/handlers/declarations.ts";
+import { declarations } from "../isolate/declarations.ts";
+import { inTime } from "../isolate/time.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { checkVariables } from "../protocol/platform/variables.ts";
@@ -13,7 +14,6 @@ import {
   howToBind,
   NO_SQLITE,
 } from "../protocol/transport/classes.ts";
-import { inTime } from "../protocol/transport/time.ts";
 import { inJurisdiction } from "./jurisdiction.ts";
 
 /** How long an object may take to report its class. After that it gets the benefit of the doubt. */

@@ -5,12 +5,12 @@
 
 import { type Configuration, isMember, membersOf } from "../core/raft/configuration.ts";
 import { type Index, type NodeId, toIndex } from "../core/raft/types.ts";
+import { within } from "../isolate/time.ts";
 import { NODES_MAX } from "../protocol/platform/placement.ts";
-import type { AccountLimit } from "../protocol/transport/account-limit.ts";
+import type { AccountLimitName } from "../protocol/transport/account-limit.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { NodeAddress } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import { within } from "../protocol/transport/time.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
 import { recordAddressOf, type Shard } from "./shard.ts";
 import type { Nodes } from "./world.ts";
@@ -24,7 +24,7 @@ export interface ShardStatus {
   /** Why nodes are `unreachable`. */
   readonly errors: ReadonlyMap<NodeId, TransportError>;
   /** The Cloudflare account limit that keeps a node from answering, if any. */
-  readonly limit: AccountLimit | undefined;
+  readonly limit: AccountLimitName | undefined;
   readonly statuses: readonly Status[];
   /** The status of the node that leads in the newest reported term, or null if no such node answered. */
   readonly leader: Status | null;

@@ -3,13 +3,13 @@
 
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
+import type { SlowCall } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { BootstrapRecord } from "../protocol/transport/calls.ts";
 import type { NodeAddress, Reply, Request, RequestHeader } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
-import type { SlowCall } from "../protocol/transport/time.ts";
 
 /** What the Worker needs from the world around it. */
 export interface World {

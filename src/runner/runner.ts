@@ -16,7 +16,7 @@ import {
   TIME_SLICE_MS,
 } from "../core/handlers/invocation.ts";
 import { handles } from "../core/handlers/plan.ts";
-import type { After } from "../protocol/transport/time.ts";
+import type { After } from "../isolate/time.ts";
 import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
 import { failureOf } from "./errors.ts";
 import { invalid, Outputs, targetOf } from "./outputs.ts";

@@ -1,12 +1,12 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Invocation, InvocationResult } from "../core/handlers/invocation.ts";
 import { decodeValue, encodeValue } from "../core/handlers/state.ts";
-import { outages } from "../protocol/handlers/outages.ts";
+import { outages } from "../isolate/outages.ts";
+import { byTimer } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import type { NodeVars } from "../protocol/platform/node-options.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../protocol/transport/classes.ts";
-import { byTimer } from "../protocol/transport/time.ts";
 import { registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
 

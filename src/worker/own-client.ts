@@ -1,7 +1,7 @@
 import { exports, env as ownEnv, waitUntil } from "cloudflare:workers";
 import { Timberline } from "../client/timberline.ts";
+import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
-import { countOutage } from "../protocol/handlers/outages.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { createApp } from "./api/app.ts";
 import type { LazyApp } from "./http/lazy-app.ts";

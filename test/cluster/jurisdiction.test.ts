@@ -2,8 +2,8 @@ import { globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { shardsIn } from "../../src/client/wording/health.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
+import { shardsIn } from "../../src/wording/health.ts";
 import { Program } from "../tools/cli/program.ts";
 import { type LocalCluster, useCluster } from "./local-cluster.ts";
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { advanced, lowered, softInvariants } from "../../src/core/soft-invariant.ts";
-import { PermitPool } from "../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../src/isolate/rate-limiter.ts";
 import { Leader } from "../node/leader.ts";
 
 test("a count below zero, or a position that goes back, fails a test", () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Alarm } from "../../src/protocol/platform/alarm.ts";
+import { Alarm } from "../../src/node/alarm.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { create, once, options } from "./leader.ts";
 

@@ -1,8 +1,8 @@
 import { expect, it, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { costMs } from "../../src/isolate/rate-limiter.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { costMs } from "../../src/protocol/transport/rate-limiter.ts";
 import { Listener } from "./follower.ts";
 import { Leader, page } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";

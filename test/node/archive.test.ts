@@ -5,7 +5,7 @@ import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import type { LogView } from "../../src/core/log/view.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import { usageOf } from "../../src/node/requests/quotas.ts";
+import { usageOf } from "../../src/node/reading/usage.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";

@@ -3,7 +3,7 @@ import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { ITEM_BYTES, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { usageOf } from "../../src/node/requests/quotas.ts";
+import { usageOf } from "../../src/node/reading/usage.ts";
 import { Leader } from "./leader.ts";
 import { appendTo, everything } from "./storage/fixture.ts";
 

@@ -1,6 +1,6 @@
 import type { Invocation } from "../../src/core/handlers/invocation.ts";
 import { type Batch, toSeq } from "../../src/core/log/types.ts";
-import { byTimer } from "../../src/protocol/transport/time.ts";
+import { byTimer } from "../../src/isolate/time.ts";
 import {
   define,
   type HandlerContext,

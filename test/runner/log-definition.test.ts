@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import * as z from "zod";
 import { defineLog, Timberline } from "../../src/client/index.ts";
-import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import { declarations } from "../../src/isolate/declarations.ts";
 import type { Definition, HandlerContext } from "../../src/runner/definition.ts";
 import { handle, handleBatch } from "../../src/runner/handle.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";

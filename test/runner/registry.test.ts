@@ -1,6 +1,6 @@
 import { runInThisContext } from "node:vm";
 import { expect, it } from "vitest";
-import { declarations } from "../../src/protocol/handlers/declarations.ts";
+import { declarations } from "../../src/isolate/declarations.ts";
 import { handle } from "../../src/runner/handle.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";
 

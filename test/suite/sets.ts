@@ -6,8 +6,8 @@ import { matchesGlob } from "node:path";
  */
 const fast = [
   "test/{,suite/}*.test.ts",
-  "test/{core,protocol,routing,node,runner,worker,dashboard}/**",
-  "test/{client/wording,site}/*",
+  "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**",
+  "test/site/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/short.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",

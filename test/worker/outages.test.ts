@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
-import { countOutage, outages } from "../../src/protocol/handlers/outages.ts";
+import { countOutage, outages } from "../../src/isolate/outages.ts";
 import { ProblemError, problemResponse } from "../../src/protocol/http/problem.ts";
 
 test.each([

@@ -1,9 +1,9 @@
 import type { ShardSummary } from "../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { shardsIn } from "../../../src/client/wording/health.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { type ClusterOptions, withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
+import { shardsIn } from "../../../src/wording/health.ts";
 import { withDirectory } from "../directory.ts";
 import { storageDirectory } from "../machine.ts";
 

@@ -1,5 +1,5 @@
 import type { ClusterStatus, ShardSummary } from "../../client/cluster-status.ts";
-import { replacementText, shardFacts } from "../../client/wording/health.ts";
+import { replacementText, shardFacts } from "../../wording/health.ts";
 import { NODE_TIMEOUT_MS, ShardChoice, tones, useClusterState, withCode } from "../cluster-state.tsx";
 import { historyHook, type Polled, type QueryState, useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";

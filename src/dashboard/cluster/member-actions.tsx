@@ -1,9 +1,9 @@
 import type { MembersChange } from "../../client/cluster.ts";
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { toleranceText } from "../../client/wording/health.ts";
-import { elsewhere, regionNames } from "../../client/wording/settings.ts";
-import { count } from "../../client/wording/text.ts";
 import { regionsWithin } from "../../protocol/platform/regions.ts";
+import { toleranceText } from "../../wording/health.ts";
+import { elsewhere, regionNames } from "../../wording/settings.ts";
+import { count } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton, type FormValues, Menu } from "../widgets.tsx";

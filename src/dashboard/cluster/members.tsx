@@ -1,7 +1,7 @@
 import type { ClusterMember, ClusterStatus, Region } from "../../client/cluster-status.ts";
-import { storageShare } from "../../client/wording/health.ts";
-import { regionNames } from "../../client/wording/settings.ts";
-import { percent, size } from "../../client/wording/text.ts";
+import { storageShare } from "../../wording/health.ts";
+import { regionNames } from "../../wording/settings.ts";
+import { percent, size } from "../../wording/text.ts";
 import type { Polled } from "../hooks.ts";
 import { type Column, Table } from "../widgets.tsx";
 import { MemberActions } from "./member-actions.tsx";

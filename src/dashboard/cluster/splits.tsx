@@ -1,6 +1,6 @@
 import type { ClusterStatus } from "../../client/cluster-status.ts";
-import { shardsIn } from "../../client/wording/health.ts";
-import { progressIn, SPLIT_EXPLANATION } from "../../client/wording/splits.ts";
+import { shardsIn } from "../../wording/health.ts";
+import { progressIn, SPLIT_EXPLANATION } from "../../wording/splits.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useSession } from "../session.ts";
 import { ChangeButton } from "../widgets.tsx";

@@ -1,8 +1,8 @@
 import { useRef } from "preact/hooks";
 import type { DeadLetter, DeadLetterOptions, Handler } from "../../client/handler.ts";
 import type { HandlerSummary } from "../../client/handler-state.ts";
-import { letterRange } from "../../client/wording/handlers.ts";
-import { count } from "../../client/wording/text.ts";
+import { letterRange } from "../../wording/handlers.ts";
+import { count } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
 import { shownOf } from "../logs/record-item.tsx";

@@ -1,7 +1,7 @@
 import type { Handler } from "../../client/handler.ts";
 import type { HandlerError, HandlerSummary } from "../../client/handler-state.ts";
-import { errorSummary } from "../../client/wording/handlers.ts";
-import { span, visibleLines } from "../../client/wording/text.ts";
+import { errorSummary } from "../../wording/handlers.ts";
+import { span, visibleLines } from "../../wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
 import { handlerHref, recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, Fact, ReaderCard, Time } from "../widgets.tsx";

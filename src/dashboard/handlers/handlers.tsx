@@ -1,6 +1,6 @@
 import type { HandlerLog } from "../../client/handler-state.ts";
-import { errorSummary, worstFirst } from "../../client/wording/handlers.ts";
-import { span } from "../../client/wording/text.ts";
+import { errorSummary, worstFirst } from "../../wording/handlers.ts";
+import { span } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Handler, ReplayOptions } from "../../client/handler.ts";
-import { replaySize } from "../../client/wording/handlers.ts";
+import { replaySize } from "../../wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
 import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 

@@ -1,7 +1,7 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { timeUnits, unitOf } from "../../client/wording/text.ts";
 import type { Retention } from "../../core/log/settings.ts";
+import { timeUnits, unitOf } from "../../wording/text.ts";
 import { type Access, logHref } from "../session.ts";
 import { type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
 

@@ -2,8 +2,8 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Timberline } from "../../client/timberline.ts";
-import { settingRows } from "../../client/wording/settings.ts";
-import { size } from "../../client/wording/text.ts";
+import { settingRows } from "../../wording/settings.ts";
+import { size } from "../../wording/text.ts";
 import { type QueryState, useQuery } from "../hooks.ts";
 import { useSession } from "../session.ts";
 import { ErrorNotice, Fact, Menu, Time } from "../widgets.tsx";

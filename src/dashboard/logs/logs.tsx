@@ -1,7 +1,7 @@
 /** The Logs view, which presents names with slashes as folders that can be searched and sorted. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { retentionText } from "../../client/wording/settings.ts";
-import { count, rounded, size } from "../../client/wording/text.ts";
+import { retentionText } from "../../wording/settings.ts";
+import { count, rounded, size } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { logHref, url, useSession } from "../session.ts";
 import {

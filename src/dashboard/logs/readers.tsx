@@ -1,10 +1,10 @@
 import type { ConsumerState } from "../../client/consumer.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { worstFirst } from "../../client/wording/handlers.ts";
-import { trimmedText } from "../../client/wording/settings.ts";
-import { visible } from "../../client/wording/text.ts";
 import { matchesGlob } from "../../core/handlers/pattern.ts";
+import { worstFirst } from "../../wording/handlers.ts";
+import { trimmedText } from "../../wording/settings.ts";
+import { visible } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { HandlerCard } from "../handlers/handler-card.tsx";
 import { useQuery } from "../hooks.ts";

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
-import { size, visible, visibleLines } from "../../client/wording/text.ts";
+import { size, visible, visibleLines } from "../../wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
 import { formatJson } from "./format-json.ts";
 

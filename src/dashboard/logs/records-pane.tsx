@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { Position } from "../../client/reading.ts";
-import { count } from "../../client/wording/text.ts";
 import { instantOf } from "../../protocol/http/instant.ts";
+import { count } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { recordHref, useSession } from "../session.ts";
 import { Check, ErrorNotice, submitTo } from "../widgets.tsx";

@@ -3,7 +3,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
-import { count } from "../../client/wording/text.ts";
+import { count } from "../../wording/text.ts";
 import { useSession } from "../session.ts";
 import { contains, type ShownRecord, shownOf } from "./record-item.tsx";
 

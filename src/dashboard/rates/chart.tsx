@@ -1,6 +1,6 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import UPlot from "uplot";
-import { rounded } from "../../client/wording/text.ts";
+import { rounded } from "../../wording/text.ts";
 import { clockOf } from "../widgets.tsx";
 import type { Values } from "./measures.ts";
 

@@ -6,7 +6,7 @@ import { decodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
 import type { Block } from "../../core/log/types.ts";
 import type { Entry } from "../../core/raft/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
-import { costMs, type RateLimiter } from "../../protocol/transport/rate-limiter.ts";
+import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { ObjectStore } from "../host.ts";
 
 /** A block of a segment, and where it is. */

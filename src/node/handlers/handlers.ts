@@ -34,7 +34,7 @@ interface Hints {
 }
 
 /** What a leader keeps for the length of its term. */
-interface Term extends TermContext {
+interface TermState extends TermContext {
   readonly number: number;
   readonly hints: ReadonlyMap<string, SchedulerHints>;
   readonly schedulers: Map<string, Scheduler>;
@@ -50,7 +50,7 @@ interface Term extends TermContext {
 export class Handlers implements BackgroundTask {
   readonly #deps: HandlerDeps;
   readonly #detector: FailureDetector;
-  #term: Term | null = null;
+  #term: TermState | null = null;
   /** Caches the stored due time for the current sleep. */
   #due: { readonly sleep: SleepState; readonly delay: Delay | null } | null = null;
   #isContinuing = false;
@@ -67,7 +67,7 @@ export class Handlers implements BackgroundTask {
   }
 
   /** The state of the current term, created on first use. Null unless this node is the leader. */
-  get #current(): Term | null {
+  get #current(): TermState | null {
     const { role, currentTerm } = this.#deps.raft.state;
     if (role.name !== "leader") this.#term = null;
     else if (this.#term?.number !== currentTerm) this.#term = this.#begin({});
@@ -76,7 +76,7 @@ export class Handlers implements BackgroundTask {
   }
 
   /** Picks up changed declarations. A development server reloads modules without restarting the node. */
-  #followReload(term: Term): void {
+  #followReload(term: TermState): void {
     const declared = this.#declared;
     const isUnchanged =
       declared.length === term.declared.length && declared.every((one, at) => one === term.declared[at]);
@@ -90,12 +90,12 @@ export class Handlers implements BackgroundTask {
     }
   }
 
-  #begin({ schedulers, letters }: Hints): Term {
+  #begin({ schedulers, letters }: Hints): TermState {
     const deps = this.#deps;
     const { currentTerm, sleepState, lastIndex } = deps.raft.state;
     const store = new HandlerStore(deps, letters);
     const hints = new Map(schedulers);
-    const term: Term = {
+    const term: TermState = {
       deps,
       store,
       hints,
@@ -131,7 +131,7 @@ export class Handlers implements BackgroundTask {
     return role.name === "leader" && commitIndex >= role.termStart;
   }
 
-  #schedulers(term: Term): readonly Scheduler[] {
+  #schedulers(term: TermState): readonly Scheduler[] {
     for (const handler of this.#declared) {
       const control = term.schedulers.has(handler.name) ? null : term.store.control(handler.name);
       if (control === null) continue;
@@ -177,7 +177,7 @@ export class Handlers implements BackgroundTask {
    * Wakes the shard if handlers have work, and returns whether it is awake. Unlike a client's request, this
    * does not mark the leader as busy, so it can go back to sleep as soon as the work is done.
    */
-  #wakeIfNeeded(term: Term): boolean {
+  #wakeIfNeeded(term: TermState): boolean {
     const { raft, now, write } = this.#deps;
     const { role, sleepState } = raft.state;
     if (role.name !== "leader") return false;
@@ -211,7 +211,7 @@ export class Handlers implements BackgroundTask {
   }
 
   /** Uncommitted outputs count as work, because another handler may receive them once they commit. */
-  #isWorking({ progressIndex, declared, schedulers }: Term): boolean {
+  #isWorking({ progressIndex, declared, schedulers }: TermState): boolean {
     if (progressIndex > this.#deps.raft.state.commitIndex) return true;
     return declared.some(({ name }) => schedulers.get(name)?.isWorking ?? true);
   }
@@ -234,7 +234,7 @@ export class Handlers implements BackgroundTask {
   }
 
   /** Replicates the due time just before the shard sleeps, so that the followers can set their alarms. */
-  #storeDue({ store }: Term): void {
+  #storeDue({ store }: TermState): void {
     const now = this.#deps.host.now();
     const until = this.#dueAt;
     const stored = store.read<Delay>(keys.due)?.value;

@@ -13,13 +13,13 @@ import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
-import { declarations } from "../../protocol/handlers/declarations.ts";
+import { declarations } from "../../isolate/declarations.ts";
+import { byTimer } from "../../isolate/time.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { linkToObject, type ObjectLink } from "../../protocol/transport/calls.ts";
 import { howToBind } from "../../protocol/transport/classes.ts";
 import type { NodeAddress } from "../../protocol/transport/requests.ts";
-import { byTimer } from "../../protocol/transport/time.ts";
 import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
 

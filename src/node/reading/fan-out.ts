@@ -17,14 +17,15 @@
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
 import { advanced } from "../../core/soft-invariant.ts";
+import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { isEnd, isMissing, MISSING_LOG } from "../../protocol/transport/answers.ts";
-import { costMs, type RateLimiter, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type { PageResult, PageStart, QueryResult } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import type { Host } from "../host.ts";
 import { type WatchKey, watchKeyOf } from "./changes.ts";
 import type { LogSubscriber, Replica } from "./replica.ts";
+import { resultCostMs } from "./result-cost.ts";
 
 export interface FanOutOptions {
   /** The limits of one page. A page always has at least one batch, even if that exceeds `pageBytes`. */

@@ -1,6 +1,6 @@
 /**
  * Evaluates queries against a node's own rows, as of one Raft index. The caller chooses the index, and so
- * decides how fresh the result is (see `node/requests/serve-query.ts`).
+ * decides how fresh the result is (see `node/serving/serve-query.ts`).
  *
  * Invariants:
  * - Evaluation is synchronous and writes nothing. If it needs archived records that are not cached, it stops
@@ -40,9 +40,9 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import { BlockCache } from "../archive/block-cache.ts";
 import { BlocksMissing, endOf, missingRecordError, Reading } from "../archive/reading.ts";
-import { usageOf } from "../requests/quotas.ts";
 import type { LogHead, MetadataRange, NameRange, PageLimits, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
+import { usageOf } from "./usage.ts";
 
 /** The most names that one query scans. The node can do nothing else during a scan. */
 const SCANNED_MAX = 2_000;

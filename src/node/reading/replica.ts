@@ -8,17 +8,17 @@ import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Index } from "../../core/raft/types.ts";
+import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
-import type { RateLimiter } from "../../protocol/transport/rate-limiter.ts";
 import type { PageQuery, PageResult, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
 import { type BlocksMissing, Reading } from "../archive/reading.ts";
 import type { NodeDeps } from "../host.ts";
 import { isFault } from "../storage/contract.ts";
+import { RecentLogs } from "../storage/recent.ts";
 import { changedIn, type WatchKey } from "./changes.ts";
 import { resultOf } from "./queries.ts";
-import { RecentLogs } from "./recent.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
 

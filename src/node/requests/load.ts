@@ -4,8 +4,8 @@
 import { stepBytes } from "../../core/log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
+import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
-import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
 /** The memory that a queued command is assumed to need in addition to its payload. */

@@ -8,11 +8,11 @@
  */
 
 import { softInvariant } from "../../core/soft-invariant.ts";
+import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
-import type { PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import type { LogSubscriber } from "../reading/replica.ts";

@@ -10,6 +10,7 @@
  */
 
 import { lowered } from "../../core/soft-invariant.ts";
+import { costMs, type PermitPool } from "../../isolate/rate-limiter.ts";
 import { allows, assertAllowed } from "../../protocol/auth/grant.ts";
 import { internalProblem, ProblemError, problemBody } from "../../protocol/http/problem.ts";
 import { appendedJson } from "../../protocol/records/schemas.ts";
@@ -37,7 +38,6 @@ import {
   type SocketContext,
   sessionLimits,
 } from "../../protocol/sessions/protocol.ts";
-import { costMs, type PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import { failureProblem } from "../../routing/attempts.ts";
 import type { FanOut } from "../reading/fan-out.ts";
 import { AppendQueue, appendInOrder } from "./appends.ts";

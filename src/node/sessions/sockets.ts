@@ -7,6 +7,7 @@
  * for a tenant that has the node to itself. All tenants together stay below twice that (see `PermitPool`).
  */
 
+import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
@@ -19,7 +20,6 @@ import {
   type SocketOpening,
 } from "../../protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../protocol/transport/answers.ts";
-import { costMs, PermitPool } from "../../protocol/transport/rate-limiter.ts";
 import type { Answer, Request as NodeRequest } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";

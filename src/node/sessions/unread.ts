@@ -9,7 +9,7 @@
  */
 
 import { lowered } from "../../core/soft-invariant.ts";
-import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Host } from "../host.ts";
 
 /**

@@ -1,6 +1,6 @@
 /**
  * Work that a node does without being asked. To add a task, implement the hooks that it needs and list it in
- * `task-list.ts`. Hooks are also called on followers and on sleeping nodes, so a task has to check `role` and
+ * `../task-list.ts`. Hooks also run on followers and on sleeping nodes, so a task has to check `role` and
  * `sleepState` itself. It changes logs through `NodeDeps.propose`.
  */
 export interface BackgroundTask {

@@ -1,3 +1,4 @@
+import { logOnce } from "../../isolate/logging.ts";
 import { NoSqliteError } from "../transport/classes.ts";
 import type { ProblemOutput } from "./openapi.ts";
 import { type ProblemDefinition, type ProblemName, problemTable } from "./problem-table.ts";
@@ -58,19 +59,10 @@ export function problemBody(
   return { type: problemType(kind, prefix), title, status, detail, ...options.members };
 }
 
-/**
- * The configuration errors that this isolate has logged. Requests can't influence their texts, so the set
- * stays small.
- */
-const loggedFaults = new Set<string>();
-
 /** Builds the `application/problem+json` response. Each configuration error is also logged once. */
 export function problemResponse(problem: ProblemError, prefix?: string): Response {
   const { status, retryAfterS }: ProblemDefinition = problemTable[problem.kind];
-  if (problem.kind === "misconfigured" && !loggedFaults.has(problem.message)) {
-    loggedFaults.add(problem.message);
-    console.error(`Timberline is misconfigured. ${problem.message}`);
-  }
+  if (problem.kind === "misconfigured") logOnce(`Timberline is misconfigured. ${problem.message}`);
   const headers = new Headers(problem.options.headers);
   headers.set("Content-Type", "application/problem+json");
   headers.set("Cache-Control", "no-store");

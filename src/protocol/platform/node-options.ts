@@ -4,8 +4,8 @@
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { SHARDS_MAX } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
+import { ELECTION_TIMEOUT_MS, isDistant } from "../../isolate/time.ts";
 import { ProblemError } from "../http/problem.ts";
-import { ELECTION_TIMEOUT_MS, isDistant } from "../transport/time.ts";
 
 /** The variables that a node reads, with their defaults. docs/reference/variables.md explains them. */
 const defaults = {

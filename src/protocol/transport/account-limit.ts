@@ -5,9 +5,9 @@
  */
 export const accountLimits = ["requests", "duration", "rows-read", "rows-written", "spending"] as const;
 
-export type AccountLimit = (typeof accountLimits)[number];
+export type AccountLimitName = (typeof accountLimits)[number];
 
-const messages: Readonly<Record<AccountLimit, string>> = {
+const messages: Readonly<Record<AccountLimitName, string>> = {
   requests: "volume of requests in Durable Objects free tier",
   duration: "duration in Durable Objects free tier",
   "rows-read": "rows read in Durable Objects free tier",
@@ -16,7 +16,7 @@ const messages: Readonly<Record<AccountLimit, string>> = {
 };
 
 /** The limit that an error of the platform names, if any. */
-export function accountLimitIn(error: unknown): AccountLimit | undefined {
+export function accountLimitIn(error: unknown): AccountLimitName | undefined {
   return accountLimits.find((limit) => String(error).includes(messages[limit]));
 }
 
@@ -26,7 +26,7 @@ const DAY_MS = 86_400_000;
  * Describes a limit for the API. The spending limit has no `until`, because Cloudflare does not say when the
  * billing period ends.
  */
-export function describeLimit(name: AccountLimit, now: number) {
+export function describeLimit(name: AccountLimitName, now: number) {
   if (name === "spending") {
     const detail =
       "The Cloudflare account has reached its spending limit for Durable Objects. Wait for the next " +

@@ -10,6 +10,7 @@ import { packShared } from "../../core/log/packed.ts";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import type { Message } from "../../core/raft/messages.ts";
+import { type After, Clocks } from "../../isolate/time.ts";
 import type { AnswerOf } from "./answers.ts";
 import { originOf } from "./boundary.ts";
 import { askDated } from "./dating.ts";
@@ -17,7 +18,6 @@ import { decodeMessages, encodeMessages } from "./message-codec.ts";
 import { type DatedReply, decodeReply, encodeCall, type NodeCall } from "./request-codec.ts";
 import type { Failure, NodeAddress, Reply, Request } from "./requests.ts";
 import type { Status } from "./status.ts";
-import { type After, Clocks } from "./time.ts";
 import { type CallLimits, nullIfUnreachable, reach, TransportError } from "./transport-error.ts";
 
 /** How much longer than the node's own time limit the caller waits for an answer, in ms. */

@@ -15,7 +15,7 @@ import type { ChangeRefusal, ConfigurationChange } from "../../core/raft/members
 import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
-import type { AccountLimit } from "./account-limit.ts";
+import type { AccountLimitName } from "./account-limit.ts";
 import type { HandlerAnswer, HandlerRequest, IdleAnswer, IdleRequest } from "./handlers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
@@ -582,7 +582,7 @@ export interface Failure {
   readonly kind: "failure";
   readonly reason: FailureReason;
   /** The cause of `account-limit`, and of some `outcome-unknown`. */
-  readonly limit?: AccountLimit;
+  readonly limit?: AccountLimitName;
   /** The leader, as far as this node knows. */
   readonly leader: NodeId | null;
 }

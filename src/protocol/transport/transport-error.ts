@@ -1,10 +1,11 @@
 // Classifies the errors of a call to a Durable Object. What matters is whether the object may have begun the
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
-import { type AccountLimit, accountLimitIn } from "./account-limit.ts";
+import { logRarely } from "../../isolate/logging.ts";
+import { type After, inTime, type SpareController, within } from "../../isolate/time.ts";
+import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
 import { NO_SQLITE, NoSqliteError } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
-import { type After, inTime, type SpareController, within } from "./time.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
   readonly refusal?: FailureReason | null;
@@ -21,7 +22,7 @@ export class TransportError extends Error {
    */
   readonly linkBroke: boolean;
   /** The limit of the account that caused the error, if any. */
-  readonly limit: AccountLimit | undefined;
+  readonly limit: AccountLimitName | undefined;
 
   constructor(
     message: string,
@@ -110,21 +111,4 @@ function refusalIn(error: unknown): FailureReason | null {
   if (limit !== undefined) return remote || limit.startsWith("rows") ? null : "account-limit";
   // The flag alone is not enough: an object may also run out of memory or time while it works.
   return overloaded && /is overloaded|too much load/.test(String(error)) ? "busy" : null;
-}
-
-const MINUTE_MS = 60_000;
-const LINES_PER_MINUTE_MAX = 100;
-
-/** What this isolate has logged in the current minute. */
-let logged = { since: 0, lines: new Set<string>() };
-
-/** Logs a line once a minute, because each heartbeat and each request fails in the same way. */
-function logRarely(line: string): void {
-  const now = Date.now();
-  if (Math.abs(now - logged.since) >= MINUTE_MS) logged = { since: now, lines: new Set() };
-  // Cloudflare gives each internal error a unique reference, which would defeat the deduplication.
-  const key = line.replace(/reference = \w+/, "");
-  if (logged.lines.has(key) || logged.lines.size >= LINES_PER_MINUTE_MAX) return;
-  logged.lines.add(key);
-  console.warn(line);
 }

@@ -7,7 +7,7 @@ import { Connection } from "../../client/connection.ts";
 import { isProblem, type Problem } from "../../client/errors.ts";
 import type { Attempt } from "../../client/options.ts";
 import { Timberline } from "../../client/timberline.ts";
-import { healthOf, lacksMajority } from "../../client/wording/health.ts";
+import { healthOf, lacksMajority } from "../../wording/health.ts";
 import { addressIn, readJson, replaceJson } from "../local/data-lock.ts";
 import { type GlobalOptions, globalOptions } from "./command.ts";
 import { CliError, sentenceOf } from "./failure.ts";

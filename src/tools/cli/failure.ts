@@ -4,7 +4,7 @@
  */
 import { CommanderError } from "commander";
 import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "../../client/errors.ts";
-import { visible } from "../../client/wording/text.ts";
+import { visible } from "../../wording/text.ts";
 
 /** How a command ended, for scripts. docs/reference/cli.md lists them. */
 export const exitCodes = {

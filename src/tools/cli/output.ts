@@ -9,7 +9,7 @@ import { createInterface } from "node:readline/promises";
 import { styleText } from "node:util";
 import { Presets, SingleBar } from "cli-progress";
 import Table from "cli-table3";
-import { visible, visibleLines } from "../../client/wording/text.ts";
+import { visible, visibleLines } from "../../wording/text.ts";
 import { globalOptions } from "./command.ts";
 import { CliError, exitCodes } from "./failure.ts";
 

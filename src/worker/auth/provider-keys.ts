@@ -1,7 +1,7 @@
 import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
+import { inTime } from "../../isolate/time.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { boundedText } from "../../protocol/http/response-text.ts";
-import { inTime } from "../../protocol/transport/time.ts";
 
 /** The timing of fetching and caching a provider's keys. */
 export const keyTimes = {

@@ -1,9 +1,9 @@
 import type { Context } from "hono";
+import { costMs, RateLimiter } from "../../isolate/rate-limiter.ts";
+import { byTimer } from "../../isolate/time.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { tenantQuotaOf } from "../../protocol/platform/node-options.ts";
-import { costMs, RateLimiter } from "../../protocol/transport/rate-limiter.ts";
-import { byTimer } from "../../protocol/transport/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { ANONYMOUS, addressOf } from "../auth/anonymous.ts";
 import { accounts, WorkingSet, workingSets } from "./account.ts";

@@ -2,9 +2,9 @@
 
 import { concat } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX } from "../../core/log/limits.ts";
+import { within } from "../../isolate/time.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { CHUNK_BYTES_MIN } from "../../protocol/http/response-text.ts";
-import { within } from "../../protocol/transport/time.ts";
 import { accounts, SMALL_BYTES, workingSets } from "./account.ts";
 
 /** How long a body may take to arrive, in ms. */

@@ -1,7 +1,7 @@
 import { viewOf } from "../../core/log/bytes.ts";
-import { memoize } from "../../protocol/platform/memoize.ts";
-import { PermitPool } from "../../protocol/transport/rate-limiter.ts";
-import { Clock } from "../../protocol/transport/time.ts";
+import { memoize } from "../../isolate/memoize.ts";
+import { PermitPool } from "../../isolate/rate-limiter.ts";
+import { Clock } from "../../isolate/time.ts";
 import type { Api } from "../../routing/context.ts";
 import { type Permit, SMALL_BYTES } from "./account.ts";
 import { BODY_TIMEOUT_MS } from "./body.ts";

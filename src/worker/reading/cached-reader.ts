@@ -6,12 +6,12 @@
 
 import type { Context } from "hono";
 import { unpack } from "../../core/log/packed.ts";
+import { within } from "../../isolate/time.ts";
 import { clusterNameFrom } from "../../protocol/http/cluster-name.ts";
 import { ProblemError, problemOfResponse } from "../../protocol/http/problem.ts";
 import type { ProblemName } from "../../protocol/http/problem-table.ts";
 import { type FoundPage, isEmptyPage } from "../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
-import { within } from "../../protocol/transport/time.ts";
 import { type Api, RENEWALS_MAX } from "../../routing/context.ts";
 import { assertInRange } from "../../routing/refusal.ts";
 import { ANONYMOUS } from "../auth/anonymous.ts";

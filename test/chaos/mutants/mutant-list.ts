@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "an append is answered before it is committed",
-    file: "src/node/requests/serve-command.ts",
+    file: "src/node/serving/serve-command.ts",
     original: "awaitEntry(deps, index, term, toAnswer(of(whole)), caller.pending);",
     fault: "caller.pending.answer(toAnswer(of(whole)));",
   },

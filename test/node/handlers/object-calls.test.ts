@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { InvocationResult } from "../../../src/core/handlers/invocation.ts";
 import { encodeValue } from "../../../src/core/handlers/state.ts";
+import { declarations } from "../../../src/isolate/declarations.ts";
 import { ObjectCalls } from "../../../src/node/handlers/object-calls.ts";
-import { declarations } from "../../../src/protocol/handlers/declarations.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { handler } from "../../core/handlers/context.ts";
 import { invocationOf } from "../../runner/invoking.ts";

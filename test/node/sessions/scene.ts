@@ -1,6 +1,7 @@
 import { expect } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
+import { PermitPool } from "../../../src/isolate/rate-limiter.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "../../../src/node/sessions/session.ts";
@@ -9,7 +10,6 @@ import { everything } from "../../../src/protocol/auth/grant.ts";
 import { serverMessage } from "../../../src/protocol/sessions/output.ts";
 import { chargedTenantOf, type SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import { type AnswerOf, answerTo } from "../../../src/protocol/transport/answers.ts";
-import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import { Leader } from "../leader.ts";
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
+import { Clocks } from "../../../src/isolate/time.ts";
 import { askDated } from "../../../src/protocol/transport/dating.ts";
 import type { Answer, CommandRequest } from "../../../src/protocol/transport/requests.ts";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
 
 const undated: Answer = { kind: "failure", reason: "undated", leader: 1 };
 const overtaken: Answer = { kind: "outcome", outcome: { kind: "refused", refusal: { reason: "overtaken" } } };

@@ -6,8 +6,8 @@
 import type { Outcome, Refusal } from "../../../src/core/log/outcome.ts";
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
+import { Clocks } from "../../../src/isolate/time.ts";
 import type { Answer, CommandRequest, Failure, Request } from "../../../src/protocol/transport/requests.ts";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
 import { Finding } from "../checks/finding.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";

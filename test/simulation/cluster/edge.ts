@@ -1,6 +1,6 @@
 import type { TimberlineOptions } from "../../../src/client/options.ts";
+import { Clocks, reportingSlow, type SlowCall } from "../../../src/isolate/time.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
-import { Clocks, reportingSlow, type SlowCall } from "../../../src/protocol/transport/time.ts";
 import { createApi } from "../../../src/routing/context.ts";
 import { isolate } from "../../../src/routing/isolate.ts";
 import type { Nodes } from "../../../src/routing/world.ts";

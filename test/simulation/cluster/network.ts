@@ -1,4 +1,5 @@
 import type { NodeId } from "../../../src/core/raft/types.ts";
+import { Clocks } from "../../../src/isolate/time.ts";
 import type { HandlerHost } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
@@ -6,7 +7,6 @@ import { askDated } from "../../../src/protocol/transport/dating.ts";
 import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
 import { nullIfUnreachable, TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { noHandlers } from "../../node/no-handlers.ts";

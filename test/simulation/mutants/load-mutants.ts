@@ -10,7 +10,7 @@ export const loadMutants: readonly Mutant[] = [
   },
   {
     name: "load: a leader sheds nothing",
-    file: "src/node/requests/admission.ts",
+    file: "src/node/serving/admission.ts",
     original: "mustShed(deps, request)",
     fault: "false",
   },

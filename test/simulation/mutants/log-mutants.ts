@@ -219,19 +219,19 @@ export const logMutants: readonly Mutant[] = [
   },
   {
     name: "what is remembered of a log outlives its change",
-    file: "src/node/reading/recent.ts",
+    file: "src/node/storage/recent.ts",
     original: 'if ("name" in entry) this.#incarnations.delete(entry.name);',
     fault: "",
   },
   {
     name: "a change of a log's state leaves its producer's number as it was",
-    file: "src/node/reading/recent.ts",
+    file: "src/node/storage/recent.ts",
     original: 'if (entry.kind === "alter" && entry.producer !== null)',
     fault: 'if (entry.kind === "alter" && entry.producer?.id === "")',
   },
   {
     name: "what is remembered of a log outlives the term",
-    file: "src/node/reading/recent.ts",
+    file: "src/node/storage/recent.ts",
     original: "if (currentTerm !== this.#term) this.forget();",
     fault: "",
   },
@@ -245,7 +245,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "an append overtakes the one before it",
     suits: isLively,
-    file: "src/node/requests/serve-command.ts",
+    file: "src/node/serving/serve-command.ts",
     original: "  serveCoalesced(deps);\n  return serveAs(deps, command,",
     fault: "  return serveAs(deps, command,",
   },

@@ -50,7 +50,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a truncated proposal reported as success",
-    file: "src/node/requests/context.ts",
+    file: "src/node/serving/context.ts",
     original: 'isCommitted ? answer : failure(deps, "superseded")',
     fault: "answer",
   },
@@ -62,7 +62,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a request for votes goes back with an answer",
-    file: "src/node/outbox.ts",
+    file: "src/node/cycle-output.ts",
     original: "message.to === reply.to && isAnswer(message)",
     fault: "message.to === reply.to",
   },
@@ -93,7 +93,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     name: "a refusal does not confirm leadership",
-    file: "src/node/requests/serve-command.ts",
+    file: "src/node/serving/serve-command.ts",
     original: "confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },
@@ -167,12 +167,12 @@ export const raftMutants: readonly Mutant[] = [
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
     file: "src/node/member.ts",
-    original: "    if (needsCheck && !isCheckedByWrite && !outbox.isEmpty) storage.assertCurrent();\n",
+    original: "    if (needsCheck && !isCheckedByWrite && !output.isEmpty) storage.assertCurrent();\n",
     fault: "",
   },
   {
     name: "an alarm that was lost is never set again",
-    file: "src/protocol/platform/alarm.ts",
+    file: "src/node/alarm.ts",
     original: "this.#at !== null && now - this.#at > this.#lostAfterMs;",
     fault: "this.#at !== null && now - this.#at > Number.POSITIVE_INFINITY;",
   },

@@ -7,13 +7,13 @@ export interface SplitMutant extends Mutant {
 }
 
 const bootstrapping = "src/node/splits/bootstrapping.ts";
-const splits = "src/node/splits/splits.ts";
+const splits = "src/node/known-splits.ts";
 const splitter = "src/node/splits/splitter.ts";
 
 export const splitMutants: readonly SplitMutant[] = [
   {
     name: "hedging: both copies of an append are stored",
-    file: "src/node/requests/serve.ts",
+    file: "src/node/serving/serve.ts",
     original: "deps.recent.isFirstCopy(id, pending, awaitCommit)",
     fault: "true",
     seed: 5,
@@ -34,7 +34,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: a read's slot is checked only when the read arrives",
-    file: "src/node/requests/serve-query.ts",
+    file: "src/node/serving/serve-query.ts",
     original: "deps.splits.hasMoved(request, index)",
     fault: "false",
     seed: 267,
@@ -118,7 +118,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "split: answers lack the split points",
-    file: "src/node/requests/admission.ts",
+    file: "src/node/serving/admission.ts",
     original: "{ splitPoints: splits.splitPoints, ...given }",
     fault: "given",
     seed: 2,
@@ -160,7 +160,7 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "decay: nobody is replaced",
-    file: "src/node/tasks/task-list.ts",
+    file: "src/node/task-list.ts",
     original: "new Replacer(deps),",
     fault: "",
     seed: 3,

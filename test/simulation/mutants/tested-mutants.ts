@@ -21,7 +21,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "follower commit: an entry from before a read confirms that read",
-    file: "src/node/requests/serve.ts",
+    file: "src/node/serving/serve.ts",
     original: "toIndex(lastIndex + 1)",
     fault: "lastIndex",
     tests: "test/node/writing-reads.test.ts",
@@ -53,7 +53,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "hedging: a new instance of the leader accepts an old window",
-    file: "src/node/requests/serve.ts",
+    file: "src/node/serving/serve.ts",
     original: "deps.recent.accepts(window)",
     fault: "true",
     tests: "test/simulation/splits/regions.test.ts",
@@ -61,7 +61,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "a session's call overtakes the one before it",
-    file: "src/node/requests/serve.ts",
+    file: "src/node/serving/serve.ts",
     original: "if (after !== undefined) {",
     fault: "if (after === null) {",
     tests: "test/node/recent-requests.test.ts",

@@ -1,10 +1,10 @@
 import type { OutcomeOf } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
+import { reportingSlow } from "../../../src/isolate/time.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { locations } from "../../../src/protocol/platform/regions.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
-import { reportingSlow } from "../../../src/protocol/transport/time.ts";
 import { TransportError } from "../../../src/protocol/transport/transport-error.ts";
 import {
   type Api,

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { SLOTS, slotOf } from "../../../src/core/log/slot.ts";
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
+import { Clocks } from "../../../src/isolate/time.ts";
 import type { Region } from "../../../src/protocol/platform/regions.ts";
 import { askDated } from "../../../src/protocol/transport/dating.ts";
 import type { Reply } from "../../../src/protocol/transport/requests.ts";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
 import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { encodeBatch } from "../clients/payload.ts";
 import type { Machine } from "./machine.ts";

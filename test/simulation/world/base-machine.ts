@@ -6,10 +6,10 @@
 import type { Identity } from "../../../src/core/raft/configuration.ts";
 import { describeEvent, type RaftTrace } from "../../../src/core/raft/trace.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
+import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
-import { Alarm as NodeAlarm } from "../../../src/protocol/platform/alarm.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
 import { Finding } from "../checks/finding.ts";

@@ -1,9 +1,9 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
+import { Clocks } from "../../../src/isolate/time.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
 import { Watch } from "../checks/watch.ts";
 import { DiskFault } from "./base-disk.ts";
 import { BaseMachine, type Input } from "./base-machine.ts";

@@ -1,10 +1,10 @@
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
-import { healthOf } from "../../../src/client/wording/health.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { crashNode, untilServed } from "../../../src/tools/local/requests.ts";
 import type { BilledUsage } from "../../../src/tools/strict/rules.ts";
+import { healthOf } from "../../../src/wording/health.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { appendText, createLog, send } from "../../cluster/requests.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
 import { IDLE_AFTER_MS, IDLE_POLL_MS, statusPollMs } from "../../../src/dashboard/intervals.ts";
-import { ELECTION_TIMEOUT_MS } from "../../../src/protocol/transport/time.ts";
+import { ELECTION_TIMEOUT_MS } from "../../../src/isolate/time.ts";
 import { type Billed, type BilledUsage, freeDay } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 

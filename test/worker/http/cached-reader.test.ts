@@ -9,7 +9,7 @@ import { plainSettings } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
 import type { LogSubscriber } from "../../../src/node/reading/replica.ts";
-import { CROWD } from "../../../src/node/requests/serve-query.ts";
+import { CROWD } from "../../../src/node/serving/serve-query.ts";
 import { formatOffset } from "../../../src/protocol/http/stream-offset.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { SimulatedCache } from "../../../src/tools/strict/cache.ts";

@@ -6,8 +6,6 @@ import { createReadStream, existsSync } from "node:fs";
 import { type FileHandle, open, rename, rm, stat } from "node:fs/promises";
 import { type Destination, download } from "../../../client/download-backup.ts";
 import { TimberlineError } from "../../../client/errors.ts";
-import { healthOf, lacksMajority } from "../../../client/wording/health.ts";
-import { size } from "../../../client/wording/text.ts";
 import { BackupError, frame, framesOf } from "../../../core/backup/frames.ts";
 import {
   BackupPosition,
@@ -15,6 +13,8 @@ import {
   type Section,
   type WholeShard,
 } from "../../../core/backup/sections.ts";
+import { healthOf, lacksMajority } from "../../../wording/health.ts";
+import { size } from "../../../wording/text.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { type ClusterAddress, connect, tryStatus } from "../connect.ts";
 import { CliError, misuse } from "../failure.ts";

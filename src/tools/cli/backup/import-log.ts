@@ -5,7 +5,6 @@
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
-import { count } from "../../../client/wording/text.ts";
 import { JSON_TYPE } from "../../../core/log/decide-append.ts";
 import {
   BATCH_BYTES_MAX,
@@ -21,6 +20,7 @@ import {
   type Seq,
   toSeq,
 } from "../../../core/log/types.ts";
+import { count } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";

@@ -2,12 +2,13 @@
  * `timberline restore`. The files are read and verified in full before anything is sent. Each restored log
  * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
  */
-import { count } from "../../../client/wording/text.ts";
+
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
 import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
+import { count } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";

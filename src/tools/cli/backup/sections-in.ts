@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
-import { formatTime } from "../../../client/wording/text.ts";
 import { BackupError } from "../../../core/backup/frames.ts";
 import { BackupPosition, type Section, sectionsOf, type WholeShard } from "../../../core/backup/sections.ts";
+import { formatTime } from "../../../wording/text.ts";
 import { CliError } from "../failure.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { InvalidArgumentError } from "commander";
 import { randomId } from "../../../client/appending.ts";
 import type { Region } from "../../../client/cluster-status.ts";
-import { exactSpan } from "../../../client/wording/text.ts";
+import { exactSpan } from "../../../wording/text.ts";
 import { command, duration, globalOptions, name, option, region, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";

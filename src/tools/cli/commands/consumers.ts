@@ -1,7 +1,7 @@
 import type { ConsumerState } from "../../../client/consumer.ts";
 import type { Log } from "../../../client/log.ts";
-import { trimmedText } from "../../../client/wording/settings.ts";
-import { formatTime } from "../../../client/wording/text.ts";
+import { trimmedText } from "../../../wording/settings.ts";
+import { formatTime } from "../../../wording/text.ts";
 import { argument, command, commandSet, log, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { askToConfirm, printOutput, say, table } from "../output.ts";

@@ -2,15 +2,8 @@ import { toBase64 } from "../../../client/codec.ts";
 import type { DeadLetter, DeadLetterOptions } from "../../../client/handler.ts";
 import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
-import { errorSummary, letterRange, replaySize } from "../../../client/wording/handlers.ts";
-import {
-  count,
-  formatTime,
-  relativeTime,
-  span,
-  visible,
-  visibleLines,
-} from "../../../client/wording/text.ts";
+import { errorSummary, letterRange, replaySize } from "../../../wording/handlers.ts";
+import { count, formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
 import { argument, command, commandSet, globalOptions, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";

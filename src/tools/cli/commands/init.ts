@@ -2,7 +2,7 @@
  * `timberline init`. Edits to an existing project are collected in a draft first, and are only written if
  * every required change can be made.
  */
-import { placementWarning } from "../../../client/wording/settings.ts";
+import { placementWarning } from "../../../wording/settings.ts";
 import { argument, basePathOption, command, option, regionList } from "../command.ts";
 import { CliError } from "../failure.ts";
 import { printOutput, quoted, say, styled } from "../output.ts";

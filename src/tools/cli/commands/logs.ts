@@ -1,9 +1,9 @@
 /** `timberline logs`. Commands that drop records or make them public ask for confirmation first. */
 import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
-import { retentionText, settingRows, signedPermissions } from "../../../client/wording/settings.ts";
-import { formatTime, relativeTime, size } from "../../../client/wording/text.ts";
 import type { Retention } from "../../../core/log/settings.ts";
 import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../core/log/settings.ts";
+import { retentionText, settingRows, signedPermissions } from "../../../wording/settings.ts";
+import { formatTime, relativeTime, size } from "../../../wording/text.ts";
 import {
   argument,
   type CommandParameter,

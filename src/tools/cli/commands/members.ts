@@ -11,10 +11,10 @@ import type {
   Region,
   ShardSummary,
 } from "../../../client/cluster-status.ts";
-import { healthOf, shardsIn, toleranceText } from "../../../client/wording/health.ts";
-import { placementWarning } from "../../../client/wording/settings.ts";
-import { formatList } from "../../../client/wording/text.ts";
 import { assertInJurisdiction } from "../../../protocol/platform/placement.ts";
+import { healthOf, shardsIn, toleranceText } from "../../../wording/health.ts";
+import { placementWarning } from "../../../wording/settings.ts";
+import { formatList } from "../../../wording/text.ts";
 import {
   argument,
   command,

@@ -1,4 +1,4 @@
-import { count } from "../../../client/wording/text.ts";
+import { count } from "../../../wording/text.ts";
 import { argument, command, option } from "../command.ts";
 import { connect } from "../connect.ts";
 import { confirmByName, printOutput, say } from "../output.ts";

@@ -1,9 +1,9 @@
 import { setTimeout } from "node:timers/promises";
 import type { Cluster } from "../../../client/cluster.ts";
 import type { ShardSummary } from "../../../client/cluster-status.ts";
-import { healthOf, shardsIn } from "../../../client/wording/health.ts";
-import { progressIn, SPLIT_EXPLANATION } from "../../../client/wording/splits.ts";
 import { firstSlotOf, SLOTS } from "../../../core/log/slot.ts";
+import { healthOf, shardsIn } from "../../../wording/health.ts";
+import { progressIn, SPLIT_EXPLANATION } from "../../../wording/splits.ts";
 import { argument, command, commandSet, parseShardId } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError, misuse } from "../failure.ts";

@@ -16,15 +16,15 @@ import {
   warning,
   well,
   worstIn,
-} from "../../../client/wording/health.ts";
+} from "../../../wording/health.ts";
 import {
   elsewhere,
   permissionsText,
   placementWarning,
   signedPermissions,
-} from "../../../client/wording/settings.ts";
-import { progressIn } from "../../../client/wording/splits.ts";
-import { percent, span } from "../../../client/wording/text.ts";
+} from "../../../wording/settings.ts";
+import { progressIn } from "../../../wording/splits.ts";
+import { percent, span } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { basePathOption, command, globalOptions, option, shardOption } from "../command.ts";
 import { type Client, connect, projectFolder } from "../connect.ts";

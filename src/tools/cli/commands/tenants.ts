@@ -6,7 +6,7 @@ import {
   signedPermissions,
   tenantColumns,
   tenantName,
-} from "../../../client/wording/settings.ts";
+} from "../../../wording/settings.ts";
 import {
   argument,
   command,

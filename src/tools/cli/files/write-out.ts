@@ -5,7 +5,7 @@ import { realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { visible, visibleLines } from "../../../client/wording/text.ts";
+import { visible, visibleLines } from "../../../wording/text.ts";
 import { CliError } from "../failure.ts";
 import { styled } from "../output.ts";
 import { bytesIn, type RecordLine } from "./records.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { pause } from "../../../client/pause.ts";
-import { span } from "../../../client/wording/text.ts";
+import { span } from "../../../wording/text.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import type { Work } from "../cost.ts";
 

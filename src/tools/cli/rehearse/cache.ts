@@ -1,5 +1,5 @@
 import { pause } from "../../../client/pause.ts";
-import { span } from "../../../client/wording/text.ts";
+import { span } from "../../../wording/text.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";
 
 /** Slightly more than the two seconds by which a cached read may be stale. */

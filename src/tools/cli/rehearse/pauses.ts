@@ -1,6 +1,6 @@
 /** Rehearsal steps that measure how long requests stall during a node's outage and during a split. */
 import { pause } from "../../../client/pause.ts";
-import { rounded } from "../../../client/wording/text.ts";
+import { rounded } from "../../../wording/text.ts";
 import { type Outage, timed } from "../../rehearsal/protocol.ts";
 import { fallsAsleep, leaderOf, POLL_MS, probe, trialStatus } from "./timings.ts";
 import { type Finding, measured, notRun, type Trial } from "./trial.ts";

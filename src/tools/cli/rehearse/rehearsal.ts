@@ -5,7 +5,7 @@
 import { randomBytes } from "node:crypto";
 import { pause } from "../../../client/pause.ts";
 import { Timberline } from "../../../client/timberline.ts";
-import { span } from "../../../client/wording/text.ts";
+import { span } from "../../../wording/text.ts";
 import { trialScript } from "../../local/worker-script.ts";
 import { PROBED_LOG } from "../../rehearsal/protocol.ts";
 import { sentenceOf } from "../failure.ts";

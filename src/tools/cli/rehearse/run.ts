@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { rounded, span } from "../../../client/wording/text.ts";
+import { rounded, span } from "../../../wording/text.ts";
 import { Platform } from "../../local/requests.ts";
 import { type Runtime, startRuntime } from "../../local/runtime.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";

@@ -1,5 +1,5 @@
 import { pause } from "../../../client/pause.ts";
-import { rounded } from "../../../client/wording/text.ts";
+import { rounded } from "../../../wording/text.ts";
 import { slowHandler } from "../../rehearsal/protocol.ts";
 import { leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
 import { checked, type Finding, type Trial } from "./trial.ts";

@@ -3,7 +3,7 @@
  */
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
-import { count, rounded, span } from "../../../client/wording/text.ts";
+import { count, rounded, span } from "../../../wording/text.ts";
 import { TRIAL_RECORD_BYTES } from "../../rehearsal/protocol.ts";
 import { fullPriceOf, type Work, workOf } from "../cost.ts";
 import { sentenceOf } from "../failure.ts";

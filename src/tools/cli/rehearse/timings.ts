@@ -4,7 +4,7 @@
  */
 import type { ClusterMember } from "../../../client/cluster-status.ts";
 import { pause } from "../../../client/pause.ts";
-import { count, rounded, span } from "../../../client/wording/text.ts";
+import { count, rounded, span } from "../../../wording/text.ts";
 import { askOnce } from "../../local/requests.ts";
 import { BURST_APPENDS } from "../../rehearsal/burst.ts";
 import {

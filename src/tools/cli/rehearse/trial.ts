@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import type { Region } from "../../../client/cluster-status.ts";
 import type { Timberline } from "../../../client/timberline.ts";
-import { visible } from "../../../client/wording/text.ts";
+import { visible } from "../../../wording/text.ts";
 import { manifest } from "../../local/manifest.ts";
 import { resolveFrom } from "../../local/miniflare.ts";
 import type { Work } from "../cost.ts";

@@ -1,6 +1,6 @@
 // The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard.
 
-import { declarations } from "../../../protocol/handlers/declarations.ts";
+import { declarations } from "../../../isolate/declarations.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { HandlerLogStatus, HandlerStatus } from "../../../protocol/transport/handlers.ts";

@@ -1,9 +1,9 @@
 import type { Handled, Invocation, InvocationResult } from "../../../../src/core/handlers/invocation.ts";
 import type { Outcome } from "../../../../src/core/log/outcome.ts";
 import type { AppendCommand } from "../../../../src/core/log/types.ts";
+import { Clocks, reportingSlow } from "../../../../src/isolate/time.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../../src/node/host.ts";
 import { ProblemError } from "../../../../src/protocol/http/problem.ts";
-import { Clocks, reportingSlow } from "../../../../src/protocol/transport/time.ts";
 import { type Api, createApi } from "../../../../src/routing/context.ts";
 import { isolate } from "../../../../src/routing/isolate.ts";
 import { firstShard } from "../../../../src/routing/shard.ts";

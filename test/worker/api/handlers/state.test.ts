@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { declarations } from "../../../../src/protocol/handlers/declarations.ts";
+import { declarations } from "../../../../src/isolate/declarations.ts";
 import type { HandlerStatus } from "../../../../src/protocol/transport/handlers.ts";
 import { define } from "../../../../src/runner/definition.ts";
 import { fourShards, report, stop } from "../cluster/four-shards.ts";

@@ -5,8 +5,8 @@
 
 import type { Raft } from "../../core/raft/raft.ts";
 import { type Index, toIndex } from "../../core/raft/types.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
 import { isEnd, isMissing } from "../../protocol/transport/answers.ts";
-import { costMs, resultCostMs } from "../../protocol/transport/rate-limiter.ts";
 import type {
   Answer,
   PageQuery,
@@ -16,6 +16,8 @@ import type {
 } from "../../protocol/transport/requests.ts";
 import { BlocksMissing } from "../archive/reading.ts";
 import { watchKeyOf } from "../reading/changes.ts";
+import { resultCostMs } from "../reading/result-cost.ts";
+import type { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {
   awaitTurn,
@@ -26,7 +28,6 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
-import type { PendingRequest } from "./waiting.ts";
 
 export type QueryDeps = ForwardDeps &
   Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit">;

@@ -1,8 +1,7 @@
 // Keeps one tenant from starving the others, in a node or in an isolate of the Worker. `RateLimiter` shares
 // CPU time, and `PermitPool` shares things that are held for a while, such as sockets and memory.
 
-import { lowered } from "../../core/soft-invariant.ts";
-import type { QueryResult } from "./requests.ts";
+import { lowered } from "../core/soft-invariant.ts";
 import { type After, Clock } from "./time.ts";
 
 /**
@@ -154,46 +153,6 @@ export class RateLimiter {
     return account;
   }
 }
-
-/** What it costs to read and send a result, in ms. */
-export function resultCostMs(result: QueryResult): number {
-  switch (result.kind) {
-    case "page":
-    case "exported":
-      return (
-        rowsCostMs(result.batches.map(({ records }) => records)) +
-        Math.max(0, result.next - result.from) * costMs.value +
-        ("snapshot" in result && result.snapshot ? rowsCostMs([result.snapshot.value]) : 0)
-      );
-    case "rows":
-    case "pulled":
-    case "archived":
-      return rowsCostMs(result.entries.map(({ data }) => data));
-    case "metadata-list":
-      // A removed metadata entry may take a statement of its own.
-      return rowsCostMs(result.entries.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
-    case "logs":
-      // A search looks through many names, even if it finds none.
-      return Math.max(result.logs.length, 50) * 2 * costMs.row;
-    case "names":
-      return result.names.length * costMs.row;
-    case "ends":
-      return result.ends.length * costMs.row;
-    case "usage":
-      return result.rows * costMs.row;
-    case "quotas":
-    case "description":
-    case "moved":
-    case "log-not-found":
-      return costMs.row;
-    case "log-gone":
-      // To find the fork that still reads the log, the node may walk the longest possible chain of forks.
-      return 200 * costMs.row;
-  }
-}
-
-const rowsCostMs = (rows: readonly Uint8Array[]): number =>
-  rows.reduce((sum, { length }) => sum + costMs.row + length * costMs.byteSent, 0);
 
 /**
  * Permits (for requests, sockets or bytes) that tenants share, by one rule: a tenant never takes more than it

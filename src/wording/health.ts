@@ -8,7 +8,7 @@ import type {
   ClusterStatus,
   MemberReplacement,
   ShardSummary,
-} from "../cluster-status.ts";
+} from "../client/cluster-status.ts";
 import { handlerIssueText } from "./handlers.ts";
 import { overloadText, stuckText } from "./splits.ts";
 import { count, formatList, nodeName, percent, visible } from "./text.ts";

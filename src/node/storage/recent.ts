@@ -9,7 +9,7 @@ import type { Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/v
 import type { Persist } from "../../core/raft/ready.ts";
 import type { State } from "../../core/raft/state.ts";
 import type { Entry, Index, LogReader, Term } from "../../core/raft/types.ts";
-import { type Storage, takeWithin } from "../storage/contract.ts";
+import { type Storage, takeWithin } from "./contract.ts";
 
 /** The most bytes of entries kept in memory. A peer that is further behind is served from storage. */
 const BYTES_MAX = 1_048_576;

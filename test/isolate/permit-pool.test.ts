@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { PermitPool } from "../../../src/protocol/transport/rate-limiter.ts";
+import { PermitPool } from "../../src/isolate/rate-limiter.ts";
 
 /** Takes permits, one by one, until there is no room. */
 function fill(pool: PermitPool, tenant: string): number {

@@ -1,16 +1,16 @@
-import { Archiver } from "../archive/archiver.ts";
-import { Reclaimer } from "../archive/reclaimer.ts";
-import type { NodeDeps } from "../host.ts";
-import type { Quotas } from "../requests/quotas.ts";
-import { Growth } from "../splits/growth.ts";
-import type { Splitter } from "../splits/splitter.ts";
-import { Compaction } from "./compaction.ts";
-import { Placement } from "./placement.ts";
-import { Replacer } from "./replacer.ts";
-import { Scrubber } from "./scrubber.ts";
-import { StorageLimit } from "./storage-limit.ts";
-import { Sweeper } from "./sweeper.ts";
-import type { BackgroundTask } from "./task.ts";
+import { Archiver } from "./archive/archiver.ts";
+import { Reclaimer } from "./archive/reclaimer.ts";
+import type { NodeDeps } from "./host.ts";
+import type { Quotas } from "./requests/quotas.ts";
+import { Growth } from "./splits/growth.ts";
+import type { Splitter } from "./splits/splitter.ts";
+import { Compaction } from "./tasks/compaction.ts";
+import { Placement } from "./tasks/placement.ts";
+import { Replacer } from "./tasks/replacer.ts";
+import { Scrubber } from "./tasks/scrubber.ts";
+import { StorageLimit } from "./tasks/storage-limit.ts";
+import { Sweeper } from "./tasks/sweeper.ts";
+import type { BackgroundTask } from "./tasks/task.ts";
 
 /**
  * Creates a node's background tasks, in the order in which they run. Tasks that other code calls directly are

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { Clocks } from "../../../src/protocol/transport/time.ts";
+import { Clocks } from "../../src/isolate/time.ts";
 
 const way = fc.integer({ min: 0, max: 3_000 });
 const calls = fc.array(fc.record({ pause: fc.nat(100_000), there: way, back: way }), { minLength: 1 });

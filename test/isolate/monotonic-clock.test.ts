@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Clock } from "../../../src/protocol/transport/time.ts";
+import { Clock } from "../../src/isolate/time.ts";
 
 function clockAt(start: number) {
   const wall = { now: start };

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Deadlines } from "../../../src/protocol/transport/time.ts";
+import { Deadlines } from "../../src/isolate/time.ts";
 
 const lingerMs = 100;
 let ran: string[] = [];

@@ -26,9 +26,9 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
+import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";
-import { type Caller, type Expected, PendingRequest } from "./waiting.ts";
 
 export type CommandDeps = Pick<
   MemberDeps,

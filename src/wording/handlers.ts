@@ -1,6 +1,6 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
-import type { DeadLetter, ReplayCount } from "../handler.ts";
-import type { HandlerSummary } from "../handler-state.ts";
+import type { DeadLetter, ReplayCount } from "../client/handler.ts";
+import type { HandlerSummary } from "../client/handler-state.ts";
 import { count, formatList, span, visible } from "./text.ts";
 
 /** A handler gets a warning once a record has waited this long for it. */

@@ -5,17 +5,17 @@
 // `split`. The slots change owner exactly at the `split` step, and never come back once it has committed. A
 // shard that was split off also has the earlier splits of the shard that it came from in its log.
 
-import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
-import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../../core/log/slot.ts";
-import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../../core/log/splits.ts";
-import type { LogId } from "../../core/log/types.ts";
-import type { Identity } from "../../core/raft/configuration.ts";
-import type { Raft } from "../../core/raft/raft.ts";
-import type { Persist } from "../../core/raft/ready.ts";
-import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
-import type { Pulled, PullQuery, Request } from "../../protocol/transport/requests.ts";
-import type { Storage } from "../storage/contract.ts";
-import { toLogEntry } from "../storage/row.ts";
+import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../core/log/limits.ts";
+import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../core/log/slot.ts";
+import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../core/log/splits.ts";
+import type { LogId } from "../core/log/types.ts";
+import type { Identity } from "../core/raft/configuration.ts";
+import type { Raft } from "../core/raft/raft.ts";
+import type { Persist } from "../core/raft/ready.ts";
+import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
+import type { Pulled, PullQuery, Request } from "../protocol/transport/requests.ts";
+import type { Storage } from "./storage/contract.ts";
+import { toLogEntry } from "./storage/row.ts";
 
 /** The maximum number of rows in the answer to a pull. */
 const PULLED_ROWS_MAX = 2_000;

@@ -2,15 +2,15 @@
 // gets a deadline and is queued for a cycle of `../member.ts`, which passes it to `serve.ts`. Either way, its
 // caller gets exactly one answer.
 
-import { costMs } from "../../protocol/transport/rate-limiter.ts";
+import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Answer, FailureReason, Request } from "../../protocol/transport/requests.ts";
+import { requestCostMs } from "../requests/load.ts";
+import { mustShed } from "../requests/overload.ts";
+import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitTurn, failure, type MemberRequest } from "./context.ts";
-import { requestCostMs } from "./load.ts";
-import { mustShed } from "./overload.ts";
 import { type ServeDeps, serve } from "./serve.ts";
 import { withConsistency } from "./serve-query.ts";
-import { PendingRequest } from "./waiting.ts";
 
 type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "identity">;
 

@@ -1,5 +1,5 @@
 /** Descriptions of shard splits, shared by the CLI and the dashboard. */
-import type { ShardOverload, ShardSplit, ShardSummary } from "../cluster-status.ts";
+import type { ShardOverload, ShardSplit, ShardSummary } from "../client/cluster-status.ts";
 import { formatList, nodeName, span } from "./text.ts";
 
 /** How long each step may take before the split counts as stuck. */

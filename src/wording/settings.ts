@@ -1,12 +1,12 @@
 /** Descriptions of log settings, tokens, tenants and regions, shared by the CLI and the dashboard. */
 import type { JWTPayload } from "jose";
 import { decodeJwt } from "jose/jwt/decode";
-import type { ArchiveRule, Retention } from "../../core/log/settings.ts";
-import { type Setting, type Settings, settingKeys, settingsTable } from "../../core/log/settings.ts";
-import type { Limits, Tenant } from "../cluster.ts";
-import type { Region } from "../cluster-status.ts";
-import type { ConsumerState } from "../consumer.ts";
-import { camelCased } from "../errors.ts";
+import type { Limits, Tenant } from "../client/cluster.ts";
+import type { Region } from "../client/cluster-status.ts";
+import type { ConsumerState } from "../client/consumer.ts";
+import { camelCased } from "../client/errors.ts";
+import type { ArchiveRule, Retention } from "../core/log/settings.ts";
+import { type Setting, type Settings, settingKeys, settingsTable } from "../core/log/settings.ts";
 import { count, exactSpan, formatTime, size, span } from "./text.ts";
 
 /** Which records a log keeps: `36 hours, 1,000 records`. */

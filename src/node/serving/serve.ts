@@ -19,6 +19,7 @@ import type {
   SplitRequest,
 } from "../../protocol/transport/requests.ts";
 import { operate } from "../handlers/operations.ts";
+import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {
   awaitEntry,
@@ -32,7 +33,6 @@ import {
 } from "./context.ts";
 import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
-import type { Expected, PendingRequest } from "./waiting.ts";
 
 export type ServeDeps = CommandDeps & QueryDeps & Pick<MemberDeps, "recent" | "splitter">;
 

@@ -17,8 +17,8 @@ import type {
   Request,
 } from "../../protocol/transport/requests.ts";
 import type { SalvageBlockRequest, SalvageRequest } from "../../protocol/transport/salvage.ts";
+import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
-import type { Expected, PendingRequest } from "./waiting.ts";
 
 /** A request on its way through this node. */
 export interface ServeContext {
