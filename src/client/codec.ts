@@ -108,7 +108,9 @@ export function encodeSnapshot(value: SnapshotInput): {
 } {
   const { json, data, bytes } = ofOneForm(value as Partial<LogRecord>, "A snapshot");
   const type = bytes ? "application/octet-stream" : data === undefined ? "application/json" : "text/plain";
-  return { headers: { "Content-Type": type }, body: bytes ?? data ?? stringified(json) };
+  // Copy the bytes, because the caller's state may move on before the last attempt is sent.
+  const body = bytes ? new Uint8Array(bytes) : (data ?? stringified(json));
+  return { headers: { "Content-Type": type }, body };
 }
 
 export function decodeSnapshot<State>({ base64, ...snapshot }: WireSnapshot): Snapshot<State> {
@@ -130,8 +132,10 @@ export async function encodeBatch<In>(
   schema: Schema<In>,
   records: readonly RecordInput<In>[],
 ): Promise<string[]> {
+  // Encode before the first `await`. After it, the caller may have refilled its array for the next append.
+  const texts = records.map((record) => encoded(record as Partial<LogRecord>));
   if (schema !== undefined) await Promise.all(records.map((record) => parsed(schema, asRead(record), null)));
-  return records.map((record) => encoded(record as Partial<LogRecord>));
+  return texts;
 }
 
 /**
@@ -139,10 +143,11 @@ export async function encodeBatch<In>(
  * `invalid-value`, or a `TypeError` if the schema is asynchronous.
  */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
+  const text = encoded(record as Partial<LogRecord>);
   const result = schema?.["~standard"].validate(asRead(record));
   if (result instanceof Promise) throw new TypeError("A producer needs a synchronous schema.");
   if (result !== undefined) validValue(result, null);
-  return encoded(record as Partial<LogRecord>);
+  return text;
 }
 
 /**

@@ -102,11 +102,11 @@ export class Log<In = unknown, Out = In> {
     records: RecordInput<In> | readonly RecordInput<In>[],
     options: AppendOptions = {},
   ): Promise<Appended> {
-    const { id } = checkedOptions(options, appendRules);
+    const { id, ...terms } = checkedOptions(options, appendRules);
     const connection = this.#connection();
     const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
     const send = (producer: BatchNumber): Promise<Appended> =>
-      appendBatch(connection, this.name, batch, producer, options);
+      appendBatch(connection, this.name, batch, producer, terms);
     // An idempotency key acts as a producer with a single batch, so a repeated call looks like a retry.
     return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
   }

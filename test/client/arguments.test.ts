@@ -241,3 +241,23 @@ it("the error names the option and what is wrong with it", async () => {
   const id = new Headers().get("Idempotency-Key") as string;
   await expect(log.append(record, { id })).rejects.toThrow(/^id must be 1 to 255 .*, but is null\.$/);
 });
+
+it("a write sends its arguments as they were at the call, although the caller reuses them", async () => {
+  const requests: string[] = [];
+  const counts = new Timberline({
+    url,
+    async fetch(address, { body }) {
+      requests.push(`${new URL(address).search} ${await new Response(body).text()}`);
+      return Response.json({ end: 1, index: 1 });
+    },
+  }).log("counts", { schema: z.int() });
+  const batch = [{ json: 1 }, { json: 2 }];
+  const options = { expectedSeq: 0 };
+  const bytes = Buffer.from("a");
+  const writes = [counts.append(batch, options), counts.saveSnapshot(2, { bytes })];
+  batch.pop();
+  options.expectedSeq = 2;
+  bytes.write("b");
+  await Promise.all(writes);
+  expect(requests.sort()).toEqual(["?before=2 a", '?expected_seq=0 {"records":[{"json":1},{"json":2}]}']);
+});
