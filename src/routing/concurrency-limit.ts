@@ -92,7 +92,7 @@ export class ConcurrencyLimit {
     if (total + 1 <= this.#limit) return true;
     let held = 0;
     for (const permit of this.#permits) if (permit.tenant === tenant) held += 1;
-    return held + 1 <= 2 * this.#limit - total - 1;
+    return held + 1 <= 2 * Math.floor(this.#limit) - total;
   }
 
   #expire(now: number): void {

@@ -42,6 +42,9 @@ const BURST_HEDGE_DELAYS = 5;
 /** How often a request is sent again after the leader has shed it. */
 const SHED_RETRIES_MAX = 2;
 
+/** A node's timer may end an attempt a little before the deadline on our clock. */
+const TIMER_SLACK_MS = 10;
+
 const leaderlessReasons: ReadonlySet<FailureReason> = new Set([
   "not-leader",
   "timeout",
@@ -120,10 +123,13 @@ export class Throttle {
   }
 
   failed(reason: FailureReason): void {
-    const { world, traffic } = this.#parts;
+    const { world, call, traffic } = this.#parts;
     const { search, limit } = traffic;
     this.#isInterrupted = false;
-    if (leaderlessReasons.has(reason)) search.failed(world.now());
+    // The caller chooses its deadline. Suppose that it keeps reading with `timeout_ms=1`. If those failures
+    // counted, it would start a search in a healthy shard, take every turn, and lock out all other callers.
+    const isOutOfTime = call.deadline - world.now() < TIMER_SLACK_MS;
+    if (leaderlessReasons.has(reason) && !isOutOfTime) search.failed(world.now());
     if (reason === "overloaded") {
       this.#timesShed += 1;
       if (this.#permit !== null) limit.shed(this.#permit, world.now());

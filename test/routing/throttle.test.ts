@@ -35,6 +35,21 @@ describe("without a leader", () => {
   });
 });
 
+test("a caller whose time limit is too short for any answer does not hold up the others", async () => {
+  const api = await withLog();
+  api.cluster.network.latencyMs = 40;
+  const readHastily = () => api.read("a", "?timeout_ms=1");
+  for (let sent = 0; sent < 100; sent++) expect((await readHastily()).status).toBe(503);
+  const sentAt = api.elapsedMs;
+  let isAnswered = false;
+  const append = api.append("a", body, {}, "?timeout_ms=1000").finally(() => {
+    isAnswered = true;
+  });
+  while (!isAnswered) await readHastily();
+  expect((await append).status).toBe(200);
+  expect(api.elapsedMs - sentAt).toBeLessThan(200);
+});
+
 describe("an append that the leader sheds", () => {
   test("is sent to it twice more, and then refused with Retry-After", async () => {
     const api = await withLog();
@@ -78,6 +93,12 @@ describe("the concurrency limit", () => {
     const limit = afterShedding();
     takeAll(limit, now, "noisy/");
     expect(takeAll(limit, now, "quiet/")).toHaveLength(35);
+  });
+
+  test("leaves room for another tenant even at its lowest", () => {
+    const limit = new ConcurrencyLimit();
+    limit.shed({ tenant: "noisy/", takenAt: now - 100 }, now);
+    expect(["noisy/", "quiet/"].map((tenant) => takeAll(limit, now, tenant).length)).toEqual([1, 1]);
   });
 
   test("gets back the permits of cancelled requests, and is lifted when the overload ends", () => {
