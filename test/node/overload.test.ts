@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { createEntry } from "../../src/core/raft/messages.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { between } from "../core/raft/harness/messages.ts";
 import { append, create, Leader, page } from "./leader.ts";
@@ -62,6 +64,23 @@ test.each([
   ["many requests wait only as long as the distance needs", 400, 200],
 ])("a leader sheds nothing while %s", (_, count, ms) => {
   expect(behind(append(), count, ms).send(append())).toEqual([]);
+});
+
+test("a leader sheds nothing because of the appends that it lost in an earlier term", () => {
+  const leader = leading();
+  const prevIndex = leader.node.status()?.lastIndex ?? 0;
+  for (let sent = 0; sent < 40; sent += 1) {
+    leader.send(append());
+    leader.flush();
+  }
+  const entries = [createEntry(toIndex(prevIndex + 1), 2, "noop", new Uint8Array(0))];
+  leader.hear(between(2, 1).in(2).append({ prevIndex, prevTerm: 1, entries }));
+  leader.lead(3);
+  leader.acknowledge();
+  const answers = leader.send(append());
+  leader.flush();
+  leader.acknowledge();
+  expect(answers).toMatchObject([{ outcome: { kind: "appended", start: 0 } }]);
 });
 
 test("Raft's messages overtake the requests that wait for a cycle", () => {

@@ -34,7 +34,7 @@ type ReadWait = (index: Index | null) => void;
 export class Waiting {
   readonly #deps: Deps;
   /** Writes that wait for their own entries. */
-  readonly entries = new Waits<{ readonly index: Index; readonly since: number }>();
+  readonly entries = new Waits<{ readonly index: Index; readonly term: Term; readonly since: number }>();
   /** Reads that wait for the index that they must see. */
   readonly commits = new Waits<{ readonly index: Index }>();
   /** Long polls that wait for a log to change. */
@@ -55,8 +55,12 @@ export class Waiting {
   /** The requests that wait for a majority. */
   get backlogs(): { readonly writes: RequestBacklog; readonly reads: RequestBacklog } {
     const [oldestRead] = this.#reads.values();
+    // Suppose that this node was deposed, lost its last entries, and leads again. Their requests wait until
+    // new entries commit at those indexes. If that wait counted as a delay, all new writes would be shed.
+    const { currentTerm } = this.#deps.raft.state;
+    const oldestWrite = this.entries.oldest(({ term }) => term === currentTerm);
     return {
-      writes: { size: this.entries.size, since: this.entries.oldest?.since },
+      writes: { size: this.entries.size, since: oldestWrite?.since },
       reads: { size: this.#reads.size, since: oldestRead?.since },
     };
   }
@@ -138,9 +142,9 @@ class Waits<T> {
     return this.#waits.size;
   }
 
-  get oldest(): T | undefined {
-    const [first] = this.#waits;
-    return first;
+  oldest(matches: (wait: T) => boolean): T | undefined {
+    for (const wait of this.#waits) if (matches(wait)) return wait;
+    return undefined;
   }
 
   count(matches: (wait: T) => boolean): number {

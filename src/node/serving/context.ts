@@ -168,7 +168,7 @@ function afterCommit(
     if (isCommitted === null || (!isCommitted && answer.kind === "outcomes")) give(unknown());
     else give(isCommitted ? answer : failure(deps, "superseded"));
   };
-  return deps.waiting.entries.add({ index, since: deps.now(), run });
+  return deps.waiting.entries.add({ index, term, since: deps.now(), run });
 }
 
 /**
