@@ -166,14 +166,16 @@ export class SilentNodes {
     const silenceMaxMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
-    let isReported = false;
+    // The node's last sign of life before the call was reported as slow.
+    let silentSince: number | null = null;
     const notify = (): number => {
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
-      const quietInMs = leftAfter(Math.max(liveness.servedAt, confirmedAt), silenceMaxMs);
+      const aliveAt = Math.max(liveness.servedAt, confirmedAt);
+      const quietInMs = leftAfter(aliveAt, silenceMaxMs);
       if (quietInMs > 0) return quietInMs;
-      // Once the call is slow, its hedges take over, and they have a budget. Otherwise each isolate would
-      // probe a region that hangs several times a second, for as long as it hangs.
-      if (probe !== undefined && !isReported && leftAfter(liveness.probedAt, silenceMaxMs) <= 0) {
+      // While the node stays silent, the hedges take over, and they have a budget. Otherwise each isolate
+      // would probe a region that hangs several times a second, for as long as it hangs.
+      if (probe !== undefined && aliveAt !== silentSince && leftAfter(liveness.probedAt, silenceMaxMs) <= 0) {
         liveness.probedAt = now();
         void probe().then((isAlive) => {
           if (isAlive) liveness.confirmedAt = now();
@@ -182,7 +184,7 @@ export class SilentNodes {
       const silentInMs = leftAfter(confirmedAt, 2 * silenceMaxMs);
       if (silentInMs > 0) return Math.min(silentInMs, silenceMaxMs / 2);
       this.#silence(node, now());
-      isReported = true;
+      silentSince = aliveAt;
       onSlow();
       return silenceMaxMs;
     };

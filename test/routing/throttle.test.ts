@@ -1,7 +1,8 @@
 /** The rules that throttle an isolate. `test/simulation/cluster/load/` shows their effect under load. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { ConcurrencyLimit } from "../../src/routing/concurrency-limit.ts";
+import { SilentNodes } from "../../src/routing/hedging.ts";
 import { LeaderSearch } from "../../src/routing/leader-search.ts";
 import { problem, withLog } from "../worker/api/harness.ts";
 
@@ -48,6 +49,16 @@ test("a caller whose time limit is too short for any answer does not hold up the
   while (!isAnswered) await readHastily();
   expect((await append).status).toBe(200);
   expect(api.elapsedMs - sentAt).toBeLessThan(200);
+});
+
+test("a long call is hedged only once while its node answers probes", async () => {
+  let at = now;
+  const onSlow = vi.fn();
+  const watched = { hedgeMs: 400, waitMs: 0, now: () => at, onSlow, probe: async () => true };
+  const { afterMs, notify } = new SilentNodes().watch({ shard: "main", id: 1, region: "weur" }, watched);
+  at += afterMs;
+  while (at < now + 5_000) at += await Promise.resolve(notify());
+  expect(onSlow).toHaveBeenCalledTimes(1);
 });
 
 describe("an append that the leader sheds", () => {
