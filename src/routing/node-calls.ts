@@ -223,8 +223,7 @@ export function waitMsOf(request: Request): number {
 
 export function trafficClassOf(request: Request): TrafficClass {
   if (request.kind === "command" || request.kind === "commands") return "ordinary";
-  if (request.kind !== "query" || isLocal(request)) return "exempt";
-  return waitMsOf(request) > 0 ? "long-poll" : "ordinary";
+  return request.kind === "query" && !isLocal(request) ? "ordinary" : "exempt";
 }
 
 /** Whether a node may answer without its leader. */

@@ -22,12 +22,11 @@ export interface Traffic {
 /**
  * How a request is throttled:
  * - `ordinary`: a write or a linearizable read. It waits for a leader, and holds a permit.
- * - `long-poll`: the same, but it returns its permit at once, because it may idle at the node for long.
  * - `hedge`: asks who leads because another call is slow. It needs no permit.
  * - `exempt`: a local read, which needs no leader, or an operator's request, which may be the cure for the
  *   trouble. It needs no permit, and tries each member once before it takes turns.
  */
-export type TrafficClass = "ordinary" | "long-poll" | "hedge" | "exempt";
+export type TrafficClass = "ordinary" | "hedge" | "exempt";
 
 /** The first rounds of the members follow closely, for about as long as an election. Then backoffs double. */
 const BACKOFF_STEP_MS = 20;
@@ -163,10 +162,9 @@ export class Throttle {
   }
 
   #takePermit(now: number): boolean {
-    if (this.#class === "hedge" || this.#class === "exempt") return true;
+    if (this.#class !== "ordinary") return true;
     const { traffic, call } = this.#parts;
     this.#permit = traffic.limit.take(call.header?.tenant ?? "", now);
-    if (this.#class === "long-poll") this.#release();
     return this.#permit !== null;
   }
 
