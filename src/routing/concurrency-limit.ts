@@ -13,6 +13,9 @@ const INCREASE = 0.2;
 /** With many isolates, even one request at a time is too much. An isolate then pauses for this long. */
 const PAUSE_MS = 400;
 
+/** During an overload, the limit grows until the leader sheds again. That takes less time than this. */
+const SHEDDING_MS = 4_000;
+
 /** The limit is lifted when it has held back no request for this long. */
 const CALM_MS = 2_000;
 
@@ -33,13 +36,17 @@ export class ConcurrencyLimit {
   #decreasedAt = 0;
   /** When a request was last shed or held back. */
   #congestedAt = 0;
-  /** When the leader first shed a request under the current limit. */
-  #shedSince: number | null = null;
+  /** When the leader began to shed requests, and when it last shed one. */
+  #shedSince = 0;
+  #shedAt = Number.NEGATIVE_INFINITY;
   #pausedAt = Number.NEGATIVE_INFINITY;
 
-  /** How long ago the current overload began, or 0 if there is none. */
+  /**
+   * For how long the leader has kept shedding requests, or 0 if it has stopped. Suppose that it stalls once
+   * for a moment. The limit then takes some seconds to grow back, but that is no reason to refuse anybody.
+   */
   overloadMs(now: number): number {
-    return now - (this.#shedSince ?? now);
+    return this.#isShedding(now) ? this.#shedAt - this.#shedSince : 0;
   }
 
   get isInForce(): boolean {
@@ -69,7 +76,8 @@ export class ConcurrencyLimit {
   /** Records that the leader has shed the request with this permit. */
   shed({ takenAt }: RequestPermit, now: number): void {
     this.#congestedAt = now;
-    this.#shedSince ??= now;
+    if (!this.#isShedding(now)) this.#shedSince = now;
+    this.#shedAt = now;
     // A leader sheds many requests at once. Those that left before the last decrease say nothing about the
     // new limit, and counting each of them would take it down to one.
     if (takenAt <= this.#decreasedAt && this.#decreasedAt <= now) return;
@@ -95,11 +103,12 @@ export class ConcurrencyLimit {
     return held + 1 <= 2 * Math.floor(this.#limit) - total;
   }
 
+  #isShedding(now: number): boolean {
+    return Math.abs(now - this.#shedAt) < SHEDDING_MS;
+  }
+
   #expire(now: number): void {
-    if (Math.abs(now - this.#congestedAt) >= CALM_MS) {
-      this.#limit = Number.POSITIVE_INFINITY;
-      this.#shedSince = null;
-    }
+    if (Math.abs(now - this.#congestedAt) >= CALM_MS) this.#limit = Number.POSITIVE_INFINITY;
     for (const permit of this.#permits) {
       if (Math.abs(now - permit.takenAt) < PERMIT_MS) return;
       this.#permits.delete(permit);

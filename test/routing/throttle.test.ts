@@ -100,6 +100,14 @@ describe("the concurrency limit", () => {
     expect(takeAll(afterShedding(), now)).toHaveLength(70);
   });
 
+  test("takes one stall of the leader for no overload, but repeated shedding for one", () => {
+    const limit = afterShedding();
+    const permits = takeAll(limit, now + 1_500);
+    expect(limit.overloadMs(now + 1_500)).toBe(0);
+    for (const permit of permits) limit.shed(permit, now + 1_600);
+    expect([1_600, 6_000].map((ms) => limit.overloadMs(now + ms))).toEqual([1_600, 0]);
+  });
+
   test("leaves room for another tenant", () => {
     const limit = afterShedding();
     takeAll(limit, now, "noisy/");
