@@ -210,6 +210,10 @@ export async function* decodePages<Out>(
 function encoded(record: Partial<LogRecord>): string {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
+  // `append({ json, expectedSeq })` would append without its condition. A handler's record has its own `id`.
+  for (const name of ["expectedSeq", "fencingToken", "close", "id"])
+    if (name in record && !("seq" in record))
+      throw new TypeError(`${name} is an option of append, not a field of a record.`);
   // JSON would turn a `Headers` object or a `Map` into `{}`.
   if (headers !== undefined) checkedValue("headers", headers, anObject);
   const json = jsonTextOf(record);

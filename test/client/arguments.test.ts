@@ -237,6 +237,10 @@ it("the table has every method that takes options", () => {
   ]);
 });
 
+it.each([{ expectedSeq: 0 }, { id: "a" }])("refuses the option %j inside the record", async (option) => {
+  await expect(log.append({ json: 1, ...option })).rejects.toThrow("is an option of append");
+});
+
 it("the error names the option and what is wrong with it", async () => {
   const id = new Headers().get("Idempotency-Key") as string;
   await expect(log.append(record, { id })).rejects.toThrow(/^id must be 1 to 255 .*, but is null\.$/);
