@@ -97,7 +97,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ],
   ],
   "A cluster": [
-    ["nodes; an odd number when the cluster is created", count(NODES_MAX), "cluster-size"],
+    ["nodes; an odd number when the cluster is created", count(NODES_MAX), "conflict"],
     [
       'storage of a shard with `TIMBERLINE_PLAN = "paid"`: that of one Durable Object, with a reserve of 268 MB',
       `${storageBytesMax / 1e9} GB`,

@@ -124,7 +124,7 @@ export class Cluster {
   /**
    * Adds, removes or replaces members without downtime. New members catch up before they vote, so the change
    * may still be running when this returns. Throws `members-change-in-progress` if another change is in the
-   * way, and `cluster-size` if the shard would have too many members.
+   * way, and `conflict` if the shard would have too many members.
    * @example await cluster.changeMembers({ add: [{ region: "oc" }], remove: [1] });
    */
   async changeMembers(change: MembersChange, options: InShard = {}): Promise<MembersChanged> {
@@ -141,7 +141,7 @@ export class Cluster {
   }
 
   /**
-   * Transfers leadership to a member. Appends wait for a moment, but none are lost. Throws `node-not-found`
+   * Transfers leadership to a member. Appends wait for a moment, but none are lost. Throws `not-found`
    * if there is no such member.
    * @example await cluster.transfer(2);
    */
@@ -159,7 +159,7 @@ export class Cluster {
   /**
    * Starts moving about half of a shard's logs to a new shard, without downtime. The split continues in the
    * background, and appears in the status as `split`. **Shards can't be merged again.** Throws
-   * `split-refused`, with the reason, if the shard can't split now.
+   * `conflict`, with the reason, if the shard can't split now.
    * @example const { into } = await cluster.split();
    */
   async split(options: InShard = {}): Promise<SplitPlanned> {
@@ -168,7 +168,7 @@ export class Cluster {
   }
 
   /**
-   * Cancels a split that is still `copying`. Throws `split-refused` if it is too late.
+   * Cancels a split that is still `copying`. Throws `conflict` if it is too late.
    * @param into the id of the new shard
    * @param options `shard` is the id of the shard that is being split
    * @example await cluster.cancelSplit("8");
@@ -181,7 +181,7 @@ export class Cluster {
 
   /**
    * Erases an old cluster and its archive, after you have changed `TIMBERLINE_CLUSTER` to a new name. **This
-   * can't be undone.** Backups are kept. Throws `cluster-in-use` for the Worker's current cluster. If a purge
+   * can't be undone.** Backups are kept. Throws `conflict` for the Worker's current cluster. If a purge
    * fails halfway, call it again.
    * @example const { nodes, segments } = await cluster.purge("main");
    */

@@ -114,7 +114,7 @@ async function* received(
   } catch (error) {
     // Our position is beyond the end of the shard's log, so the existing data can't have come from there.
     const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
-    if (isBeyond || isProblem(error, "shard-not-found")) throw otherBackupError();
+    if (isBeyond || isProblem(error, "not-found")) throw otherBackupError();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
     const isWrongAddress = !isKnown && position.isEmpty && !isTemporary(error);

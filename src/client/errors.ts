@@ -110,7 +110,6 @@ interface Facts {
   "fork-too-deep": { readonly depthMax: number };
   "members-change-in-progress": Configured;
   "stale-configuration": Configured;
-  "cluster-size": { readonly membersMax: number };
   /** `seq` is the sequence number of the invalid record, or null if the value was being appended. */
   "invalid-value": { readonly seq: number | null; readonly issues: readonly StandardSchemaV1.Issue[] };
 }

@@ -67,7 +67,7 @@ const COUNT_PAGES_MAX = 10;
 
 /**
  * Inspects and controls a handler. The token must cover all logs, with `read` to inspect and `admin` to make
- * changes. The methods throw `handler-not-found` for an unknown name, and `log-not-found` if `log` is not one
+ * changes. The methods throw `not-found` for an unknown name, and `log-not-found` if `log` is not one
  * of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs.
  */
 export class Handler {
@@ -159,7 +159,7 @@ export class Handler {
 
   /**
    * Retries each selected dead letter once, in the background. A success closes it, and a failure leaves it
-   * open with the new error. Throws `dead-letter-not-found` if `seq` has no dead letter.
+   * open with the new error. Throws `not-found` if `seq` has no dead letter.
    * @returns how many dead letters will be retried
    * @example const { count } = await client.handler("invoicing").retryDeadLetters();
    */
@@ -168,7 +168,7 @@ export class Handler {
   }
 
   /**
-   * Closes dead letters without calling the handler. Throws `dead-letter-not-found` if `seq` has none.
+   * Closes dead letters without calling the handler. Throws `not-found` if `seq` has none.
    * @returns how many dead letters were closed
    * @example await client.handler("invoicing").dismissDeadLetters({ log: "orders" });
    */
@@ -178,7 +178,7 @@ export class Handler {
 
   /**
    * Deletes the positions and dead letters of a handler that is no longer in the code. Throws
-   * `handler-in-use` while the Worker declares it.
+   * `conflict` while the Worker declares it.
    * @example await client.handler("old-invoicing").delete();
    */
   async delete(options: Signalled = {}): Promise<void> {

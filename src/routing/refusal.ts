@@ -70,7 +70,7 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
 
 /** The problem for a node id that is not a member of the shard. */
 export function nodeNotFound(shard: string, id: NodeId): ProblemError {
-  return new ProblemError("node-not-found", `The cluster ${shard} has no node ${id}.`);
+  return new ProblemError("not-found", `The cluster ${shard} has no node ${id}.`);
 }
 
 /** Throws the problem `beyond-tail` or `trimmed` if the requested start of a page is outside the log. */

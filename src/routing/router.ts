@@ -58,7 +58,7 @@ export class Router {
    * the answers.
    *
    * @throws the problems `no-leader`, `too-many-requests`, `outcome-unknown` and `moved`, and
-   *   `node-not-found` for a leadership transfer
+   *   `not-found` for a leadership transfer
    */
   toLeader<R extends RoutedRequest>(call: Call, shard: Shard, request: R): Promise<DoneAnswer<R>> {
     return new LeaderCall(new NodeCalls(this.#state, call, shard), request).send();

@@ -13,7 +13,7 @@ describe("a local cluster without a secret", () => {
     async (headers) => {
       const url = new URL("/v1/logs/a", cluster.url);
       const { statusCode, body } = await request(url, { method: "PUT", headers });
-      expect([statusCode, await body.json()]).toMatchObject([403, { type: "/problems/origin-refused" }]);
+      expect([statusCode, await body.json()]).toMatchObject([403, { type: "/problems/forbidden" }]);
       const found = await request(url);
       expect(found.statusCode).toBe(404);
       await found.body.dump();

@@ -63,8 +63,8 @@ test("only an administrator of all logs may split or cancel, and only a shard th
     expect(await send("POST", `${id}/splits`)).toBe("400 invalid-request");
     expect(await send("DELETE", `0/splits/${id}`)).toBe("400 invalid-request");
   }
-  expect(await send("POST", "8/splits")).toBe("404 shard-not-found");
-  expect(await send("DELETE", "0/splits/8")).toBe("409 split-refused");
+  expect(await send("POST", "8/splits")).toBe("404 not-found");
+  expect(await send("DELETE", "0/splits/8")).toBe("409 conflict");
   expect(JSON.stringify(await cluster.status())).not.toMatch(/shard|split|overload/);
 });
 
@@ -77,7 +77,7 @@ test("a split that waits for a node shows that, allows no second one, and can be
   expect(await cluster.metrics()).toContain(
     'timberline_shard_split_step_seconds{cluster="main",shard="0",into="8",step="copying"} ',
   );
-  expect(await send("POST", "0/splits")).toBe("409 split-refused");
+  expect(await send("POST", "0/splits")).toBe("409 conflict");
   expect(await program.run("shards", "cancel")).toMatchObject({
     code: 0,
     stdout: "The split is cancelled, and shard 0 keeps all its logs.\n",
@@ -94,7 +94,7 @@ test("the next split takes another id, and the status and the bootstrap go on wo
   expect(await ids()).toEqual(["0", "8001"]);
   expect((await fetch(`${local.url}/readyz`)).status).toBe(200);
   expect(await cluster.metrics()).toContain('timberline_shards{cluster="main"} 2\n');
-  expect(await send("DELETE", "0/splits/8001")).toBe("409 split-refused");
+  expect(await send("DELETE", "0/splits/8001")).toBe("409 conflict");
 });
 
 test("a new shard that has had no request yet splits too, and its members can be changed", async () => {
@@ -108,7 +108,7 @@ test("a new shard that has had no request yet splits too, and its members can be
 test("a shard gets no smaller than a sixteenth, and each log still has its record", async () => {
   for (const _ of [4, 2, 1]) await split("0");
   await expect(cluster.split()).rejects.toMatchObject({
-    problem: { kind: "split-refused", detail: expect.stringContaining("at most 16") },
+    problem: { kind: "conflict", detail: expect.stringContaining("at most 16") },
   });
   expect(await ids()).toEqual(["0", "1", "2", "4", "8001", "c"]);
   for (const name of names)

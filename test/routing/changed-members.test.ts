@@ -81,13 +81,13 @@ describe("once all members were replaced twice", () => {
     const move = (node: number) =>
       api.sibling().send("POST", "/v1/cluster/leader", { body: JSON.stringify({ node }), headers });
     expect(await move(9)).toMatchObject({ status: 200, json: { leader: 9 } });
-    expect(await move(1)).toMatchObject(problem(404, "node-not-found"));
+    expect(await move(1)).toMatchObject(problem(404, "not-found"));
   });
 
   test("only present ones are crashed", async () => {
     const crash = (id: number) => api.sibling().send("POST", `/v1/local/nodes/${id}/abort`);
     expect(await crash(8)).toMatchObject({ status: 204 });
-    expect(await crash(1)).toMatchObject(problem(404, "node-not-found"));
+    expect(await crash(1)).toMatchObject(problem(404, "not-found"));
     expect(api.nodes.aborted).toEqual([8]);
   });
 

@@ -222,7 +222,7 @@ test("a look at a shard that is only planned calls none of its nodes, which may 
   nodes.cluster.ask("main/1", { kind: "read-index" });
   nodes.cluster.ask("main/1", { kind: "split" });
   const status = vi.spyOn(nodes, "status");
-  expect(await api.send("GET", "/v1/cluster?shard=8")).toMatchObject(problem(404, "shard-not-found"));
+  expect(await api.send("GET", "/v1/cluster?shard=8")).toMatchObject(problem(404, "not-found"));
   const asked = status.mock.calls.flatMap(([to]) => (to.shard === "main~8" ? to.id : []));
   expect(asked).toEqual([]);
 });

@@ -148,7 +148,7 @@ describe("the deadline", () => {
   test("ends the wait for nodes of an older version", async () => {
     for (const node of [1, 2, 3]) fail(node, ...Array<CallFault>(50).fill("upgrade-in-progress"));
     const old = await api.append("a", body, {}, "?timeout_ms=700");
-    expect(old).toMatchObject(problem(503, "upgrade-in-progress"));
+    expect(old).toMatchObject(problem(503, "unavailable", { detail: expect.stringContaining("version") }));
     expect(old.headers.get("Retry-After")).toBe("1");
   });
 
@@ -325,7 +325,9 @@ describe("a read goes", () => {
 
   test("to each node once while the archive is down", async () => {
     for (const node of [1, 2, 3]) fail(node, "archive-unavailable");
-    expect(await api.read("a")).toMatchObject(problem(503, "archive-unavailable"));
+    expect(await api.read("a")).toMatchObject(
+      problem(503, "unavailable", { detail: expect.stringContaining("archive") }),
+    );
     expect(route()).toEqual(["1", "2", "3"]);
   });
 

@@ -36,40 +36,12 @@ export const logProblems = {
     title: "There is no log to fork",
     description: "The log to fork does not exist. Nothing was written.",
   },
-  "consumer-not-found": {
-    status: 404,
-    title: "There is no such consumer",
-    description:
-      "The log has no consumer with this name. Create one with PUT /v1/logs/{log}/consumers/{name}. " +
-      "Nothing was written.",
-  },
-  "handler-not-found": {
-    status: 404,
-    title: "There is no such handler",
-    description:
-      "The Worker's code declares no handler with this name. GET /v1/handlers lists all handlers. A " +
-      "removed handler can't replay or retry. Nothing was written.",
-  },
-  "dead-letter-not-found": {
-    status: 404,
-    title: "There is no such dead letter",
-    description:
-      "The record has no open dead letter. A retry may have succeeded, or someone may have dismissed " +
-      "the letter. Nothing was written.",
-  },
   "handler-failed": {
     status: 409,
     title: "A handler is blocked by an error",
     description:
       "You asked to wait until the handlers are idle, but one of them is waiting to retry a record, " +
       "or has stopped on it. `detail` has the error.",
-  },
-  "handler-in-use": {
-    status: 409,
-    title: "The handler is still in the code",
-    description:
-      "Only the state of a removed handler can be deleted. Deploy the Worker without the handler " +
-      "first. To handle records again, use a replay. Nothing was written.",
   },
   "log-exists": {
     status: 409,
@@ -216,35 +188,6 @@ export const clusterProblems = {
       "The first request for logs, such as GET /v1/logs, bootstraps the cluster. If the cluster had " +
       "logs before, check the variable `TIMBERLINE_CLUSTER`.",
   },
-  "cluster-in-use": {
-    status: 409,
-    title: "The cluster is in use",
-    description:
-      "You can't purge the cluster that `TIMBERLINE_CLUSTER` currently names. To erase it, first set " +
-      "that variable to another name and deploy. Nothing happened.",
-  },
-  "shard-not-found": {
-    status: 404,
-    title: "There is no such shard",
-    description:
-      "The status of the cluster lists its shards. A cluster with one shard has only the shard `0`.",
-  },
-  "node-not-found": {
-    status: 404,
-    title: "There is no such node",
-    description:
-      "The cluster has no member with this number, or you tried to transfer leadership to a member " +
-      "that is not a voter. `configuration` in the cluster's status lists the members. If you have " +
-      "just removed the member, the removal succeeded. Nothing happened.",
-  },
-  "split-refused": {
-    status: 409,
-    title: "The split can't be started or cancelled now",
-    description:
-      "A shard runs one split at a time, and needs all of its members to be up. A shard that covers " +
-      "only a sixteenth of the log names can't split again. `detail` gives the reason, and the " +
-      "cluster's status shows any split in progress. Nothing was changed.",
-  },
   "members-change-in-progress": {
     status: 409,
     title: "Another membership change is in progress",
@@ -259,31 +202,6 @@ export const clusterProblems = {
     description:
       "`expected_index` does not match the index of the current `configuration`. The members have " +
       "changed, possibly through an earlier attempt of this request. No member was changed.",
-  },
-  "cluster-size": {
-    status: 422,
-    title: "The cluster can't have this number of members",
-    description:
-      "After the change there must be at least one voter, and at most `members_max` members. No " +
-      "member was changed.",
-  },
-  "transfer-failed": {
-    status: 503,
-    title: "The member did not become the leader",
-    description:
-      "The member may be unreachable, crashing, or too far behind to catch up within an election " +
-      "timeout. The old leader continues to lead, or another node was elected meanwhile. The " +
-      "cluster's status shows the leader and the state of the member. Try again.",
-    retryAfterS: 1,
-  },
-  "members-silent": {
-    status: 503,
-    title: "The remaining voters could not commit anything",
-    description:
-      "No majority of the remaining voters has answered the leader within an election timeout. " +
-      "Remove the lost members and keep the working ones, or add new members in their place. No " +
-      "member was changed. Try again if they come back.",
-    retryAfterS: 1,
   },
   "cluster-incomplete": {
     status: 503,
@@ -354,18 +272,26 @@ export const problemTable = {
   },
   forbidden: {
     status: 403,
-    title: "The token does not allow this",
+    title: "The request is not allowed",
     description:
-      "Either the token's `actions` or `prefix` do not cover the request, or the token was sent in " +
-      "the query and does not expire within an hour. `detail` says which. Nothing happened.",
+      "The token's `actions` or `prefix` do not cover the request, or the token was sent in the query " +
+      "and does not expire within an hour. Or the request comes from a web page whose origin is not in " +
+      "`TIMBERLINE_CORS_ORIGINS`. `detail` says which. Nothing happened.",
   },
-  "origin-refused": {
-    status: 403,
-    title: "Requests from this origin are not allowed",
+  "not-found": {
+    status: 404,
+    title: "Something that the request names does not exist",
     description:
-      "A local cluster without a secret only accepts web pages from the same machine, under a name " +
-      "like `localhost`. A site with its own login only accepts its own pages, and so does `/mcp`. " +
-      "To allow another origin, add it to `TIMBERLINE_CORS_ORIGINS`. `detail` names the origin. " +
+      "There is no such consumer, handler, open dead letter, shard or node. `detail` says which. If you " +
+      "are repeating a removal, the first attempt may have succeeded. A missing log is " +
+      "`log-not-found` instead. Nothing happened.",
+  },
+  conflict: {
+    status: 409,
+    title: "The cluster's state does not allow this change",
+    description:
+      "The handler or cluster that you want to erase is still in use, a split can't be started or " +
+      "cancelled now, or a shard would have too few or too many members. `detail` says which. " +
       "Nothing happened.",
   },
   "route-not-found": {
@@ -419,9 +345,9 @@ export const problemTable = {
     status: 503,
     title: "Something that the request needs is not ready",
     description:
-      "`detail` gives the cause. A node may not have answered, a leader that was just elected or " +
-      "woken may not be ready to change the members, or the keys at `TIMBERLINE_JWKS_URL` may be " +
-      "unreachable. Nothing happened. Try again. If the problem persists, check the Worker's logs.",
+      "`detail` gives the cause. For example, a member, the archive or your identity provider does not " +
+      "answer, or some nodes don't run a new version yet. Nothing was written. Try again. If the " +
+      "problem persists, check the cluster's status and the Worker's logs.",
     retryAfterS: 1,
   },
   "no-leader": {
@@ -439,14 +365,6 @@ export const problemTable = {
     description:
       "The nodes that were asked can't find these records in their storage. Other nodes may have " +
       "them. Try again, and check the Worker's logs, which name the log and the records.",
-    retryAfterS: 1,
-  },
-  "archive-unavailable": {
-    status: 503,
-    title: "The archive can't be read now",
-    description:
-      "These records were moved to the cluster's bucket, which did not return them in time. You can " +
-      "still append, and read newer records. Try again, and check the Worker's logs.",
     retryAfterS: 1,
   },
   "storage-full": {
@@ -478,16 +396,6 @@ export const problemTable = {
       "be partly done. If the limit interrupts a write, you get `outcome-unknown` instead, which " +
       "also has `account_limit`. See docs/guides/incidents.md.",
     retryAfterS: 60,
-  },
-  "upgrade-in-progress": {
-    status: 503,
-    title: "Some nodes don't support this request yet",
-    description:
-      "A new version is being deployed, and not all nodes of the cluster run it. Or a node has not " +
-      "answered the current leader yet, so its version is not known. The cluster's status shows the " +
-      "`format` of each member. Nothing happened. Try again once all nodes run the new version and " +
-      "answer. If a node is lost, replace it.",
-    retryAfterS: 1,
   },
   "too-many-requests": {
     status: 429,

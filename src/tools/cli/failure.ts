@@ -49,8 +49,7 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "outcome-unknown":
     "Check the result before you retry. `timberline status` shows whether the cluster is healthy.",
   "no-leader": "`timberline status` shows why.",
-  "upgrade-in-progress":
-    "`timberline status` shows them. If a node is down, bring it back or replace it first.",
+  unavailable: "`timberline status` shows whether a node is down.",
 };
 
 /** The problems that mean a precondition failed. */

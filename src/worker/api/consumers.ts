@@ -142,11 +142,11 @@ export const putConsumer = route({
   summary: "Move, lease or release a consumer",
   description:
     "Creates the consumer if there is none, unless the request only releases a lease " +
-    "(`consumer-not-found`). While there is a lease, only its holder may write. After the lease " +
+    "(`not-found`). While there is a lease, only its holder may write. After the lease " +
     "expires, the holder must acquire it again to move the position. Send `If-Match` when you do, " +
     "because another client may have moved the position since.",
   allows: "append",
-  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch", "beyond-tail"],
+  problems: [...noWrite, "not-found", "lease-held", "version-mismatch", "beyond-tail"],
   params: consumerParams,
   headers: versionHeaders,
   body: consumerInput,
@@ -169,7 +169,7 @@ export const putConsumer = route({
 export const getConsumer = route({
   summary: "Get a consumer's position and lease",
   allows: "read",
-  problems: [...noLog, "consumer-not-found"],
+  problems: [...noLog, "not-found"],
   params: consumerParams,
   query: z.strictObject(consistencyQuery),
   responses: { 200: consumerAnswer("The consumer.") },
@@ -215,7 +215,7 @@ export const deleteConsumer = route({
     "While there is a lease, only its holder may delete the consumer. If another write comes in " +
     "between, the consumer is not deleted (`version-mismatch`).",
   allows: "append",
-  problems: [...noWrite, "consumer-not-found", "lease-held", "version-mismatch"],
+  problems: [...noWrite, "not-found", "lease-held", "version-mismatch"],
   params: consumerParams,
   query: deleteQuery,
   headers: versionHeaders.pick({ "if-match": true }),
@@ -270,7 +270,7 @@ async function consumerEntries(
   return found(answer, name).entries;
 }
 
-/** One of a log's consumers. Throws the problem `consumer-not-found`, and those of `fetchDescription`. */
+/** One of a log's consumers. Throws the problem `not-found`, and those of `fetchDescription`. */
 async function consumerEntry(
   ctx: RequestContext,
   name: string,
@@ -285,5 +285,5 @@ async function consumerEntry(
 }
 
 function consumerNotFound(name: string, consumer: string): ProblemError {
-  return new ProblemError("consumer-not-found", `The log ${name} has no consumer ${consumer}.`);
+  return new ProblemError("not-found", `The log ${name} has no consumer ${consumer}.`);
 }

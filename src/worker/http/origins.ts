@@ -12,7 +12,7 @@ import type { AppEnv } from "./request-context.ts";
  * the cluster, because a browser sends a simple `POST` or opens a WebSocket without a preflight. Pages of
  * this machine and of `TIMBERLINE_CORS_ORIGINS` are admitted, and so are clients that are not browsers. The
  * host name is checked too: a page can point its own host name at this machine (DNS rebinding), and then has
- * the same origin. A preflight changes nothing, and passes. Throws the problem `origin-refused`.
+ * the same origin. A preflight changes nothing, and passes. Throws the problem `forbidden`.
  */
 export function refuseForeignPages(c: Context<AppEnv>): void {
   if (!isOpen(c.env)) return;
@@ -35,7 +35,7 @@ export function refuseForeignPages(c: Context<AppEnv>): void {
 
 function refused(what: string): ProblemError {
   return new ProblemError(
-    "origin-refused",
+    "forbidden",
     `This cluster needs no token, so it ${what} set TIMBERLINE_ADMIN_TOKEN.`,
   );
 }
@@ -56,7 +56,7 @@ export function withoutForeignCookie(request: Request): Request {
 /**
  * Protects a site's own `authorize`, which may recognize a caller by a cookie. A browser adds the cookie to
  * the requests of any page, so pages of other origins are refused, unless they are in
- * `TIMBERLINE_CORS_ORIGINS`. Throws the problem `origin-refused`.
+ * `TIMBERLINE_CORS_ORIGINS`. Throws the problem `forbidden`.
  */
 export function guardSiteLogin(c: Context<AppEnv>): void {
   if (c.env.mount?.authorize === undefined) return;
@@ -66,7 +66,7 @@ export function guardSiteLogin(c: Context<AppEnv>): void {
     const detail =
       `The request comes from ${origin}, which is neither this site nor one of ` +
       "its TIMBERLINE_CORS_ORIGINS.";
-    throw new ProblemError("origin-refused", detail);
+    throw new ProblemError("forbidden", detail);
   }
 }
 

@@ -140,10 +140,7 @@ test("a refusal is told at once", async () => {
 
 test("a backup does not go on with a shard of another cluster", async () => {
   const half = [head(), rows(0, 2), { ...end, slots: { from: 0, until: 0x8000 } }];
-  const missing = Response.json(
-    { type: "/problems/shard-not-found", status: 404, detail: "" },
-    { status: 404 },
-  );
+  const missing = Response.json({ type: "/problems/not-found", status: 404, detail: "" }, { status: 404 });
   for (const second of [[{ ...head(), shard: "other~8" }], [head()], missing]) {
     rmSync(join(directory, "file"), { force: true });
     await expect(download(clusterOf([half, second], []), await open())).rejects.toThrow("another backup");

@@ -25,7 +25,9 @@ import type { Network } from "./network.ts";
 import type { SplitWorld } from "./world.ts";
 
 /** The problems that faults can cause. A client must never get another one, such as `moved`. */
-const usual = ["no-leader", "outcome-unknown", "too-many-requests", "storage-full", "archive-unavailable"];
+const usual = ["no-leader", "outcome-unknown", "too-many-requests", "storage-full"];
+const isUsual = ({ kind, message }: ProblemError): boolean =>
+  usual.includes(kind) || (kind === "unavailable" && message.includes("archive"));
 
 /** An isolate of the Worker, with the production routing. It knows only what nodes have told it. */
 export class Isolate {
@@ -83,7 +85,7 @@ export class Isolate {
       return await work({ api: this.#api, call, shard: shardOf("main", plan.regions, plan.shards) });
     } catch (error) {
       if (error instanceof Finding) throw error;
-      if (!(error instanceof ProblemError) || !usual.includes(error.kind))
+      if (!(error instanceof ProblemError) || !isUsual(error))
         throw new Finding(
           "routing",
           `a client got ${error instanceof ProblemError ? error.kind : (error as Error).stack}`,

@@ -106,8 +106,8 @@ test("the help of each command explains its arguments, and has an example", () =
   }
 });
 
-test.each(["members-silent", "archive-unavailable"])("a command says why it waits: %s", async (kind) => {
-  const problem = { type: `/problems/${kind}`, title: "", status: 503, detail: "Not now." };
+test("a command says why it waits", async () => {
+  const problem = { type: "/problems/unavailable", title: "", status: 503, detail: "Not now." };
   const silent = () => Response.json(problem, { status: 503, headers: { "Retry-After": "0" } });
   const answers = [silent(), silent(), Response.json({})];
   vi.stubGlobal("fetch", async () => answers.shift());

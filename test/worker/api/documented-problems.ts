@@ -10,7 +10,11 @@ type Paths = Readonly<
 /**
  * Those of one kind of operation, which the document names there. Any operation may answer with the others.
  */
-const special = new Set(Object.keys({ ...logProblems, ...clusterProblems, ...sessionProblems }));
+const special = new Set([
+  "not-found",
+  "conflict",
+  ...Object.keys({ ...logProblems, ...clusterProblems, ...sessionProblems }),
+]);
 
 /** Some tests send thousands of requests. */
 const checked = new Set<string>();

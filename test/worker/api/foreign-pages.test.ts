@@ -25,7 +25,7 @@ describe("a local cluster without a secret", () => {
     async (origin) => {
       const api = await local();
       const answer = await append(api, origin);
-      expect(answer).toMatchObject(problem(403, "origin-refused"));
+      expect(answer).toMatchObject(problem(403, "forbidden"));
       expect(answer.json.detail).toContain(`Put ${origin} into TIMBERLINE_CORS_ORIGINS`);
       expect(await tail(api)).toBe(0);
     },
@@ -36,7 +36,7 @@ describe("a local cluster without a secret", () => {
     async (origin) => {
       const api = await local();
       const answer = await append(api, origin);
-      expect(answer).toMatchObject(problem(403, "origin-refused"));
+      expect(answer).toMatchObject(problem(403, "forbidden"));
       expect(answer.json.detail).toContain("Serve the page from http://localhost");
       expect(await tail(api)).toBe(0);
     },
@@ -62,7 +62,7 @@ describe("a local cluster without a secret", () => {
   test.each(["/v1/sessions", "/v1/logs/a/records"])("nor over a WebSocket: %s", async (path) => {
     const api = await local();
     const headers = { Origin: foreign, Upgrade: "websocket", Connection: "Upgrade" };
-    expect(await api.send("GET", path, { headers })).toMatchObject(problem(403, "origin-refused"));
+    expect(await api.send("GET", path, { headers })).toMatchObject(problem(403, "forbidden"));
     expect(api.nodes.sockets).toEqual([]);
   });
 
@@ -71,7 +71,7 @@ describe("a local cluster without a secret", () => {
     async (host) => {
       const api = await local();
       const answer = await api.at(host).send("GET", "/v1/logs/a");
-      expect(answer).toMatchObject(problem(403, "origin-refused"));
+      expect(answer).toMatchObject(problem(403, "forbidden"));
       expect(answer.json.detail).toMatch(/To use that name, set TIMBERLINE_ADMIN_TOKEN\.$/);
     },
   );
@@ -103,9 +103,7 @@ describe("a local cluster without a secret", () => {
       status: 200,
     });
     expect(await (await local(vars)).at(foreign).send("GET", "/v1/logs/a")).toMatchObject({ status: 403 });
-    expect(await append(await local(vars), "https://other.example")).toMatchObject(
-      problem(403, "origin-refused"),
-    );
+    expect(await append(await local(vars), "https://other.example")).toMatchObject(problem(403, "forbidden"));
   });
 
   test("answers the preflights of Durable Streams all the same", async () => {

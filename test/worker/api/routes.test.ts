@@ -226,7 +226,7 @@ describe("a local crash", () => {
   });
 
   test("needs a node", async () => {
-    expect(await api.send("POST", "/v1/local/nodes/5/abort")).toMatchObject(problem(404, "node-not-found"));
+    expect(await api.send("POST", "/v1/local/nodes/5/abort")).toMatchObject(problem(404, "not-found"));
     expect(await api.send("POST", "/v1/local/nodes/0/abort")).toMatchObject(problem(400, "invalid-request"));
   });
 });

@@ -49,7 +49,7 @@ export const consumers = commandSet("Manage a log's consumers: named positions t
     },
     async run({ log, name, seq, create }) {
       const owner = connect().timberline.log(log);
-      // Throws `consumer-not-found` for a mistyped name.
+      // Throws `not-found` for a mistyped name.
       if (!create) await owner.consumer(name).get();
       await show(owner, await owner.consumer(name).move(seq));
     },

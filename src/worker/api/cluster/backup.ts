@@ -44,7 +44,7 @@ export const backupCluster = route({
     "several shards, the backup consists of all of them in order, each beginning at the slot where " +
     "the previous one ends.",
   allows: "admin",
-  problems: ["shard-not-found"],
+  problems: ["not-found"],
   query: backupQuery,
   responses: {
     200: {

@@ -128,7 +128,7 @@ export async function statusOfCluster(
 /**
  * A context for the shard with this id. Finding it needs no leader. A split-off shard is found by following
  * the chain of splits, so one node of each shard in that chain must answer. A configured shard is found
- * directly. Throws the problems `shard-not-found` and `no-leader`.
+ * directly. Throws the problems `not-found` and `no-leader`.
  */
 export async function reachShard(ctx: RequestContext, id: string): Promise<RequestContext> {
   if (id === "0") return ctx;
@@ -147,7 +147,7 @@ export async function reachShard(ctx: RequestContext, id: string): Promise<Reque
   }
   const ids = shardsKnown(ctx).map(({ name }) => shardIdOf(name));
   const detail = `The cluster ${ctx.shard.name} has no shard ${id}, only: ${ids.join(", ")}.`;
-  throw new ProblemError("shard-not-found", detail);
+  throw new ProblemError("not-found", detail);
 }
 
 /**

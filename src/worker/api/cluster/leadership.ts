@@ -41,7 +41,7 @@ export const transferLeadership = route({
     "The leader brings the member up to date, and accepts no appends meanwhile. Then the member " +
     "starts an election.",
   allows: "admin",
-  problems: ["shard-not-found", "node-not-found", "transfer-failed"],
+  problems: ["not-found", "unavailable"],
   query: queryWith(shardQuery),
   body: leaderInput,
   responses: { 200: json("It leads.", leaderOutput) },
@@ -52,7 +52,7 @@ export const transferLeadership = route({
 /**
  * Asks the leader for the transfer. The leader gives up after an election timeout, and is then asked again.
  * There are few attempts, because a member that takes over and fails costs an election each time. Throws the
- * problem `transfer-failed`, and the problems of `Router.toLeader`.
+ * problem `unavailable`, and the problems of `Router.toLeader`.
  */
 async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof leaderOutput>> {
   const { api, call, shard } = ctx;
@@ -63,7 +63,7 @@ async function transfer(ctx: RequestContext, to: NodeId): Promise<z.infer<typeof
     const term = await termLed(ctx, to, Math.min(world.now() + transferTimeoutMs, call.deadline));
     if (term !== null) return { leader: to, term };
   }
-  throw new ProblemError("transfer-failed", `Node ${to} did not become the leader.`);
+  throw new ProblemError("unavailable", `Node ${to} did not become the leader.`);
 }
 
 /** Waits until a member leads, and returns its term. Null if it does not lead before `until`. */

@@ -54,15 +54,13 @@ export const membersOutput = z
   });
 
 const problems = [
-  "shard-not-found",
-  "node-not-found",
+  "not-found",
   "members-change-in-progress",
   "stale-configuration",
-  "cluster-size",
+  "conflict",
   "cluster-incomplete",
   "node-lost",
   "unavailable",
-  "members-silent",
 ] as const;
 const responses = {
   200: json("The change is complete.", membersOutput),
@@ -196,7 +194,7 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
     }
     case "no-quorum":
       return new ProblemError(
-        "members-silent",
+        "unavailable",
         "No majority of the voters that would be left has answered recently.",
       );
     case "empty-change":
@@ -206,5 +204,5 @@ function refusalProblem(shard: Shard, asked: AskedChange, refused: MembersRefuse
 
 function clusterSize(size: number): ProblemError {
   const detail = `The cluster would have ${size} members; it can have 1 to ${NODES_MAX}.`;
-  return new ProblemError("cluster-size", detail, { members: { members_max: NODES_MAX } });
+  return new ProblemError("conflict", detail);
 }

@@ -31,15 +31,15 @@ export const purgeCluster = route({
     "used to name. Backups are kept. This works without a leader. If the request fails, send it " +
     "again. Do not reuse the name.",
   allows: "admin",
-  problems: ["cluster-in-use", "cluster-incomplete"],
+  problems: ["conflict", "cluster-incomplete"],
   body: purgeInput,
   responses: { 200: json("The cluster is completely erased.", purgeOutput) },
   async handle({ c, body: { name }, context }) {
     const ctx = await context();
     if (name === ctx.shard.name)
       throw new ProblemError(
-        "cluster-in-use",
-        `${name} is the cluster that this Worker serves. Nothing was erased.`,
+        "conflict",
+        `${name} is the cluster that this Worker serves. Change TIMBERLINE_CLUSTER and deploy first.`,
       );
     const purged = purging.eraseCluster(ctx.call, shardOf(name, ctx.shard.regions));
     return c.json(

@@ -21,7 +21,7 @@ export const splitShard = route({
     "serving requests during the split. A cluster with one shard has only the shard `0`. Shards " +
     "can't be merged again.",
   allows: "admin",
-  problems: ["shard-not-found", "split-refused"],
+  problems: ["not-found", "conflict"],
   params: z.object({ shard: shardId.meta({ example: "0" }) }),
   responses: {
     202: json(
@@ -40,7 +40,7 @@ export const cancelSplit = route({
   summary: "Cancel a split",
   description: "You can only cancel a split while the new shard is still copying.",
   allows: "admin",
-  problems: ["shard-not-found", "split-refused"],
+  problems: ["not-found", "conflict"],
   params: z.object({ shard: shardId.meta({ example: "0" }), into: shardId.meta({ example: "8" }) }),
   responses: {
     204: { description: "The split is cancelled, and the shard keeps all its logs." },
@@ -61,7 +61,7 @@ const refusals: Readonly<Record<SplitRefusal, string>> = {
   "no-such-split": "The shard has no such split that can still be cancelled.",
 };
 
-/** Throws the problem `split-refused`, and those of `Router.toLeader`. */
+/** Throws the problem `conflict`, and those of `Router.toLeader`. */
 async function send(
   { api, call, shard }: RequestContext,
   asked: Omit<SplitRequest, "kind">,
@@ -69,7 +69,7 @@ async function send(
   const request: SplitRequest = { kind: "split", ...asked };
   const answer = await api.router.toLeader(call, shard, request);
   if (answer.kind === "split") return { into: shardIdAt(answer.at) };
-  throw new ProblemError("split-refused", refusals[answer.reason]);
+  throw new ProblemError("conflict", refusals[answer.reason]);
 }
 
 /**

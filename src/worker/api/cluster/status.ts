@@ -21,7 +21,7 @@ import { growthOf, growthOutput } from "./splits.ts";
 type StatusOutput = z.infer<typeof statusOutput>;
 
 /**
- * Asks all members of the shard with this id, or else of all shards. Throws the problems `shard-not-found`
+ * Asks all members of the shard with this id, or else of all shards. Throws the problems `not-found`
  * and `cluster-not-found`.
  */
 async function statusOf(given: RequestContext, id: string | undefined): Promise<StatusOutput> {
@@ -426,7 +426,7 @@ export const statusOutput = z
 export const clusterStatus = route({
   summary: "Get the cluster's status",
   allows: "read",
-  problems: ["cluster-not-found", "shard-not-found"],
+  problems: ["cluster-not-found", "not-found"],
   query: queryWith({
     shard: shardQuery.shard
       .unwrap()

@@ -26,7 +26,7 @@ const switchRoute = (kind: "pause" | "resume", summary: string, description: str
     summary,
     description,
     allows: "admin",
-    problems: ["handler-not-found", "overtaken"],
+    problems: ["not-found", "overtaken"],
     params: handlerParams,
     responses: { 204: { description: "All shards have applied the change." } },
     async handle({ c, params: { handler }, context }) {
@@ -91,7 +91,7 @@ export const replayHandler = route({
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
     "check the handler's state before you send one again.",
   allows: "admin",
-  problems: ["handler-not-found", "log-not-found", "overtaken"],
+  problems: ["not-found", "log-not-found", "overtaken"],
   params: handlerParams,
   body: replayInput,
   responses: { 204: { description: "The replay has begun." } },
@@ -128,7 +128,7 @@ export const countReplay = route({
     "This request changes nothing. If there are many logs, the result is paginated, so add up the " +
     "counts of all pages.",
   allows: "read",
-  problems: ["handler-not-found", "log-not-found"],
+  problems: ["not-found", "log-not-found"],
   params: handlerParams,
   query: queryWith({
     ...rangeFields(naturalParameter()),
@@ -177,7 +177,7 @@ export const deleteHandler = route({
   summary: "Delete the state of a removed handler",
   description: "Deletes the positions and dead letters of a handler that is no longer in the Worker's code.",
   allows: "admin",
-  problems: ["handler-not-found", "handler-in-use"],
+  problems: ["not-found", "conflict"],
   params: handlerParams,
   responses: { 200: json("Some or all of the state is deleted.", deletionOutput) },
   async handle({ c, params: { handler }, context }) {

@@ -52,8 +52,8 @@ interface LetterPage {
 
 /**
  * Merges the lists of all shards. The page ends at the lowest id where any list was cut off. That shard may
- * have more letters just after it, and a later cursor would skip them. Throws `handler-not-found`,
- * `log-not-found` and `dead-letter-not-found`.
+ * have more letters just after it, and a later cursor would skip them. Throws `not-found` and
+ * `log-not-found`.
  */
 async function pageOf(
   ctx: RequestContext,
@@ -84,10 +84,7 @@ async function pageOf(
 
   if (ids.length === 0 && cursor === undefined && log !== undefined) {
     if (seq !== undefined)
-      throw new ProblemError(
-        "dead-letter-not-found",
-        `${handler} has no dead letter for record ${seq} of ${log}.`,
-      );
+      throw new ProblemError("not-found", `${handler} has no dead letter for record ${seq} of ${log}.`);
     // A mistyped name must not look like a log without letters.
     if (isDeclared) await countInLog(ctx, handler, log, { timestamp: 0 });
   }
@@ -142,7 +139,7 @@ export const listDeadLetters = route({
   summary: "List a handler's open dead letters",
   description: "A page may be short or empty, and still have a `cursor`.",
   allows: "read",
-  problems: ["handler-not-found", "log-not-found"],
+  problems: ["not-found", "log-not-found"],
   params: handlerParams,
   query: queryWith({
     ...selectionFields,
@@ -169,7 +166,7 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
       `${description} The body \`{}\` selects all letters. One request handles up to ${PAGE_MAX}. To ` +
       "continue, send it again with the returned `cursor`.",
     allows: "admin",
-    problems: ["handler-not-found", "log-not-found", "dead-letter-not-found"],
+    problems: ["not-found", "log-not-found"],
     params: handlerParams,
     body: selectionInput,
     responses: { 200: json("The leaders have accepted the request.", selectedOutput) },

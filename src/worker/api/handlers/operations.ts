@@ -22,13 +22,10 @@ export const handlerParams = z.object({
 });
 
 export const handlerNotFound = (handler: string): ProblemError =>
-  new ProblemError("handler-not-found", `The Worker declares no handler ${handler}.`);
+  new ProblemError("not-found", `The Worker declares no handler ${handler}.`);
 
 export const handlerInUse = (handler: string): ProblemError =>
-  new ProblemError(
-    "handler-in-use",
-    `The Worker still declares ${handler}. Deploy it without the handler first.`,
-  );
+  new ProblemError("conflict", `The Worker still declares ${handler}. Deploy it without the handler first.`);
 
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
 export async function send<O extends HandlerOperation>(
@@ -76,7 +73,7 @@ export async function withoutDoubt<T>(ctx: RequestContext, asking: Promise<T>): 
  * deletion.
  */
 export function nullIfUnknown(error: unknown): null {
-  if (error instanceof ProblemError && error.kind === "handler-not-found") return null;
+  if (error instanceof ProblemError && error.kind === "not-found") return null;
   throw error;
 }
 
@@ -89,7 +86,7 @@ interface Described {
 
 /**
  * Asks all leaders before a change. If a shard has no leader, the request fails here, before any shard has
- * changed. Throws `handler-not-found`, and `unavailable` while a deployment adds or removes the handler.
+ * changed. Throws `not-found`, and `unavailable` while a deployment adds or removes the handler.
  */
 export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
   const answers = await inEachShard(ctx, (shard) =>

@@ -175,7 +175,7 @@ export const listHandlers = route({
 export const getHandler = route({
   summary: "Get a handler and its progress",
   allows: "read",
-  problems: ["handler-not-found"],
+  problems: ["not-found"],
   params: handlerParams,
   responses: { 200: json("The handler.", handlerOutput) },
   async handle({ c, params: { handler }, context }) {

@@ -93,7 +93,7 @@ export async function serveMcp(c: Context<AppEnv>, app: Hono<AppEnv>): Promise<R
   }
 }
 
-/** Throws the problems `route-not-found`, `misconfigured` and `origin-refused`. */
+/** Throws the problems `route-not-found`, `misconfigured` and `forbidden`. */
 function assertServed({ env, req }: Context<AppEnv>): void {
   const { TIMBERLINE_MCP: value = "off" } = env;
   if (value === "off")
@@ -108,7 +108,7 @@ function assertServed({ env, req }: Context<AppEnv>): void {
   // A cluster without tokens has its own rules: see `refuseForeignPages`.
   if (origin !== own && !isOpen(env) && !includesOrigin(originsOf(env), origin))
     throw new ProblemError(
-      "origin-refused",
+      "forbidden",
       `The request comes from ${origin}, which is not in TIMBERLINE_CORS_ORIGINS.`,
     );
 }

@@ -80,7 +80,7 @@ describe("a backup", () => {
 
   test("has no shard that the cluster lacks", async () => {
     const answer = await api.send("GET", "/v1/cluster/backup?shard=8");
-    expect(answer).toMatchObject(problem(404, "shard-not-found"));
+    expect(answer).toMatchObject(problem(404, "not-found"));
   });
 
   test("is only for administrators of the whole cluster", async () => {

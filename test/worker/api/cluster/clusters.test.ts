@@ -78,7 +78,7 @@ describe("the variable TIMBERLINE_CLUSTER", () => {
 
   test("names the cluster that no purge erases, and neither one of its shards", async () => {
     const purge = (name: string) => api.sendJson("POST", "/v1/cluster/purge", { name });
-    expect(await purge("main")).toMatchObject(problem(409, "cluster-in-use"));
+    expect(await purge("main")).toMatchObject(problem(409, "conflict"));
     expect(await purge("main~8")).toMatchObject(problem(400, "invalid-body"));
     expect(api.nodes.touched.size).toBe(0);
   });
@@ -346,7 +346,7 @@ describe("leadership", () => {
   test("stays where the member can't take it", async () => {
     await api.bootstrap();
     api.nodes.down.add("main/2");
-    expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
+    expect(await move('{"node":2}')).toMatchObject(problem(503, "unavailable"));
     expect((await api.send("GET", "/v1/cluster")).json.leader).toBe(1);
   });
 
@@ -371,7 +371,7 @@ describe("leadership", () => {
     api.nodes.asked.length = 0;
     api.cluster.network.passes = (_from, _to, messages) =>
       messages.every(({ type }) => type !== "TimeoutNow");
-    expect(await move('{"node":2}')).toMatchObject(problem(503, "transfer-failed"));
+    expect(await move('{"node":2}')).toMatchObject(problem(503, "unavailable"));
     expect(api.nodes.asked.map(({ request }) => request.kind)).toEqual(["transfer", "transfer", "transfer"]);
     expect(api.elapsedMs).toBeCloseTo(3 * Number(ELECTION_TIMEOUT_MS));
   });
@@ -386,6 +386,6 @@ describe("leadership", () => {
 
   test("goes to no non-member", async () => {
     await api.bootstrap();
-    expect(await move('{"node":4}')).toMatchObject(problem(404, "node-not-found"));
+    expect(await move('{"node":4}')).toMatchObject(problem(404, "not-found"));
   });
 });

@@ -56,7 +56,7 @@ describe("a change of members", () => {
     });
     expect(await change({ remove: [2] })).toMatchObject({ status: 202 });
     expect(await members()).toEqual([3]);
-    expect(await remove(3)).toMatchObject(problem(422, "cluster-size"));
+    expect(await remove(3)).toMatchObject(problem(409, "conflict"));
   });
 
   test("says what an even number of voters is worth", async () => {
@@ -200,22 +200,26 @@ describe("a change that does not come about", () => {
   test.each([[{ remove: [1, 2, 3] }], [{ add: Array(5).fill({ region: "oc" }) }]])(
     "would make the cluster too small or too large: %j",
     async (body) => {
-      expect(await change(body)).toMatchObject(problem(422, "cluster-size", { members_max: 7 }));
+      expect(await change(body)).toMatchObject(
+        problem(409, "conflict", { detail: expect.stringContaining("1 to 7") }),
+      );
       expect(api.nodes.touched.has("main/4")).toBe(false);
     },
   );
 
   test("names a node that is no member", async () => {
-    expect(await remove(4)).toMatchObject(problem(404, "node-not-found"));
+    expect(await remove(4)).toMatchObject(problem(404, "not-found"));
     expect(await change({ add: [{ region: "oc" }], remove: [1, 9] })).toMatchObject(
-      problem(404, "node-not-found"),
+      problem(404, "not-found"),
     );
     expect(await members()).toEqual([1, 2, 3]);
   });
 
   test("would leave voters of whom too few answer", async () => {
     refuseChanges(api, null, "no-quorum");
-    expect(await remove(1)).toMatchObject(problem(503, "members-silent"));
+    expect(await remove(1)).toMatchObject(
+      problem(503, "unavailable", { detail: expect.stringContaining("No majority") }),
+    );
     expect(await members()).toEqual([1, 2, 3]);
   });
 });

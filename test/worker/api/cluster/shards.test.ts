@@ -29,7 +29,7 @@ describe("the status", () => {
     const one = await api.sibling().send("GET", `${cluster}?shard=8`);
     expect(one.json).toMatchObject({ name: "main", shard: "8", leader: null });
     expect(idsIn(one)).toBeUndefined();
-    expect(await api.send("GET", `${cluster}?shard=2`)).toMatchObject(problem(404, "shard-not-found"));
+    expect(await api.send("GET", `${cluster}?shard=2`)).toMatchObject(problem(404, "not-found"));
   });
 
   test("of one shard has no word of shards, and asks each node once", async () => {

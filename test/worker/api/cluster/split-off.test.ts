@@ -123,6 +123,6 @@ test("a split that the leader refuses says why", async () => {
   vi.spyOn(api.nodes, "ask").mockResolvedValue({ answer, members: null });
   const detail = expect.stringContaining("at most 16");
   expect(await api.send("POST", `${cluster}/shards/0/splits`)).toMatchObject(
-    problem(409, "split-refused", { detail }),
+    problem(409, "conflict", { detail }),
   );
 });

@@ -15,7 +15,7 @@ const remove = (query = "", headers: Record<string, string> = {}) =>
   api.send("DELETE", path("c", query), { headers });
 const match = (version: number) => ({ "If-Match": `"${version}"` });
 const lease = (holder: string, ttl_ms = 10_000) => ({ lease: { holder, ttl_ms } });
-const missing = problem(404, "consumer-not-found");
+const missing = problem(404, "not-found");
 
 describe("a consumer", () => {
   test("is a position that stays, with a version", async () => {

@@ -103,7 +103,7 @@ describe("a change", () => {
     ["replay", { log: "a" }, problem(404, "log-not-found")],
     ["dead-letters/dismiss", { seq: 1 }, problem(400, "invalid-body")],
     ["dead-letters/retry", { log: "a" }, problem(404, "log-not-found")],
-    ["dead-letters/retry", { log: "a", seq: 1 }, problem(404, "dead-letter-not-found")],
+    ["dead-letters/retry", { log: "a", seq: 1 }, problem(404, "not-found")],
   ])("%s with %j is refused", async (action, body, refusal) => {
     const { api } = await scripted();
     expect(await api.sendJson("POST", `${path}/${action}`, body)).toMatchObject(refusal);
@@ -174,12 +174,12 @@ describe("dead letters", () => {
 });
 
 test("a deletion is only for a removed handler, and goes on until each shard is done", async () => {
-  expect(await (await scripted()).api.send("DELETE", path)).toMatchObject(problem(409, "handler-in-use"));
+  expect(await (await scripted()).api.send("DELETE", path)).toMatchObject(problem(409, "conflict"));
   let pagesLeft = 3;
   const { api, handler } = await scripted({
     describe: (shard) => (shard === 1 && pagesLeft > 0 ? removed() : "handler-not-found"),
     delete: (shard) => ({ isDone: shard !== 1 || --pagesLeft === 0 }),
   });
   await handler.delete();
-  expect(await api.send("DELETE", path)).toMatchObject(problem(404, "handler-not-found"));
+  expect(await api.send("DELETE", path)).toMatchObject(problem(404, "not-found"));
 });

@@ -64,7 +64,7 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
 
 test("without one leader, the state is incomplete, and no name is known to be wrong", async () => {
   const api = await reporting();
-  expect(await api.send("GET", "/v1/handlers/other")).toMatchObject(problem(404, "handler-not-found"));
+  expect(await api.send("GET", "/v1/handlers/other")).toMatchObject(problem(404, "not-found"));
   stop(api, "main~8", 1, 2);
   expect((await api.send("GET", path)).json.complete).toBe(false);
   expect(await api.send("GET", "/v1/handlers/other")).toMatchObject(problem(503, "no-leader"));

@@ -56,7 +56,7 @@ describe("the server", () => {
     const page = "https://app.example";
     for (const vars of [secured, { TIMBERLINE_MCP: "on", TIMBERLINE_LOCAL: "on" }]) {
       for (const origin of [page, "null"])
-        expect(await ping(vars, origin)).toMatchObject(problem(403, "origin-refused"));
+        expect(await ping(vars, origin)).toMatchObject(problem(403, "forbidden"));
       expect((await ping({ ...vars, TIMBERLINE_CORS_ORIGINS: page }, page)).status).toBe(200);
     }
   });
