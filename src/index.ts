@@ -13,7 +13,6 @@ export { TimberlineRunner } from "./runner/timberline-runner.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { client } from "./worker/own-client.ts";
 export { scheduled } from "./worker/scheduled.ts";
-export type { FollowedLog } from "./worker/service.ts";
 export { TimberlineService } from "./worker/service.ts";
 export { type ServerOptions, timberline } from "./worker/timberline.ts";
 export { default } from "./worker.ts";

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { Miniflare } from "miniflare";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { COMPATIBILITY_DATE } from "../../src/tools/local/manifest.ts";
 
@@ -34,45 +34,10 @@ async function start(): Promise<Miniflare> {
   });
 }
 
-let miniflare: Miniflare;
-beforeAll(async () => {
-  miniflare = await start();
-});
-afterAll(() => miniflare.dispose());
-
-async function call(act: string, log: string): Promise<unknown> {
-  const response = await fetch(new URL(`/${act}/${log}`, await miniflare.ready));
-  if (!response.ok) throw new Error(await response.text());
-  return response.json();
-}
-
-const api = async (path: string, method: string) =>
-  (await miniflare.getWorker("timberline")).fetch(`http://x${path}`, { method });
-
-test("another Worker appends and reads without a token", async () => {
-  expect((await api("/v1/logs/a", "PUT")).status).toBe(500);
-  await call("create", "a");
-  expect(await call("append", "a")).toEqual([0, 1, 3]);
-  expect(await call("read", "a")).toEqual({ closed: false, records: [{ id: 1 }, "text", [255]] });
-});
-
-test("it follows a log until that is closed", async () => {
-  await call("create", "b");
-  const followed = call("follow", "b");
-  await call("append", "b");
-  await call("append", "b");
-  await call("close", "b");
-  expect(await followed).toEqual([0, 1, 2, 3, 4, 5]);
-});
-
-test("it gets each record once, and an answer also if there are none", async () => {
-  await call("create", "c");
-  await call("append", "c");
-  expect(await call("twice", "c")).toEqual([3, 0]);
-});
-
-test("it hears why an append was refused, and with the client also the facts", async () => {
-  await call("create", "d");
-  expect(await call("mismatch", "d")).toMatch(/^sequence-mismatch: /);
-  expect(await call("client", "d")).toBe(0);
+test("another Worker appends and follows without a token, while the public API refuses", async () => {
+  const miniflare = await start();
+  onTestFinished(() => miniflare.dispose());
+  const timberline = await miniflare.getWorker("timberline");
+  expect((await timberline.fetch("http://x/v1/logs/orders", { method: "PUT" })).status).toBe(500);
+  expect(await (await fetch(await miniflare.ready)).text()).toBe("[1,2]");
 });

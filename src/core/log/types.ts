@@ -195,9 +195,9 @@ export interface Batch {
  *    `node/sessions/appends.ts`;
  * 3. the client in `client/appending.ts`, and the command line in `tools/cli/commands/append.ts`;
  * 4. if they need it: the producer (`client/backlog.ts`), the dashboard (`dashboard/logs/append-form.tsx`)
- *    and Durable Streams (`worker/streams/append-to-stream.ts`). The service binding takes the client's
- *    options by itself;
- * 5. a row in `docs/reference/interfaces.md`. `npm run reference` writes the rest of the docs.
+ *    and Durable Streams (`worker/streams/append-to-stream.ts`).
+ *
+ * `npm run reference` then updates the reference pages.
  */
 export interface AppendCommand extends Batch {
   readonly kind: "append";

@@ -1,13 +1,12 @@
-// A Worker that has the server inside it, and uses other Workers' logs.
+// A Worker that has the server inside it.
 import { Hono } from "hono";
-import { type Permissions, TimberlineNode, type TimberlineService, timberline } from "timberline";
+import { type Permissions, TimberlineNode, timberline } from "timberline";
 
 export { TimberlineRunner } from "timberline";
 
 interface Env {
   readonly TIMBERLINE_NODES: DurableObjectNamespace;
   readonly TIMBERLINE_RUNNERS: DurableObjectNamespace;
-  readonly LOG: Service<typeof TimberlineService>;
   readonly ADMIN: string;
 }
 
@@ -20,11 +19,6 @@ export class EuropeanNode extends TimberlineNode {
 const everything: Permissions = { actions: ["read", "append", "admin"], prefix: "" };
 
 const app = new Hono<{ Bindings: Env }>();
-app.get("/last", async (c) => {
-  const { records } = await c.env.LOG.read("orders", { from: { last: 1 } });
-  const seqs: readonly number[] = records.map(({ seq }) => seq);
-  return c.json(seqs);
-});
 const authorize = (request: Request, env: Env) =>
   request.headers.get("X-User") === env.ADMIN ? everything : null;
 app.route("/log", timberline<Env>({ regions: ["weur"], origins: ["https://app.example"], authorize }));
