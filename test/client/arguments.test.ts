@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { Answers, chatRoute, resumableStreamStore } from "../../src/client/ai/index.ts";
+import { Answers, chatRoute } from "../../src/client/ai/index.ts";
 import { defineLog } from "../../src/client/log-definition.ts";
 import { Fold, List } from "../../src/client/react/views.ts";
 import { Timberline } from "../../src/client/timberline.ts";
@@ -84,7 +84,6 @@ it.each<[string, Call, Allowed]>([
   ["a consumer's name", (value) => log.consume(value), ["text"]],
   ["a handler's name", (value) => client.handler(value), ["text"]],
   ["a chat's name", (value) => new Answers(client).clear(value), name],
-  ["a stream's id", (value) => resumableStreamStore(client).stop(value), name],
   ["a record", (value) => log.append([value]), none],
   ["a record's json", (json) => log.append({ json }), json],
   ["a field of a record's json", (value) => log.append({ json: [{ value }] }), field],
@@ -197,11 +196,6 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   ["Cluster.cancelSplit", (o) => cluster.cancelSplit("8", o), inShard],
   ["Cluster.purge", (o) => cluster.purge("old", o), signalled],
   ["Answers", (o) => new Answers(client, o), { ...timing, keep: duration, waitUntil: callback }],
-  [
-    "resumableStreamStore",
-    (o) => resumableStreamStore(client, o),
-    { ...timing, keep: duration, prefix: string },
-  ],
   [
     "chatRoute",
     (o) => chatRoute(client, plus(o, { owner: run, answer: run, readUIMessageStream: run })),

@@ -39,7 +39,7 @@ export const answerRules = { keep: aDuration, linger: aDuration, silence: aDurat
 
 /** `stopped` and `broken` are the AI SDK chunks that end a stopped answer and a failed one. */
 export const stopped = { type: "abort" };
-export const broken = { type: "error", errorText: "The answer was interrupted." };
+const broken = { type: "error", errorText: "The answer was interrupted." };
 
 /**
  * An append creates a missing log, unless it carries a fencing token. Writers always send this one, so that a
@@ -69,14 +69,12 @@ export class AnswerLog {
   }
 
   /**
-   * Creates the log, and returns its first sequence number. That is above 0 if an earlier log with this name
-   * has expired.
+   * Creates the log.
    * @param ttlS the time to live in seconds, or null to keep the log until it is deleted
    */
-  async create(ttlS: number | null = this.ttlS): Promise<number> {
-    const state = await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
-    if (state.fencingToken === null && !state.closed) await this.log.fence(FENCING_TOKEN);
-    return state.earliest;
+  async create(ttlS: number | null = this.ttlS): Promise<void> {
+    await this.log.create({ contentType: "application/json", ...(ttlS !== null && { ttlS }) });
+    await this.log.fence(FENCING_TOKEN);
   }
 
   /** Stores the first pieces of a new answer, before it has a writer. Returns how many records they took. */
@@ -162,7 +160,6 @@ export class Writer {
   /** The number of timer ticks since the last piece. */
   #idleBeats = 0;
   #ending: Promise<void> | null = null;
-  #hasFailed = false;
 
   constructor(answer: AnswerLog, { lingerMs, silenceMs, patienceMs }: Timing) {
     // Every second beat without a piece writes a keep-alive. So the longest silence is two beats.
@@ -184,11 +181,6 @@ export class Writer {
   /** Aborts when the log accepts no more pieces, because the answer was stopped or has failed. */
   get signal(): AbortSignal {
     return this.#lost.signal;
-  }
-
-  /** Whether the signal was aborted by a failure, and not by a stop. */
-  get hasFailed(): boolean {
-    return this.#hasFailed;
   }
 
   /** Adds a piece, and waits until there is room for more. A piece after the answer's end is dropped. */
@@ -241,8 +233,7 @@ export class Writer {
 
   #lose(error: unknown): void {
     if (this.signal.aborted) return;
-    this.#hasFailed = !isOver(error);
-    if (this.#hasFailed) console.error(`The answer in ${this.#answer.log.name} broke off.`, error);
+    if (!isOver(error)) console.error(`The answer in ${this.#answer.log.name} broke off.`, error);
     // The AI SDK treats any reason but the default one as an error of the model.
     this.#lost.abort();
   }
@@ -257,7 +248,7 @@ export async function claim(log: Log, seq: number, record: RecordInput): Promise
     await log.append(record, { expectedSeq: seq });
     return true;
   } catch (error) {
-    if (isProblem(error, "sequence-mismatch", "log-closed", "log-not-found")) return false;
+    if (isProblem(error, "sequence-mismatch", "log-not-found")) return false;
     throw error;
   }
 }

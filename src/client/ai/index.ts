@@ -1,6 +1,6 @@
 /**
- * Model answers that survive a browser reload. This module works with the AI SDK, assistant-ui and
- * `resumable-stream`, but imports none of them.
+ * Model answers that survive a browser reload. This module works with the AI SDK and assistant-ui, but
+ * imports neither.
  * @module timberline/ai
  */
 export type { AnswerOptions } from "./answer.ts";
@@ -8,10 +8,4 @@ export { Answers, type AnswersOptions, type AskModel, type Pieces } from "./answ
 export type { ChatOptions } from "./chat.ts";
 export type { ChatMessage } from "./messages.ts";
 export { type ChatRoute, type ChatRouteOptions, type ChatTurn, chatRoute } from "./route.ts";
-export {
-  type ResumableStreamStore,
-  resumableStreamStore,
-  type StoreOptions,
-  type StreamSource,
-} from "./store.ts";
 export { type ResumableOptions, resumableTransport } from "./transport.ts";

@@ -12,7 +12,7 @@ import { buildGuides } from "./guides.ts";
 
 const cluster = useCluster({ nodes: 1 });
 const browser = useChromium();
-const libraries = ["useChat", "assistant-ui", "resumable-stream"];
+const libraries = ["useChat", "assistant-ui"];
 
 /** The calls of the fake model. The test writes each answer to its call. */
 const calls: ServerResponse[] = [];
@@ -87,8 +87,6 @@ async function areIdle(pages: readonly Page[]): Promise<void> {
 test.for(libraries)(
   "%s: an answer goes on through a reload, and a second viewer can stop the next one",
   async (library) => {
-    // The routes for `resumable-stream` save no messages, and have one answer for each id.
-    const isChat = library !== "resumable-stream";
     const callsBefore = calls.length;
     const first = await open(library, "1");
     const call = await ask(first, "Why?");
@@ -98,14 +96,12 @@ test.for(libraries)(
     const viewers = [first, await open(library, "1")];
     call.write("two ");
     await shows(viewers, "One two ");
-    if (isChat) await fetch(`http://127.0.0.1:${port}/cut`).catch(() => {});
+    await fetch(`http://127.0.0.1:${port}/cut`).catch(() => {});
     call.end("three.");
     await shows(viewers, "One two three.");
     await areIdle(viewers);
-    for (const page of viewers)
-      expect(await textsOf(page)).toEqual([...(isChat ? ["Why?"] : []), "One two three."]);
+    for (const page of viewers) expect(await textsOf(page)).toEqual(["Why?", "One two three."]);
 
-    if (!isChat) await first.goto(`${first.url()}-next`);
     const next = await ask(first, "And then?");
     const aborted = once(next, "close");
     next.write("Four ");
@@ -118,7 +114,6 @@ test.for(libraries)(
     await areIdle(viewers);
     await shows(viewers, "Four ");
     expect(calls).toHaveLength(callsBefore + 2);
-    if (!isChat) return;
     await first.reload();
     await expect.poll(() => textsOf(first)).toEqual(["Why?", "One two three.", "And then?", "Four "]);
   },
@@ -141,24 +136,20 @@ test("of two tabs that send at once, one gets the answer and the other one an er
 });
 
 test("when the writer dies, the viewers keep the text and get an error, and the chat takes a new question", async () => {
-  const pages = new Map<string, Page>();
+  const pages: Page[] = [];
   for (const library of libraries) {
     const page = await open(library, "3");
-    pages.set(library, page);
+    pages.push(page);
     (await ask(page, "Why?")).write("Half ");
-    // The first request of `resumable-stream` gets its text before the log has it.
-    if (library === "resumable-stream") await page.reload();
     await shows([page], "Half ");
   }
   await killApp();
   await startApp();
-  // This page has the transport of the AI SDK, which does not reconnect.
-  await pages.get("resumable-stream")?.reload();
-  for (const page of pages.values()) {
+  for (const page of pages) {
     await page.getByRole("alert").getByText("The answer was interrupted.").waitFor({ timeout: 60_000 });
     await shows([page], "Half ");
   }
-  const [page] = pages.values();
+  const [page] = pages;
   if (page === undefined) throw new Error("There is no page.");
   (await ask(page, "Again?")).end("Whole.");
   await shows([page], "Whole.");

@@ -31,9 +31,8 @@ export async function buildGuides(directory: string, clusterUrl: string): Promis
   const server = `
     import { chats } from "./chats.ts";
     import * as chat from "./route.ts";
-    import * as stream from "./stream-route.ts";
     import { serve } from "${here}/server.ts";
-    serve({ "/api/chat": chat, "/api/stream": stream }, (id) => chats.messages("guest", id));`;
+    serve(chat, (id) => chats.messages("guest", id));`;
   const page = `
     import { Chat } from "./chat.tsx";
     import { useResumableRuntime } from "./runtime.ts";

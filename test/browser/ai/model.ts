@@ -1,4 +1,3 @@
-import { JsonToSseTransformStream, streamText, toUIMessageStream } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 
 /**
@@ -26,9 +25,3 @@ export const model = new MockLanguageModelV4({
     };
   },
 });
-
-/** The same model as events of the AI SDK, for `resumable-stream`. */
-export function ask(abortSignal: AbortSignal): ReadableStream<string> {
-  const { stream } = streamText({ model, prompt: "Why?", abortSignal });
-  return toUIMessageStream({ stream }).pipeThrough(new JsonToSseTransformStream());
-}

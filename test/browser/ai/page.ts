@@ -1,8 +1,7 @@
-import { useChat } from "@ai-sdk/react";
 import { useAISDKError } from "@assistant-ui/ai-sdk";
 import type { AssistantRuntime } from "@assistant-ui/core";
 import { AssistantProviderBase } from "@assistant-ui/core/react";
-import { DefaultChatTransport, type UIMessage } from "ai";
+import type { UIMessage } from "ai";
 import { type FunctionComponent, createElement as h, StrictMode, useSyncExternalStore } from "react";
 import { createRoot } from "react-dom/client";
 
@@ -11,7 +10,7 @@ type UseRuntime = (id: string, saved: UIMessage[]) => { runtime: AssistantRuntim
 const id = String(new URLSearchParams(location.search).get("id"));
 const saved: UIMessage[] = JSON.parse(document.querySelector("#saved")?.textContent ?? "");
 
-/** Shows the chat of the library that the page's path names. All three look like the `Chat` of the guide. */
+/** Shows the chat of the library that the page's path names. Both look like the `Chat` of the guide. */
 export function mount(
   Chat: FunctionComponent<{ id: string; saved: UIMessage[] }>,
   useRuntime: UseRuntime,
@@ -19,7 +18,6 @@ export function mount(
   const chats = {
     "/useChat": h(Chat, { id, saved }),
     "/assistant-ui": h(Assistant, { useRuntime }),
-    "/resumable-stream": h(PlainChat),
   };
   const chat = chats[location.pathname as keyof typeof chats];
   createRoot(document.querySelector("main") as HTMLElement).render(h(StrictMode, null, chat));
@@ -42,20 +40,6 @@ function Thread({ runtime: { thread }, stop }: ReturnType<UseRuntime>) {
       stop();
       thread.cancelRun();
     },
-  });
-}
-
-/** The page of an application that uses `resumable-stream`: it has nothing of Timberline. */
-function PlainChat() {
-  const api = `/api/stream?id=${id}`;
-  const transport = new DefaultChatTransport({ api, prepareReconnectToStreamRequest: () => ({ api }) });
-  const { messages, sendMessage, status, error } = useChat({ id, transport, resume: true });
-  return h(View, {
-    isRunning: status === "submitted" || status === "streaming",
-    error,
-    messages: messages.map(({ parts }) => parts),
-    send: (text) => sendMessage({ text }),
-    stop: () => fetch(api, { method: "DELETE" }),
   });
 }
 

@@ -7,19 +7,16 @@ import { pipeline } from "node:stream/promises";
 type Route = Readonly<Record<string, (request: Request) => Promise<Response>>>;
 
 /**
- * Serves routes as a framework would, and a page with a chat's messages at any other path. `/cut` breaks all
- * connections.
+ * Serves a route as a framework would, and a page with a chat's messages at any other path. `/cut` breaks
+ * all connections.
  */
-export function serve(
-  routes: Readonly<Record<string, Route>>,
-  load: (chat: string) => Promise<unknown>,
-): void {
+export function serve(route: Route, load: (chat: string) => Promise<unknown>): void {
   async function respond(incoming: IncomingMessage): Promise<Response> {
     const { method = "GET" } = incoming;
     const url = new URL(incoming.url ?? "", "http://app.test");
     const body = method === "POST" ? await text(incoming) : null;
     const headers = { "Content-Type": incoming.headers["content-type"] ?? "" };
-    const handle = routes[url.pathname]?.[method];
+    const handle = url.pathname === "/api/chat" ? route[method] : undefined;
     if (handle !== undefined) return handle(new Request(url, { method, body, headers }));
     if (url.pathname === "/page.js")
       return new Response(readFileSync("page.js"), {

@@ -1,13 +1,6 @@
 import { DefaultChatTransport, type UIMessageChunk } from "ai";
-import { createResumableStreamContext } from "resumable-stream/generic";
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import {
-  Answers,
-  type AnswersOptions,
-  resumableStreamStore,
-  resumableTransport,
-  type StoreOptions,
-} from "../../../src/client/ai/index.ts";
+import { Answers, type AnswersOptions, resumableTransport } from "../../../src/client/ai/index.ts";
 import { Timberline } from "../../../src/client/index.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { FakeModel, piecesIn } from "./fakes.ts";
@@ -358,102 +351,5 @@ describe("resumableTransport", () => {
     model.end();
     expect(viewer && (await Array.fromAsync(viewer))).toEqual([stopped]);
     expect(await Array.fromAsync(second)).toEqual([delta("new")]);
-  });
-});
-
-describe("resumableStreamStore", () => {
-  const contextOf = (options: StoreOptions = {}) =>
-    createResumableStreamContext({ waitUntil: null, ...resumableStreamStore(client, options) });
-  const textOf = async (stream: ReadableStream<string> | null | undefined) =>
-    stream && (await Array.fromAsync(stream)).join("");
-  const never = new AbortController().signal;
-
-  test("viewers get the stream from any character on, and the log has it once", async () => {
-    const model = new FakeModel<string>();
-    const context = contextOf();
-    expect(await context.hasExistingStream("_a")).toBeNull();
-    expect(await context.resumeExistingStream("_a")).toBeUndefined();
-    const own = await context.createNewResumableStream("_a", () => model.ask(never));
-    model.say("one ", "two ");
-    expect(await context.hasExistingStream("_a")).toBe(true);
-    const viewers = await Promise.all(
-      [0, 4, 6].map((skip) => (skip === 0 ? context : contextOf()).resumeExistingStream("_a", skip)),
-    );
-    model.say("three");
-    model.end();
-    const texts = await Promise.all([own, ...viewers].map(textOf));
-    expect(texts).toEqual(["one two three", "one two three", "two three", "o three"]);
-    expect(await piecesIn(client, "streams/stream-_a")).toEqual(["one ", "two ", "three"]);
-    expect(await context.hasExistingStream("_a")).toBe("DONE");
-    expect(await context.resumeExistingStream("_a")).toBeNull();
-    expect(await context.resumableStream("_a", () => model.ask(never))).toBeNull();
-    await expect(context.createNewResumableStream("_a", () => model.ask(never))).rejects.toThrow("exists");
-    expect((await client.log("streams/stream-_a").describe()).ttlS).toBe(86_400);
-  });
-
-  test("of callers at once only one makes the stream, and all get it", async () => {
-    const model = new FakeModel<string>();
-    const shared = contextOf();
-    const streams = await Promise.all(
-      [shared, shared, contextOf()].map((context) => context.resumableStream("b", () => model.ask(never))),
-    );
-    model.say("once");
-    model.end();
-    expect(await Promise.all(streams.map(textOf))).toEqual(["once", "once", "once"]);
-    expect(model.signals).toHaveLength(1);
-  });
-
-  test("the id of a stream that has expired can be used again", async () => {
-    for (const text of ["first", "second"]) {
-      const model = new FakeModel<string>();
-      const own = await contextOf().createNewResumableStream("again", () => model.ask(never));
-      const viewer = await contextOf().resumeExistingStream("again");
-      model.say(text);
-      model.end();
-      expect(await Promise.all([own, viewer].map(textOf))).toEqual([text, text]);
-      await expect.poll(() => contextOf().hasExistingStream("again")).toBe("DONE");
-      await client.log("streams/stream-again").delete();
-    }
-  });
-
-  test("a viewer gets halves of an emoji, and a piece that is larger than a record", async () => {
-    const model = new FakeModel<string>();
-    await contextOf().createNewResumableStream("any", () => model.ask(never));
-    const viewer = await contextOf().resumeExistingStream("any");
-    const pieces = ["ab", "\ud83d", "\ude00", "cd".repeat(600_000)];
-    model.say(...pieces);
-    model.end();
-    expect(await textOf(viewer)).toBe(pieces.join(""));
-  });
-
-  // Like a `fetch`, the fake model fails when it is aborted. Vitest fails the run at an unhandled rejection.
-  test.for([
-    ["stopped", stopped],
-    ["broken", broken],
-  ] as const)("a source that is %s ends for its own request and for each viewer", async ([id, end]) => {
-    const reported = reports();
-    const model = new FakeModel<string>();
-    const store = resumableStreamStore(client, { silence: 400 });
-    const context = createResumableStreamContext({ waitUntil: null, ...store });
-    const own = await context.resumableStream(id, store.source(id, model.ask));
-    const viewer = await contextOf().resumeExistingStream(id);
-    const first = 'data: {"type":"start"}\n\n';
-    model.say(first);
-    await expect.poll(() => piecesIn(client, `streams/stream-${id}`)).toEqual([first]);
-    if (end === stopped) await resumableStreamStore(client).stop(id);
-    else model.fail(new Error("secret"));
-    for (const stream of [own, viewer])
-      expect(await textOf(stream)).toBe(`${first}data: ${JSON.stringify(end)}\n\n`);
-    await model.untilAborted();
-    expect(reported).toHaveBeenCalledTimes(end === stopped ? 0 : 1);
-  });
-
-  test("a stream of plain text whose writer is dead ends with nothing added", async () => {
-    const model = new FakeModel<string>();
-    await contextOf(mute).createNewResumableStream("c", () => model.ask(never));
-    model.say("half");
-    await expect.poll(() => piecesIn(client, "streams/stream-c")).toEqual(["half"]);
-    expect(await textOf(await contextOf(hasty).resumeExistingStream("c"))).toBe("half");
-    model.end();
   });
 });
