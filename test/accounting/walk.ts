@@ -49,7 +49,6 @@ export const vars = {
   TIMBERLINE_ADMIN_TOKEN: "admin",
   TIMBERLINE_JWT_SECRET: "s".repeat(32),
   TIMBERLINE_PUBLIC_LOGS: "on",
-  TIMBERLINE_MCP: "on",
   TIMBERLINE_TENANT_QUOTA: "1",
 };
 export const admin = { Authorization: "Bearer admin" };
@@ -78,13 +77,6 @@ export const operations: readonly Operation[] = [
   ),
   // `worker/api/service/openapi.test.ts` shows that a deployment has no other routes outside of the document.
   { operationId: "openapi", method: "GET", path: "/openapi.json", responses: {} },
-  {
-    operationId: "mcp",
-    method: "POST",
-    path: "/mcp",
-    responses: {},
-    requestBody: { content: { [json]: {} } },
-  },
 ];
 
 /** Costly values that no schema shows, by the name of their parameter. */
@@ -94,7 +86,7 @@ const costlyValues: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The bodies that must name a log of the caller. All others come from the document. */
-const bodiesFor = (log: string, text: string): Readonly<Record<string, unknown>> => ({
+const bodiesFor = (log: string): Readonly<Record<string, unknown>> => ({
   restoreLogs: pack([
     {
       kind: "restore",
@@ -103,12 +95,6 @@ const bodiesFor = (log: string, text: string): Readonly<Record<string, unknown>>
       step: { kind: "begin", start: 0, beyond: 0, contentType: null, createdAt: 0, fork: null },
     },
   ]),
-  mcp: {
-    jsonrpc: "2.0",
-    id: 1,
-    method: "tools/call",
-    params: { name: "append_records", arguments: { log, idempotency_key: "key", records: [{ data: text }] } },
-  },
 });
 
 interface Subject {
@@ -148,7 +134,7 @@ export function probesOf(
   );
   const bodies = Object.entries(requestBody?.content ?? {}).map(([type, { example, schema }]) => {
     const named: Schema | undefined = document.components.schemas[schema?.$ref?.split("/").at(-1) ?? ""];
-    const known = bodiesFor(log, text)[operationId] ?? example ?? (named ?? schema)?.example;
+    const known = bodiesFor(log)[operationId] ?? example ?? (named ?? schema)?.example;
     const value = known ?? (type === json ? {} : undefined);
     const body = value instanceof Uint8Array ? new Uint8Array(value) : (JSON.stringify(value) ?? text);
     return { body, headers: { "Content-Type": type.replace("*/*", "text/plain") } };

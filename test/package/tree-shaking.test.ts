@@ -17,7 +17,6 @@ const objects = { TIMBERLINE_NODES: "TimberlineNode", TIMBERLINE_RUNNERS: "Timbe
 const markers = {
   dashboard: "This cluster requires a token",
   openApi: "zodToOpenAPIRegistry",
-  mcp: "io.modelcontextprotocol",
   durableStreams: "Stream-Fork-Sub-Offset",
 };
 

@@ -45,7 +45,7 @@ test.each([
   ["ARCHIVE", "my-bucket"],
   ["BACKUPS_KEEP", "0"],
   ["TRACE", "true"],
-  ["MCP", true],
+  ["TRACE", true],
   ["PUBLIC_LOGS", "1"],
 ])("TIMBERLINE_%s can't be %j", async (name, value) => {
   const { check } = setup({ [`TIMBERLINE_${name}`]: value });

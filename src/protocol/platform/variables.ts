@@ -5,7 +5,7 @@ import { isRegion } from "./regions.ts";
 import type { Vars } from "./vars.ts";
 import { isLocal } from "./vars.ts";
 
-const switches = ["TIMBERLINE_TRACE", "TIMBERLINE_MCP", "TIMBERLINE_PUBLIC_LOGS"];
+const switches = ["TIMBERLINE_TRACE", "TIMBERLINE_PUBLIC_LOGS"];
 const buckets = ["TIMBERLINE_ARCHIVE", "TIMBERLINE_BACKUPS"];
 
 /**

@@ -21,8 +21,6 @@ export interface Vars extends AdmittingVars {
   readonly TIMBERLINE_JWT_CLAIM?: string;
   /** Web origins whose pages may use the API, separated by commas, or `*`. */
   readonly TIMBERLINE_CORS_ORIGINS?: string;
-  /** Set to "on" to serve the Model Context Protocol at `/mcp`. */
-  readonly TIMBERLINE_MCP?: string;
   /** Set to "on" to allow public logs. */
   readonly TIMBERLINE_PUBLIC_LOGS?: string;
   /** How many backups are kept in `TIMBERLINE_BACKUPS`. */

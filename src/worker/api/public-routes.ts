@@ -13,11 +13,10 @@ const modules = [
 ];
 
 /**
- * Adds the native routes that only callers outside of the Worker use: the dashboard, the probes, the OpenAPI
- * document and MCP. They have a file of their own, so that a Worker with only `client` does not contain them.
+ * Adds the native routes that only callers outside of the Worker use: the dashboard, the probes and the
+ * OpenAPI document. They have a file of their own, so that a Worker with only `client` does not contain them.
  */
 export function publicRoutes(app: LazyApp, api: Api): void {
   for (const addTo of modules) addTo(app, api);
   app.get("/openapi.json", async (c) => (await import("./service/document.ts")).serveDocument(c, app));
-  app.post("/mcp", async (c) => (await import("./mcp/server.ts")).serveMcp(c, app));
 }

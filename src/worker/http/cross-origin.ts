@@ -33,15 +33,7 @@ export const requestHeaders: readonly string[] = [
 export const problemHeaders: readonly string[] = ["Allow", "Retry-After", "WWW-Authenticate"];
 
 export const nativeCors: CorsPolicy = {
-  allowHeaders: [
-    ...requestHeaders,
-    "Idempotency-Key",
-    "If-Match",
-    "Producer-Nonce",
-    "MCP-Protocol-Version",
-    "Mcp-Method",
-    "Mcp-Name",
-  ],
+  allowHeaders: [...requestHeaders, "Idempotency-Key", "If-Match", "Producer-Nonce"],
   exposeHeaders: [
     ...problemHeaders,
     ...Object.keys({ ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs }),

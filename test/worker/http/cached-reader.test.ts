@@ -535,21 +535,6 @@ test("a site's own login lets those it does not know read public logs", async ()
   expect((await site.send("GET", "/log/v1/logs/b/records")).status).toBe(401);
 });
 
-test("MCP needs a token also for a public log, and a token for other logs reads it through the cache", async () => {
-  begin(new Harness({ ...vars, TIMBERLINE_MCP: "on" }));
-  await put("a", { public: true });
-  await put("b", {});
-  const read = (log: string, headers = {}) => {
-    const params = { name: "read_log", arguments: { log } };
-    return api.sendJson("POST", "/mcp", { jsonrpc: "2.0", id: 1, method: "tools/call", params }, headers);
-  };
-  const other = await signed({ prefix: "c" });
-  expect(await read("a")).toMatchObject(problem(401, "unauthorized"));
-  expect((await read("a", other)).json.result.isError).toBe(false);
-  expect(await readsDuring(() => read("a", other))).toEqual([]);
-  for (const log of ["b", "none"]) expect((await read(log, other)).text).toContain("/problems/forbidden");
-});
-
 test("only a token that may read a log can make it public, and only if the operator allows it", async () => {
   const headers = await signed({ actions: ["admin"] });
   expect((await put("a", { public: true }, headers)).status).toBe(403);

@@ -45,7 +45,7 @@ describe("the OpenAPI document", () => {
   });
 
   test("has every route that the app serves, and no other", () => {
-    const hidden = ["get /openapi.json", "post /mcp", "post /v1/local/nodes/{id}/abort"];
+    const hidden = ["get /openapi.json", "post /v1/local/nodes/{id}/abort"];
     // What is of no one method is middleware, or a refusal of all else.
     const served = api.routes
       .filter(({ method }) => method !== "ALL")
