@@ -45,7 +45,7 @@ test.each(["zod", "zod/v4"])("a Worker starts if another library makes a schema 
     format: "cjs",
   });
   const module = { exports: {} };
-  const platform = { DurableObject: Object, WorkerEntrypoint: Object, RpcTarget: Object };
+  const platform = { DurableObject: Object, WorkerEntrypoint: Object };
   new Function("module", "require", outputFiles[0]?.text ?? "")(module, () => platform);
   expect(module.exports).toHaveProperty("parsed", "text");
 });
