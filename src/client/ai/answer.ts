@@ -93,6 +93,11 @@ export class AnswerLog {
     return unlessMissing(this.log.describe());
   }
 
+  /** Deletes the log. If that fails, the log stays until it expires or its chat is cleared. */
+  async discard(): Promise<void> {
+    await this.log.delete().catch(() => {});
+  }
+
   writer(): Writer {
     return new Writer(this, this.#timing);
   }

@@ -18,6 +18,7 @@ import {
   type Writer,
 } from "./answer.ts";
 import { answerEvents, busy, noContent, positionIn, refusing, resumed } from "./responses.ts";
+import { beginAnswer, clearChat } from "./turns.ts";
 
 /** How a server writes answers. */
 export interface AnswersOptions extends AnswerOptions {
@@ -74,15 +75,16 @@ export class Answers {
     return refusing(async () => {
       const id = randomId();
       const answer = this.#answer(chat, id);
-      const [newest] = await Promise.all([this.#newest(chat), answer.create()]);
+      const newest = await this.#newest(chat);
+      if (newest?.id && (await this.#answer(chat, newest.id).isRunning())) throw busy();
+      // This refuses a name that leaves no room for the id, before the list is created.
+      if (newest === null) await answer.state();
       const settings = { contentType: "application/json", ttlS: answer.ttlS };
       const next = newest?.next ?? (await this.#list(chat).create(settings)).earliest;
-      const isBusy = newest !== null && (await this.#answer(chat, newest.id).isRunning());
-      if (isBusy || !(await claim(this.#list(chat), next, { json: id }))) {
-        // If this fails, the log expires.
-        await answer.log.delete().catch(() => {});
-        throw busy();
-      }
+      await beginAnswer(answer, async () => {
+        await answer.create();
+        return claim(this.#list(chat), next, { json: id });
+      });
       const work = writeAnswer(answer.writer(), ask);
       this.#options.waitUntil?.(work);
       return answerEvents(answer, 0);
@@ -117,8 +119,7 @@ export class Answers {
    */
   clear(chat: string): Promise<Response> {
     return refusing(async () => {
-      await unlessMissing(this.#list(chat).delete());
-      await deleteAnswers(this.#client, chat);
+      await clearChat(this.#list(chat), () => answerLogs(this.#client, chat));
       return noContent();
     });
   }
@@ -126,14 +127,14 @@ export class Answers {
   /** The answer that a request refers to, or null if the chat has none. */
   async #named(chat: string, request: Request): Promise<AnswerLog | null> {
     const id = positionIn(request).id ?? (await this.#newest(chat))?.id;
-    return id === undefined ? null : this.#answer(chat, id);
+    return id ? this.#answer(chat, id) : null;
   }
 
-  /** The id of the chat's newest answer and the next position in its list, or null if the list is empty. */
-  async #newest(chat: string): Promise<{ readonly id: string; readonly next: number } | null> {
+  /** The last id in the chat's list, which is null after `clear`, and the next position. */
+  async #newest(chat: string): Promise<{ readonly id: string | null; readonly next: number } | null> {
     const page = await unlessMissing(this.#list(chat).page({ from: { last: 1 } }));
     const record = page?.records.at(-1);
-    return record === undefined ? null : { id: String(record.json), next: record.seq + 1 };
+    return record === undefined ? null : { id: record.json as string | null, next: record.seq + 1 };
   }
 
   /**
@@ -156,11 +157,11 @@ export function answerOf(client: Timberline, chat: string, id: string, options: 
   return new AnswerLog(client.log(`${listNameOf(chat)}/${id}`), options);
 }
 
-export async function deleteAnswers(client: Timberline, chat: string): Promise<void> {
+export async function* answerLogs(client: Timberline, chat: string): AsyncIterable<Log> {
   const prefix = `${listNameOf(chat)}/`;
-  // Another chat's name may begin with this prefix too, so delete only names that continue with just an id.
+  // Another chat's name may begin with this prefix too, so yield only names that continue with just an id.
   for await (const { name } of client.logs({ prefix }))
-    if (/^[0-9a-f]{24}$/.test(name.slice(prefix.length))) await unlessMissing(client.log(name).delete());
+    if (/^[0-9a-f]{24}$/.test(name.slice(prefix.length))) yield client.log(name);
 }
 
 /** Writes a model's answer to its end. It never throws. */

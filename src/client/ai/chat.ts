@@ -8,13 +8,14 @@ import { randomId } from "../appending.ts";
 import type { Log } from "../log.ts";
 import type { Timberline } from "../timberline.ts";
 import { type AnswerLog, stopped, unlessMissing } from "./answer.ts";
-import { type AnswersOptions, answerOf, deleteAnswers, type Pieces, writeAnswer } from "./answers.ts";
+import { type AnswersOptions, answerLogs, answerOf, type Pieces, writeAnswer } from "./answers.ts";
 import { LAST_PARAMETER, versionOf } from "./events.ts";
 import { valuesIn } from "./fragments.ts";
-import { beginTurn, type ChatHistory, deleteHistory, readHistory } from "./history.ts";
+import { beginTurn, type ChatHistory, readHistory, tailAfter } from "./history.ts";
 import { type ChatMessage, chunksOf, type Fields, mergeChunk, withoutOpenCalls } from "./messages.ts";
 import { answerEvents, busy, positionIn, resumed } from "./responses.ts";
 import { merged, type Submission } from "./submission.ts";
+import { beginAnswer, clearChat } from "./turns.ts";
 
 /** How a chat's answers are written and read. */
 export interface ChatOptions extends Omit<AnswersOptions, "keep"> {
@@ -71,14 +72,15 @@ export class Chat {
     const continued = prompt.at(-1)?.role === "assistant" ? prompt.at(-1) : undefined;
     const message = continued ?? { id: answer.id, role: "assistant", parts: [] };
 
-    // No time to live: until the next turn, this log holds the only copy of the answer.
-    await answer.create(null);
-    const from = await answer.prefill(chunksOf(message));
-    const turn = { answer: answer.id, from, previous: newest?.answer, isCurrent };
-    if (!(await beginTurn(this.#log, history, continued ? prompt : [...prompt, message], turn))) {
-      await this.#discard(answer.id);
-      throw busy();
-    }
+    const start = await tailAfter(this.#log, history);
+    if (start === null) throw busy();
+    const turn = { answer: answer.id, from: 0, previous: newest?.answer, isCurrent };
+    await beginAnswer(answer, async () => {
+      // No time to live: until the next turn, this log holds the only copy of the answer.
+      await answer.create(null);
+      turn.from = await answer.prefill(chunksOf(message));
+      return beginTurn(this.#log, start, history, continued ? prompt : [...prompt, message], turn);
+    });
     const writing = writeAnswer(answer.writer(), async function* (abortSignal) {
       const messageId = message.id;
       for await (const chunk of await ask({ messages: withoutOpenCalls(prompt), messageId, abortSignal }))
@@ -86,9 +88,9 @@ export class Chat {
     });
     this.#options.waitUntil?.(writing);
     // Viewers may still be reading the previous answer, so delete the one before that.
-    await this.#discard(newest?.previous);
+    if (newest?.previous) await this.#answer(newest.previous).discard();
     // A tab that continues a message already has its earlier parts, so skip their replay.
-    return answerEvents(answer, continued ? from : 0);
+    return answerEvents(answer, continued ? turn.from : 0);
   }
 
   async resume(request: Request): Promise<Response> {
@@ -114,8 +116,7 @@ export class Chat {
   }
 
   async clear(): Promise<void> {
-    await unlessMissing(deleteHistory(this.#log));
-    await deleteAnswers(this.#client, this.#name);
+    await clearChat(this.#log, () => answerLogs(this.#client, this.#name));
   }
 
   /** Returns the messages, with the last one completed from the log of the newest answer. */
@@ -133,12 +134,6 @@ export class Chat {
     for await (const version of this.#options.readUIMessageStream(source as never)) message = version;
     // The SDK leaves fields that are `undefined`, and some frameworks can't pass those to the browser.
     return messages.with(-1, JSON.parse(JSON.stringify(message)));
-  }
-
-  /** Deletes an answer's log. If that fails, the log stays until the chat is cleared. */
-  async #discard(id: string | undefined): Promise<void> {
-    const log = id === undefined ? null : this.#answer(id).log;
-    await log?.delete().catch(() => {});
   }
 
   #newest({ turn }: ChatHistory): AnswerLog | null {

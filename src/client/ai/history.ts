@@ -1,4 +1,4 @@
-// Stores a chat's messages as a log of edits, with one entry per turn.
+// Stores a chat's messages as a log of edits, with one entry per turn. A `null` clears the chat (turns.ts).
 //
 // Invariant: an entry is stored only if no other complete entry has been appended since its writer read the
 // history. So if two tabs submit at the same time, only one turn begins.
@@ -27,7 +27,7 @@ interface Turn {
 interface Entry {
   readonly keep: number;
   readonly add: readonly ChatMessage[];
-  readonly turn: Turn | null;
+  readonly turn: Turn;
 }
 
 /** A chat at the start of its newest turn. The last message is the one that this turn writes. */
@@ -51,7 +51,7 @@ export async function readHistory(log: Log): Promise<ChatHistory> {
   let history = empty;
   try {
     for await (const { seq, json } of valuesIn(log.read({ from: "earliest" }))) {
-      const { keep, add, turn } = json as Entry;
+      const { keep, add, turn } = (json as Entry | null) ?? { keep: 0, add: [], turn: null };
       const messages = [...history.messages.slice(0, keep), ...add];
       history = { messages, turn, next: seq + 1, length: history.length + JSON.stringify(json).length };
     }
@@ -64,9 +64,10 @@ export async function readHistory(log: Log): Promise<ChatHistory> {
   return history;
 }
 
-/** Atomically stores the messages and begins a turn. Returns false if `before` is out of date. */
+/** Atomically stores the messages at `start` and begins a turn. Returns false if that position is taken. */
 export async function beginTurn(
   log: Log,
+  start: number,
   before: ChatHistory,
   messages: readonly ChatMessage[],
   turn: Turn,
@@ -74,8 +75,6 @@ export async function beginTurn(
   const compacts = before.length > 2 * JSON.stringify(messages).length + GARBAGE_LENGTH;
   const changed = messages.findIndex((message, i) => message !== before.messages[i]);
   const keep = compacts ? 0 : changed === -1 ? messages.length : changed;
-  const start = await tailAfter(log, before);
-  if (start === null) return false;
   const records = toFragments({ keep, add: messages.slice(keep), turn } satisfies Entry);
   for (const [i, record] of records.entries()) if (!(await claim(log, start + i, record))) return false;
   // If this fails, the next turn compacts again.
@@ -87,24 +86,14 @@ export async function beginTurn(
  * Returns the position for the next entry, or null if the log has changed since `history` was read. Fragments
  * that an interrupted writer has left behind don't count as a change.
  */
-async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
+export async function tailAfter(log: Log, history: ChatHistory): Promise<number | null> {
   const { earliest, tail } = await log.create({ contentType: "application/json" });
   const from = history.next ?? earliest;
-  // Suppose that the log was deleted after `history` was read, with nothing appended in between. `create` has
-  // then made an empty log that begins exactly at `from`, so the positions alone show no change.
-  const wasCleared = history.turn !== null && earliest === tail;
-  if (from < earliest || wasCleared) return null;
-  if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;
+  try {
+    if (from < tail) for await (const _ of valuesIn(log.read({ from, until: tail }))) return null;
+  } catch (error) {
+    if (isProblem(error, "trimmed")) return null;
+    throw error;
+  }
   return tail;
-}
-
-/**
- * Deletes the history. A concurrent turn may have read the old messages, and be about to store them again.
- * The empty entry that is appended first moves the log's tail, which makes that turn fail.
- */
-export async function deleteHistory(log: Log): Promise<void> {
-  // This throws if the log is missing. The append would create it instead.
-  await log.describe();
-  await log.append({ json: { keep: 0, add: [], turn: null } satisfies Entry });
-  await log.delete();
 }

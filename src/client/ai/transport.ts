@@ -133,8 +133,12 @@ class Viewer {
     if (!response.ok) throw await errorOf("The answer was not stopped", response);
   }
 
+  /** The tab's next question waits for this request, so that it is not cleared too. */
   async clear(): Promise<void> {
-    const response = await this.#sendAgain(await this.#shown, { method: "DELETE" }, MESSAGES_PARAMETER);
+    const before = this.#shown;
+    const clearing = before.then((shown) => this.#sendAgain(shown, { method: "DELETE" }, MESSAGES_PARAMETER));
+    this.#shown = clearing.catch(() => {}).then(() => before);
+    const response = await clearing;
     if (!response.ok) throw await errorOf("The chat was not cleared", response);
   }
 

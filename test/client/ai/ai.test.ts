@@ -199,7 +199,7 @@ describe("Answers", () => {
     await answers.clear("gone");
     model.say("late");
     await Promise.all(works);
-    expect(await namesBelow("gone/")).toEqual(["gone/answers/answers", other.log]);
+    expect(await namesBelow("gone/")).toEqual(["gone/answers", "gone/answers/answers", other.log]);
   });
 
   test("a model that hangs is aborted", async () => {

@@ -269,7 +269,7 @@ test("a cleared chat stays empty, despite a running writer, a page that was load
   await loading.server.clear();
   model.say(...words("late"));
   await Promise.all([sending, ...works]);
-  expect(await logs()).toEqual([]);
+  expect(await logs()).toMatchObject([{ earliest: 3, tail: 3 }]);
   const blank = await open();
   await ask(loading, "c");
   expect(await saved()).toEqual(["c", "C"]);
@@ -277,18 +277,13 @@ test("a cleared chat stays empty, despite a running writer, a page that was load
   expect(blank.messages).toEqual([]);
 });
 
-test.for(["PUT", "POST"])(
-  "a question that is overtaken by clearing, at its %s, brings no message back",
-  async (method) => {
-    const { open, ask, prefix, route, saved } = serve();
-    await ask(await open(), "a");
-    const slow = serve({ prefix }, async (url, init) => {
-      if (init.method === method && url.includes("messages")) await route.clear("ann", "1");
-    });
-    expect((await slow.send("POST", "id=1", { messages: [question("b")] })).status).toBe(409);
-    expect(await saved()).toEqual([]);
-  },
-);
+test("a question waits for its own tab's clear()", async () => {
+  const { open, ask, saved } = serve();
+  const tab = await open();
+  await ask(tab, "a");
+  await Promise.all([tab.server.clear(), ask(tab, "b")]);
+  expect(await saved()).toEqual(["b", "B"]);
+});
 
 test("a large question that is interrupted by another one is not stored in part", async () => {
   const { open, ask, prefix, saved } = serve();
