@@ -42,11 +42,15 @@ async function setUp(shop: Shop): Promise<void> {
 
 async function signUp(browser: Chromium, url: string, name: string): Promise<OpenPage> {
   const { page, errors } = await browser.open(url);
+  await enter(page, name, "Create an account");
+  return { page, errors };
+}
+
+async function enter(page: Page, name: string, button: string): Promise<void> {
   await page.getByLabel("Name").fill(name);
   await page.getByLabel("Password").fill("correct horse");
-  await page.getByText("Create an account").click();
+  await page.getByRole("button", { name: button }).click();
   await page.getByText("live", { exact: true }).waitFor();
-  return { page, errors };
 }
 
 async function order(page: Page, product: string): Promise<void> {
@@ -56,7 +60,7 @@ async function order(page: Page, product: string): Promise<void> {
 
 const sumsIn = (page: Page, card: string) => page.getByLabel(card).locator("li b").allTextContents();
 
-test("after init, an invoice reaches only its user's page, and Vite runs an edited handler", async () => {
+test("after init, an invoice reaches only its user, even after a logout, and Vite runs an edited handler", async () => {
   const shop = new Shop();
   onTestFinished(() => shop.remove());
   await setUp(shop);
@@ -93,6 +97,16 @@ test("after init, an invoice reaches only its user's page, and Vite runs an edit
     return sumsIn(ann.page, "Spending");
   };
   await expect.poll(spending).toEqual(["$83.00"]);
+
+  // Ben takes over Ann's tab. A reload would restart the page's clock.
+  const loadedAt = await ann.page.evaluate(() => performance.timeOrigin);
+  await ann.page.getByText("Log out").click();
+  await enter(ann.page, "Ben", "Log in");
+  expect(await sumsIn(ann.page, "Invoices")).toEqual(["$189.00"]);
+  expect(await sumsIn(ann.page, "Spending")).toEqual([]);
+  await order(ben.page, "Compass");
+  await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$29.00", "$189.00"]);
+  expect(await ann.page.evaluate(() => performance.timeOrigin)).toBe(loadedAt);
 
   // The fallback to the application's page must not hide the dashboard.
   await ben.page.goto(`${url}api/log/`);

@@ -1,4 +1,7 @@
 import { type SubmitEvent, useState } from "react";
+import { Timberline } from "timberline/client";
+
+export const client = new Timberline({ url: "/api/log" });
 
 export interface User {
   readonly id: string;

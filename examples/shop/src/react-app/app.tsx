@@ -1,23 +1,29 @@
-import { api, type User, useSubmit } from "./api.ts";
+import { useState } from "react";
+import { api, client, type User, useSubmit } from "./api.ts";
 import { Shop } from "./shop.tsx";
 
-export function App({ user }: { user: User | null }) {
+export function App({ initialUser }: { initialUser: User | null }) {
+  const [user, setUser] = useState(initialUser);
+  function changeUser(next: User | null) {
+    // An open connection keeps the permissions that it began with, even though the cookie has changed.
+    client.reset();
+    setUser(next);
+  }
   return (
     <>
       <header>
         <h1>Trail Shop</h1>
-        {user && <Logout user={user} />}
+        {user && <Logout user={user} onLogout={() => changeUser(null)} />}
       </header>
-      {user ? <Shop user={user} /> : <Login />}
+      {user ? <Shop user={user} /> : <Login onLogin={changeUser} />}
     </>
   );
 }
 
-function Login() {
+function Login({ onLogin }: { onLogin: (user: User) => void }) {
   const { submit, error, isPending } = useSubmit(async (form) => {
     const { path, ...credentials } = Object.fromEntries(form);
-    await api("POST", String(path), credentials);
-    location.reload();
+    onLogin(await api<User>("POST", String(path), credentials));
   });
   return (
     <main className="login">
@@ -42,11 +48,10 @@ function Login() {
   );
 }
 
-function Logout({ user }: { user: User }) {
+function Logout({ user, onLogout }: { user: User; onLogout: () => void }) {
   const { submit, error } = useSubmit(async () => {
     await api("DELETE", "session");
-    // A reload also closes the connection that has this user's permissions.
-    location.reload();
+    onLogout();
   });
   return (
     <form className="row" onSubmit={submit}>

@@ -8,6 +8,6 @@ const user = await api<User | null>("GET", "session").catch(() => null);
 
 createRoot(document.getElementById("root") as HTMLElement).render(
   <StrictMode>
-    <App user={user} />
+    <App initialUser={user} />
   </StrictMode>,
 );

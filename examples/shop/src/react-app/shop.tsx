@@ -1,10 +1,7 @@
 import { useState } from "react";
-import { Timberline } from "timberline/client";
 import { useLog } from "timberline/react";
 import { invoices, Product, prices } from "../logs.ts";
-import { api, type User, useSubmit } from "./api.ts";
-
-const client = new Timberline({ url: "/api/log" });
+import { api, client, type User, useSubmit } from "./api.ts";
 
 const dollars = (cents: number) => (cents / 100).toLocaleString("en", { style: "currency", currency: "USD" });
 const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
