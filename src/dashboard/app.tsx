@@ -1,6 +1,6 @@
 /** The dashboard's shell: navigation, routing by URL fragment, and sign-in. */
 import type { ComponentType } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { ClusterView } from "./cluster/cluster-view.tsx";
 import { ClusterPoller, HealthBadge, HealthBanner, useClusterState } from "./cluster-state.tsx";
 import { HandlersView } from "./handlers/handlers.tsx";
@@ -9,7 +9,7 @@ import { Incidents } from "./incidents/incidents.tsx";
 import { statusPollMs } from "./intervals.ts";
 import { LogsView } from "./logs/logs.tsx";
 import { Rates } from "./rates/rates.tsx";
-import { DashboardSession, signIn } from "./session.ts";
+import { DashboardSession, useAccess } from "./session.ts";
 import { Tenants } from "./tenants.tsx";
 import { Check, DialogHost, Field, submitTo } from "./widgets.tsx";
 
@@ -52,11 +52,9 @@ export function App() {
   const [token, setToken] = useState(sessionStorage.getItem(TOKEN_KEY));
   const [refusal, setRefusal] = useState<string | null>(null);
   const [offlineSince, setOfflineSince] = useState<number | null>(null);
-  const access = useMemo(() => {
-    const onContact = (isAnswering: boolean): void =>
-      setOfflineSince((since) => (isAnswering ? null : (since ?? Date.now())));
-    return signIn(token, { onRefused: setRefusal, onContact });
-  }, [token]);
+  const onContact = (isAnswering: boolean): void =>
+    setOfflineSince((since) => (isAnswering ? null : (since ?? Date.now())));
+  const access = useAccess(token, { onRefused: setRefusal, onContact });
   useEffect(() => {
     document.title = `${view.title} · Timberline`;
   }, [view]);

@@ -3,9 +3,9 @@
  * hide buttons: the server enforces them.
  */
 import { createContext } from "preact";
-import { useContext } from "preact/hooks";
+import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import { isProblem, TimberlineError } from "../client/errors.ts";
-import { Timberline } from "../client/timberline.ts";
+import { type LogsPage, Timberline } from "../client/timberline.ts";
 import { signedPermissions } from "../wording/settings.ts";
 
 /** The address of the API. The dashboard is part of it, with its files at `dashboard/`. */
@@ -14,11 +14,11 @@ export const url = new URL("..", import.meta.url);
 /** The client of the dashboard, and what its token allows. */
 export interface Access {
   readonly client: Timberline;
-  /** The token's prefix. Empty if the token covers all logs, or can't be decoded. */
+  /** The caller's prefix. Empty if it covers all logs, or is not known yet. */
   readonly prefix: string;
   /**
-   * Whether the token allows an action on a log, or on the cluster if `log` is omitted. A token that can't be
-   * decoded is assumed to allow everything.
+   * Whether the token allows an action on a log, or on the cluster if `log` is omitted. While that is not
+   * known, everything is offered: an operator needs the buttons most when the cluster does not answer.
    */
   readonly allows: (action: "append" | "admin", log?: string) => boolean;
 }
@@ -47,9 +47,27 @@ interface Listener {
 }
 
 /** Connects to this API, with a token or without. */
-export function signIn(token: string | null, { onRefused, onContact }: Listener): Access {
+export function useAccess(token: string | null, listener: Listener): Access {
+  const client = useMemo(() => connect(token, listener), [token]);
+  const [listed, setListed] = useState<LogsPage | null>(null);
+  const signed = signedPermissions(token ?? "");
+  useEffect(() => {
+    // Only the server knows what a site's own login, or a provider's token, allows.
+    if (signed !== null) return;
+    const stop = new AbortController();
+    client.logsPage({ limit: 1, signal: stop.signal }).then(setListed, () => undefined);
+    return () => {
+      stop.abort();
+      setListed(null);
+    };
+  }, [client]);
+  const { actions = ["append", "admin"], prefix = "" } = signed ?? listed ?? {};
+  return { client, prefix, allows: (action, log = "") => actions.includes(action) && log.startsWith(prefix) };
+}
+
+function connect(token: string | null, { onRefused, onContact }: Listener): Timberline {
   let answeredAt = 0;
-  const client = new Timberline({
+  return new Timberline({
     url,
     token: token ?? undefined,
     onAttempt({ status, error, durationMs }) {
@@ -63,8 +81,6 @@ export function signIn(token: string | null, { onRefused, onContact }: Listener)
       if (status === 401) onRefused(messageOf(error));
     },
   });
-  const { actions = ["append", "admin"], prefix = "" } = signedPermissions(token ?? "") ?? {};
-  return { client, prefix, allows: (action, log = "") => actions.includes(action) && log.startsWith(prefix) };
 }
 
 /** The dashboard aborts a request when its answer is no longer wanted. */

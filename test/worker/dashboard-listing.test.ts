@@ -13,7 +13,12 @@ async function list(names: readonly string[], filter: LogsPageOptions = {}, effo
     const logs = rest
       .slice(0, limit)
       .map((name) => ({ name, earliest: 1, tail: 3, bytes: 10, timestamp: name.length }) as LogDescription);
-    return { logs, prefix, cursor: rest.length > limit ? cursorOf(rest[limit - 1] ?? "") : null };
+    return {
+      actions: [],
+      logs,
+      prefix,
+      cursor: rest.length > limit ? cursorOf(rest[limit - 1] ?? "") : null,
+    };
   });
   const { entries, total } = await listingOf({ logsPage }, filter, effort);
   const rows = [...entries.values()].map(

@@ -77,7 +77,7 @@ export function answerEvents(answer: AnswerLog, from: number): Response {
   }
   return new Response(bodyOf(events), {
     headers: {
-      "Content-Type": "text/event-stream",
+      "Content-Type": "text/event-stream; charset=utf-8",
       // These two keep proxies from holding events back.
       "Cache-Control": "no-store, no-transform",
       "X-Accel-Buffering": "no",

@@ -1,3 +1,4 @@
+import { plainMessages } from "./issue-messages.ts";
 import { ProblemError, shortened } from "./problem.ts";
 import type * as z from "./zod.ts";
 
@@ -23,7 +24,7 @@ export function validated<T extends z.ZodType>(
 ): z.output<T> {
   const kept = isEmpty(value) ? parsedEmpty.get(schema) : undefined;
   if (kept !== undefined) return kept as z.output<T>;
-  const parsed = schema.safeParse(value);
+  const parsed = schema.safeParse(value, plainMessages);
   if (!parsed.success) throw invalidRequest(part, parsed.error.issues);
   if (isEmpty(value)) parsedEmpty.set(schema, Object.freeze(parsed.data));
   return parsed.data;

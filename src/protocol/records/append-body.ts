@@ -7,6 +7,7 @@
 import { viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, RECORD_BYTES_MAX } from "../../core/log/limits.ts";
 import { BatchWriter, encodeRecords, type RawRecord, recordBytes } from "../../core/log/records.ts";
+import { plainMessages } from "../http/issue-messages.ts";
 import { mediaTypes, parseMediaType } from "../http/media-type.ts";
 import { decodeText, isUtf8, parseJson } from "../http/parse-json.ts";
 import { ProblemError } from "../http/problem.ts";
@@ -98,7 +99,7 @@ function jsonBatch(text: string): readonly RawRecord[] {
   if (typeof value !== "object" || value === null || !("records" in value)) throw noEnvelope(text);
   // A huge array is refused before its records are checked.
   if (Array.isArray(value.records) && value.records.length > BATCH_RECORDS_MAX) throw tooMany();
-  const parsed = batchInput.safeParse(value);
+  const parsed = batchInput.safeParse(value, plainMessages);
   if (!parsed.success) throw invalidBatch(parsed.error);
   return toBatch(parsed.data.records, batchSources(text));
 }
@@ -119,6 +120,7 @@ function ndjsonBatch(text: string): readonly RawRecord[] {
   const records = lines.map(({ number, text: line }, at) => {
     const parsed = recordInput.safeParse(
       parseJson(line, `Line ${number}, record ${at},`, { record: at, line: number }),
+      plainMessages,
     );
     if (!parsed.success) throw invalidLine(parsed.error, number, at);
     return toRecord(parsed.data, lineSource(line, at), at);

@@ -3,6 +3,7 @@
 
 import { BATCH_RECORDS_MAX } from "../../core/log/limits.ts";
 import type { ProducerTuple } from "../../core/log/types.ts";
+import { plainMessages } from "../http/issue-messages.ts";
 import { isLogName } from "../http/log-name.ts";
 import { fencingToken, logName, producerId } from "../http/parameters.ts";
 import { delimitersIn, parseJson } from "../http/parse-json.ts";
@@ -128,7 +129,7 @@ export function parseMessage(
   onParsed?.(delimitersIn(text));
   const value = jsonOf(text);
   if (text.length > sessionLimits.shortCharacters && Object(value).kind !== "append") return null;
-  const parsed = clientMessage.safeParse(value);
+  const parsed = clientMessage.safeParse(value, plainMessages);
   if (parsed.success) return withBatch(parsed.data, text);
   const subject = request.safeParse(value);
   if (!subject.success) return null;

@@ -5,6 +5,7 @@
 import type { ResponseConfig, RouteConfig } from "@asteasolutions/zod-to-openapi";
 import type { Context } from "hono";
 import type { Action, Grant } from "../../protocol/auth/grant.ts";
+import { plainMessages } from "../../protocol/http/issue-messages.ts";
 import { parseMediaType } from "../../protocol/http/media-type.ts";
 import { errorResponses, problemResponses } from "../../protocol/http/openapi.ts";
 import { deadlineQuery, TIMEOUT_MS } from "../../protocol/http/parameters.ts";
@@ -133,7 +134,7 @@ async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
   const { essence } = parseMediaType(request.headers.get("Content-Type"));
   if (essence !== "application/json")
     throw new ProblemError("unsupported-media-type", "The body must be application/json.");
-  const parsed = schema.safeParse(parseJson(decodeText(bytes)));
+  const parsed = schema.safeParse(parseJson(decodeText(bytes)), plainMessages);
   if (parsed.success) return parsed.data;
   throw invalidBody(parsed.error.issues);
 }

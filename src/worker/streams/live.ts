@@ -86,6 +86,7 @@ export async function serverSentEvents(
     eventsOf: (page: PageResult) => events.of(page, Math.max(floor, nextCursor(null, world.now(), 0))),
   };
   return c.body(await paidPages(c.req.raw, pageEvents(first, source), "end"), 200, {
+    // The protocol's conformance suite demands exactly this value, without a charset.
     "Content-Type": "text/event-stream",
     "Cache-Control": "no-cache",
     ...(kind === "binary" ? { "Stream-SSE-Data-Encoding": "base64" } : {}),

@@ -36,6 +36,17 @@ describe("a JSON body that is refused:", () => {
   });
 });
 
+test.each([
+  ["trim", "{}", 'body "before": is required'],
+  ["trim", '{"before":-1}', 'body "before": must be at least 0'],
+  ["trim", '{"before":0,"after":1}', 'body: does not accept "after"'],
+  ["records", '{"records":[{"data":1}]}', 'body "records.0.data": must be a string'],
+])("the problem for %s with %s is in our own words", async (path, body, detail) => {
+  const headers = { "Content-Type": "application/json" };
+  const response = await api.request("POST", `/v1/logs/a/${path}`, { headers, body });
+  expect(await response.json()).toMatchObject({ detail: expect.stringContaining(detail) });
+});
+
 describe("a record that is refused:", () => {
   test.each([
     ["null"],

@@ -2,6 +2,7 @@
 import * as z from "zod";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import { type RawRecord, recordBytes } from "../../../core/log/records.ts";
+import { plainMessages } from "../../../protocol/http/issue-messages.ts";
 import { type HeadersInput, isHeaders } from "../../../protocol/http/json-scanner.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
 import { CliError } from "../failure.ts";
@@ -129,7 +130,7 @@ function recordOf(
 }
 
 function checked<T extends z.ZodType>(line: Line, schema: T): z.infer<T> {
-  const result = schema.safeParse(parsedRecord(line));
+  const result = schema.safeParse(parsedRecord(line), plainMessages);
   if (result.success) return result.data;
   const [issue] = result.error.issues;
   throw new CliError(`Line ${line.number} is not a record: ${issue?.path.join(".")} ${issue?.message}`);

@@ -2,6 +2,7 @@ import { BACKUPS_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import { toIndex } from "../../../core/raft/types.ts";
+import { assertAllowed } from "../../../protocol/auth/grant.ts";
 import { naturalParameter, shardQuery } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
@@ -42,7 +43,7 @@ export const backupCluster = route({
     "complete when it has an `end` section. A large backup takes several requests: ask for the rest " +
     "with `after`, and skip the head section of that response. Each response covers one shard. With " +
     "several shards, the backup consists of all of them in order, each beginning at the slot where " +
-    "the previous one ends.",
+    "the previous one ends. It contains all records, so the token also needs `read`.",
   allows: "admin",
   problems: ["not-found"],
   query: backupQuery,
@@ -53,7 +54,8 @@ export const backupCluster = route({
       content: { [BACKUP_TYPE]: binary() },
     },
   },
-  async handle({ c, api, query, context }) {
+  async handle({ c, api, query, grant, context }) {
+    assertAllowed(grant, "read", "");
     const after = toIndex(query.after);
     const isSalvage = query.salvage === "true";
     const ctx = await context();

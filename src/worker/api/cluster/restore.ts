@@ -13,6 +13,7 @@ import {
 import { mapSettings } from "../../../core/log/settings.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
 import { assertAllowed } from "../../../protocol/auth/grant.ts";
+import { plainMessages } from "../../../protocol/http/issue-messages.ts";
 import { isMediaType } from "../../../protocol/http/media-type.ts";
 import { consumerName, fencingToken, logName } from "../../../protocol/http/parameters.ts";
 import { isStoredProducerId } from "../../../protocol/http/producer-id.ts";
@@ -189,7 +190,7 @@ const commands = z
 
 /** Decodes and validates the steps in a MessagePack body. Throws the problem `invalid-body`. */
 export function restoreCommands(body: Uint8Array): z.output<typeof commands> {
-  const parsed = commands.safeParse(unpacked(body));
+  const parsed = commands.safeParse(unpacked(body), plainMessages);
   if (!parsed.success) throw invalidBody(parsed.error.issues);
   return parsed.data;
 }

@@ -134,7 +134,8 @@ async function eventsResponse(
   const ofPage = pageHeaders(page, index);
   const hasSeenAll = lastEvent !== null && !page.snapshot && isEmptyPage(page) && isEnd(page);
   if (hasSeenAll) return new Response(null, { status: 204, headers: ofPage });
-  const headers = { ...ofPage, "Content-Type": mediaTypes.events };
+  // Event streams are always UTF-8, but general HTTP clients take text without a charset for Latin-1.
+  const headers = { ...ofPage, "Content-Type": `${mediaTypes.events}; charset=utf-8` };
   if (followed.c.req.method === "HEAD") return new Response(null, { headers });
   // A lost reader is noticed only when something is sent to it. Until then it keeps renewing the log's time
   // to live.

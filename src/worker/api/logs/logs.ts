@@ -164,6 +164,9 @@ const logsOutput = z
   .object({
     logs: z.array(logOutput),
     prefix: z.string().describe("The prefix that was used to filter the list."),
+    actions: z
+      .array(z.string())
+      .describe("What the caller may do with these logs: `read`, `append` or `admin`."),
     cursor: z
       .string()
       .nullable()
@@ -171,7 +174,7 @@ const logsOutput = z
         "The cursor for the next page, or null on the last page. Earlier pages may be short or empty.",
       ),
   })
-  .meta({ ...z.named("Logs"), example: { logs: [logExample], prefix: "", cursor: null } });
+  .meta({ ...z.named("Logs"), example: { logs: [logExample], prefix: "", actions: ["read"], cursor: null } });
 
 /** `GET …/logs`. */
 export const listLogs = route({
@@ -191,7 +194,7 @@ export const listLogs = route({
     const found = await listed(await context(), query, limit, options);
     const logs = found.logs.slice(0, limit).map(logOf);
     const last = found.logs.length > limit ? logs.at(-1)?.name : found.next;
-    return c.json({ logs, prefix, cursor: last ? cursorOf(last) : null });
+    return c.json({ logs, prefix, actions: grant.actions, cursor: last ? cursorOf(last) : null });
   },
 });
 

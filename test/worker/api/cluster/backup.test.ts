@@ -83,6 +83,15 @@ describe("a backup", () => {
     expect(answer).toMatchObject(problem(404, "not-found"));
   });
 
+  test.each([
+    [["admin"], 403],
+    [["read"], 403],
+    [["admin", "read"], 200],
+  ] as const)("for a caller with %j has the status %i", async (actions, status) => {
+    const site = api.within("/log", { authorize: () => ({ actions, prefix: "" }) });
+    expect((await site.request("GET", "/log/v1/cluster/backup")).status).toBe(status);
+  });
+
   test("is only for administrators of the whole cluster", async () => {
     const guarded = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" });
     for (const [method, path] of [

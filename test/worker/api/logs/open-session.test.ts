@@ -206,7 +206,10 @@ describe("events", () => {
   test("come from a live reader at a node", async () => {
     await api.appendRecords("a", { data: "0" }, { data: "1" });
     const response = await ask("?from=1");
-    expect([response.status, response.headers.get("Content-Type")]).toEqual([200, "text/event-stream"]);
+    expect([response.status, response.headers.get("Content-Type")]).toEqual([
+      200,
+      "text/event-stream; charset=utf-8",
+    ]);
     expect(response.headers.get("Timberline-Tail")).toBe("2");
     const [opened] = api.nodes.sockets;
     expect(opened?.opening).toMatchObject({ kind: "events", protocol: null, position: { next: 1 } });
@@ -230,7 +233,7 @@ describe("events", () => {
 
   test("are not opened for a request of headers alone", async () => {
     const { status, headers } = await api.request("HEAD", "/v1/logs/a/records", { headers: events });
-    expect([status, headers.get("Content-Type")]).toEqual([200, "text/event-stream"]);
+    expect([status, headers.get("Content-Type")]).toEqual([200, "text/event-stream; charset=utf-8"]);
     expect(api.nodes.sockets).toEqual([]);
   });
 
