@@ -1,10 +1,11 @@
 // Converts records and snapshots between the client's types and the API's JSON, and validates values against
-// the log's schema. A value is stored as it was given, and the schema's transforms apply when it is read.
+// the log's schema. schema.ts decides what is stored of a valid value.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
+import { applySchema, describeIssues, storedText, storedTextSync } from "./schema.ts";
 
 /**
  * A record that was read from a log. Its content is in exactly one of `json`, `data` and `bytes`, depending
@@ -133,9 +134,15 @@ export async function encodeBatch<In>(
   records: readonly RecordInput<In>[],
 ): Promise<string[]> {
   // Encode before the first `await`. After it, the caller may have refilled its array for the next append.
-  const texts = records.map((record) => encoded(record as Partial<LogRecord>));
-  if (schema !== undefined) await Promise.all(records.map((record) => parsed(schema, asRead(record), null)));
-  return texts;
+  const drafts = records.map((record) => draftOf(record as Partial<LogRecord>));
+  if (schema === undefined) return drafts.map(encoded);
+  return Promise.all(
+    drafts.map(async (draft, at) => {
+      const which = drafts.length === 1 ? "The value" : `Record ${at} of the batch`;
+      const output = validValue(await schema["~standard"].validate(asRead(draft)), null, which);
+      return encoded({ ...draft, text: await storedText(schema, { ...draft, output }) });
+    }),
+  );
 }
 
 /**
@@ -143,20 +150,20 @@ export async function encodeBatch<In>(
  * `invalid-value`, or a `TypeError` if the schema is asynchronous.
  */
 export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): string {
-  const text = encoded(record as Partial<LogRecord>);
-  const result = schema?.["~standard"].validate(asRead(record));
+  const draft = draftOf(record as Partial<LogRecord>);
+  if (schema === undefined) return encoded(draft);
+  const result = schema["~standard"].validate(asRead(draft));
   if (result instanceof Promise) throw new TypeError("A producer needs a synchronous schema.");
-  if (result !== undefined) validValue(result, null);
-  return text;
+  const output = validValue(result, null, "The value");
+  return encoded({ ...draft, text: storedTextSync(schema, { ...draft, output }) });
 }
 
 /**
  * Returns a value as readers will see it, after a round trip through JSON. Without this, a `Date` would pass
  * `z.date()` at the writer, and then fail at every reader as a string.
  */
-function asRead(record: Parameters<typeof jsonOf>[0]): unknown {
-  const text: string | undefined = JSON.stringify(jsonOf(record));
-  return text && JSON.parse(text);
+function asRead({ text }: Draft): unknown {
+  return text === "" ? undefined : JSON.parse(text);
 }
 
 /**
@@ -180,10 +187,10 @@ export async function decode<Out>(
   schema: Schema<unknown, Out>,
   records: readonly WireRecord[],
 ): Promise<LogRecord<Out>[]> {
-  if (schema === undefined) return records.map((record) => decoded(record, record.json as Out));
-  return Promise.all(
-    records.map(async (record) => decoded(record, await parsed(schema, record.json, record.seq))),
-  );
+  const page = records.map((record) => decoded(record, record.json as Out));
+  if (schema !== undefined)
+    await Promise.all(page.map(async (record) => validValue(await applySchema(schema, record), record.seq)));
+  return page;
 }
 
 /**
@@ -203,11 +210,25 @@ export async function* decodePages<Out>(
   }
 }
 
+/** A copy of a record to append, which the caller can no longer change. */
+interface Draft {
+  /** The JSON value. It is empty if the record holds text or bytes. */
+  readonly text: string;
+  readonly isVerbatim: boolean;
+  /** The other fields, as a JSON object. */
+  readonly rest: string;
+}
+
+function encoded({ text, rest }: Draft): string {
+  if (text === "") return rest;
+  return rest === "{}" ? `{"json":${text}}` : `{"json":${text},${rest.slice(1)}`;
+}
+
 /**
- * Encodes a record as JSON. Fields such as `seq` are dropped, so a record that was read can be appended
+ * Serializes a record. Fields such as `seq` are dropped, so a record that was read can be appended
  * again. A malformed record throws a `TypeError` here, because the API's error would use other field names.
  */
-function encoded(record: Partial<LogRecord>): string {
+function draftOf(record: Partial<LogRecord>): Draft {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
   // `append({ json, expectedSeq })` would append without its condition. A handler's record has its own `id`.
@@ -216,9 +237,9 @@ function encoded(record: Partial<LogRecord>): string {
       throw new TypeError(`${name} is an option of append, not a field of a record.`);
   // JSON would turn a `Headers` object or a `Map` into `{}`.
   if (headers !== undefined) checkedValue("headers", headers, anObject);
-  const json = jsonTextOf(record);
-  if (json === undefined) return JSON.stringify({ data, base64: bytes && toBase64(bytes), headers });
-  return `{"json":${json}${headers === undefined ? "" : `,"headers":${JSON.stringify(headers)}`}}`;
+  const text = jsonTextOf(record) ?? "";
+  const rest = JSON.stringify({ data, base64: bytes && toBase64(bytes), headers });
+  return { text, isVerbatim: text === record.jsonText, rest };
 }
 
 function ofOneForm<T extends Partial<Record<"json" | "data" | "bytes", unknown>>>(
@@ -240,19 +261,14 @@ function decoded<Out>(record: WireRecord, json: Out): LogRecord<Out> {
   return findText === undefined ? plain : withJsonText(plain, findText);
 }
 
-async function parsed<Out>(
-  schema: StandardSchemaV1<unknown, Out>,
-  json: unknown,
+function validValue<Out>(
+  result: StandardSchemaV1.Result<Out>,
   seq: number | null,
-): Promise<Out> {
-  return validValue(await schema["~standard"].validate(json), seq);
-}
-
-function validValue<Out>(result: StandardSchemaV1.Result<Out>, seq: number | null): Out {
+  which = `Record ${seq}`,
+): Out {
   if (result.issues === undefined) return result.value;
   const { issues } = result;
-  const which = seq === null ? "The value" : `Record ${seq}`;
-  const detail = `${which} does not fit the schema: ${issues.map(({ message }) => message).join("; ")}`;
+  const detail = `${which} does not fit the schema: ${describeIssues(issues)}`;
   throw new TimberlineError({ kind: "invalid-value", status: 0, detail, seq, issues });
 }
 

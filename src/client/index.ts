@@ -37,7 +37,7 @@ export type { DeadLetter, DeadLetterOptions, Handler, ReplayCount, ReplayOptions
 export type { HandlerError, HandlerLog, HandlerState, HandlerSummary } from "./handler-state.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
-export { defineLog, type LogDefinition, type LogFamily } from "./log-definition.ts";
+export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";
 export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";

@@ -18,6 +18,7 @@ class Existing {
  */
 class LazyText extends Existing {
   readonly #text: () => string | undefined;
+  #output: SchemaOutput | undefined;
 
   constructor(record: object, text: () => string | undefined) {
     super(record);
@@ -29,6 +30,27 @@ class LazyText extends Existing {
     // biome-ignore lint/complexity/noThisInStatic: `this` is the record
     return #text in this ? this.#text() : undefined;
   }
+
+  static noteOutput(record: object, output: SchemaOutput): void {
+    if (#output in record) record.#output = output;
+  }
+
+  static outputOf(record: object): SchemaOutput | undefined {
+    return #output in record ? record.#output : undefined;
+  }
+}
+
+/** What a reader's schema has made of a record. */
+interface SchemaOutput {
+  /** The `comparableText` of the value, before the application could change it. */
+  readonly asRead: string | undefined;
+  /** Returns the record's text without the keys that the schema has stripped. */
+  readonly strippedText: () => string;
+}
+
+export interface WithJson {
+  readonly json?: unknown;
+  readonly jsonText?: string | undefined;
 }
 
 const lazyText = { get: LazyText.get };
@@ -37,6 +59,32 @@ const lazyText = { get: LazyText.get };
 export function withJsonText<R extends object>(record: R, text: () => string | undefined): R {
   Object.defineProperty(new LazyText(record, text), "jsonText", lazyText);
   return record;
+}
+
+/** Replaces a record's value with its schema's output. That does not count as a change of the record. */
+export function setOutput(record: WithJson, json: unknown, strippedText: () => string): void {
+  LazyText.noteOutput(Object.assign(record, { json }), { asRead: comparableText(json), strippedText });
+}
+
+/**
+ * A JSON text that tells the outputs of a schema apart, even those with a `BigInt` or a `Map`. It is
+ * undefined if the value is circular, or hides its content in a function or in private fields.
+ */
+export function comparableText(output: unknown): string | undefined {
+  try {
+    return JSON.stringify(output, comparable);
+  } catch {
+    return undefined;
+  }
+}
+
+function comparable(_key: string, value: unknown): unknown {
+  if (typeof value === "bigint") return String(value);
+  if (value instanceof Map || value instanceof Set) return [...value];
+  if (!(value instanceof Object) || Array.isArray(value)) return value;
+  if (Object.getPrototypeOf(value) === Object.prototype) return value;
+  if (Object.keys(value).length === 0) throw new TypeError("The value can't be compared.");
+  return Object.entries(value);
 }
 
 /** Splits valid JSON into the texts of an array's items, or of an object's alternating keys and values. */
@@ -69,15 +117,15 @@ export function memberOf(json: string | undefined, name: string): string | undef
 /**
  * The text to store for a record; undefined if it is not JSON. A record that was read keeps its text, unless
  * its value was changed since. Suppose that a handler deletes a password from the value and emits the record:
- * the old text must not bring it back.
+ * the old text must not bring it back. Nor must it bring back a key that the reader's schema has stripped.
  */
-export function jsonTextOf(record: {
-  readonly json?: unknown;
-  readonly jsonText?: string | undefined;
-}): string | undefined {
+export function jsonTextOf(record: WithJson): string | undefined {
   const { json, jsonText } = record;
   if (json === undefined) return jsonText;
-  return jsonText !== undefined && isEqual(JSON.parse(jsonText), json) ? jsonText : stringified(json);
+  if (jsonText === undefined) return stringified(json);
+  const output = LazyText.outputOf(record);
+  if (output?.asRead === undefined) return isEqual(JSON.parse(jsonText), json) ? jsonText : stringified(json);
+  return output.asRead === comparableText(json) ? output.strippedText() : stringified(json);
 }
 
 /** Like `JSON.stringify`, but throws a `TypeError` instead of losing a value. */
@@ -89,7 +137,7 @@ export function stringified(json: unknown): string {
   return text;
 }
 
-/** Deep equality that ignores the order of fields, because a schema may reorder them. */
+/** Deep equality that ignores the order of fields. */
 function isEqual(parsed: unknown, value: unknown): boolean {
   if (typeof parsed !== "object" || parsed === null || typeof value !== "object" || value === null)
     return parsed === value;

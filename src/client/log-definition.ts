@@ -15,8 +15,8 @@ export interface LogFamily<Param extends string = string, In = unknown, Out = In
   readonly pattern: string;
   readonly schema: StandardSchemaV1<In, Out>;
   /**
-   * Returns one log of the family. Each value must begin with a letter or a digit, and contain only letters,
-   * digits and `._~:-`, or this throws a `TypeError`. So user input can't select a log outside the family.
+   * Returns one log of the family. Each value goes through `encodeId`, so user input can't select a log
+   * outside the family. Throws a `TypeError` unless each is a non-empty string or a whole number.
    * @example const mine = defineLog("users/:id/feed", z.string()).of({ id: "ada" });
    */
   of(params: Readonly<Record<Param, string | number>>): LogDefinition<In, Out>;
@@ -62,15 +62,48 @@ export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition
   const fill = (part: string, values: Readonly<Record<string, unknown>>): string => {
     const param = paramIn(part);
     if (param === undefined) return part;
-    const value = Number.isSafeInteger(values[param]) ? String(values[param]) : values[param];
-    if (typeof value !== "string" || !namePart.test(value)) throw invalid(`${part} ${NAME_PART_RULE}`);
-    return value;
+    const value = values[param];
+    if (!isId(value)) throw invalid(`${part} ${ID_RULE}`);
+    return encodeId(value);
   };
   return {
     pattern: name,
     schema,
     of: (values) => ({ name: parts.map((part) => fill(part, values)).join("/"), schema }),
   };
+}
+
+const ID_RULE = "must be a whole number, or a well-formed string that is not empty";
+
+const isId = (id: unknown): id is string | number =>
+  Number.isSafeInteger(id) || (typeof id === "string" && /^\P{Surrogate}+$/u.test(id));
+
+/**
+ * Turns any id into one part of a log's name, as `of` does. Use it for the prefix of a user's token.
+ * Different strings give different parts. Throws a `TypeError` unless the id is a non-empty string or a whole
+ * number.
+ *
+ * Letters, digits and `._:-` stay. Each other UTF-8 byte becomes `~` and two hexadecimal digits, like
+ * percent-encoding (RFC 3986 §2.1). A result that does not begin with a letter or digit gets `0~` in front.
+ * @example const prefix = `users/${encodeId("auth0|123")}/`; // users/auth0~7C123/
+ */
+export function encodeId(id: string | number): string {
+  if (!isId(id)) throw new TypeError(`An id ${ID_RULE}.`);
+  const hex = (byte: number): string => `~${byte.toString(16).toUpperCase().padStart(2, "0")}`;
+  const part = String(id).replace(/[^\w.:-]+/g, (run) =>
+    Array.from(new TextEncoder().encode(run), hex).join(""),
+  );
+  return namePart.test(part) ? part : `0~${part}`;
+}
+
+/** The reverse of `encodeId`. Any other part stays as it is, so that `ad~61` can't pass for `ada`. */
+export function decodeId(part: string): string {
+  try {
+    const id = decodeURIComponent(part.replace(/^0~(?=[._:~-])/, "").replaceAll("~", "%"));
+    return encodeId(id) === part ? id : part;
+  } catch {
+    return part;
+  }
 }
 
 /** Normalizes a name to a definition. Throws a `TypeError` for a family or any other value. */

@@ -16,7 +16,7 @@ import {
   notNull,
 } from "../client/arguments.ts";
 import type { LogRecord, RecordInput } from "../client/codec.ts";
-import { type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
+import { decodeId, type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
 import { type Duration, toMs } from "../client/options.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
 import { handlerNamePattern } from "../core/handlers/state.ts";
@@ -181,7 +181,8 @@ export function define(
     form,
     schema,
     allowLoops,
-    paramsOf: (log) => Object.fromEntries(params.map(([param, at]) => [param, log.split("/")[at] ?? ""])),
+    paramsOf: (log) =>
+      Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
     run,
   };
 }

@@ -8,13 +8,13 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
 import type { LogDefinition } from "../client/log-definition.ts";
+import { describeIssues, storedTextSync } from "../client/schema.ts";
 import type { Output } from "../core/handlers/state.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../core/log/limits.ts";
 import { encodeRecords, type RawRecord, recordBytes } from "../core/log/records.ts";
 import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../protocol/http/json-scanner.ts";
 import { isLogName } from "../protocol/http/log-name.ts";
 import { NonRetryableError } from "./errors.ts";
-import { describeIssues } from "./records.ts";
 
 /** The most logs that one call of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
@@ -39,8 +39,8 @@ export class Outputs {
   /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
   add(log: string, input: RecordInput, schema?: StandardSchemaV1): void {
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
-    const record = toRecord((input ?? {}) as Partial<ClientRecord>);
-    if (schema !== undefined) assertFits(record, schema, log);
+    const given = (input ?? {}) as Partial<ClientRecord>;
+    const record = schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (this.#records.size === EMIT_LOGS_MAX && !this.#records.has(log))
@@ -90,9 +90,11 @@ export function targetOf(log: string | LogDefinition): LogDefinition {
 /**
  * Validates the value as readers will see it, after serialization. A `Date`, for example, is then a string.
  */
-function assertFits({ format, value }: RawRecord, schema: StandardSchemaV1, log: string): void {
-  if (format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
-  const result = schema["~standard"].validate(JSON.parse(decoder.decode(value)));
+function toTypedRecord(input: Partial<ClientRecord>, schema: StandardSchemaV1, log: string): RawRecord {
+  const record = toRecord(input);
+  if (record.format !== "json") throw invalid(`${log} has a schema, and only accepts json`);
+  const text = decoder.decode(record.value);
+  const result = schema["~standard"].validate(JSON.parse(text));
   if (result instanceof Promise) {
     // `emit` is synchronous, so nothing awaits this promise. Avoid an unhandled rejection.
     result.catch(() => undefined);
@@ -100,6 +102,12 @@ function assertFits({ format, value }: RawRecord, schema: StandardSchemaV1, log:
   }
   if (result.issues !== undefined)
     throw invalid(`the value does not fit the schema of ${log}: ${describeIssues(result.issues)}`);
+  const jsonText = storedTextSync(schema, {
+    text,
+    output: result.value,
+    isVerbatim: text === input.jsonText,
+  });
+  return jsonText === text ? record : toRecord({ jsonText, headers: input.headers ?? {} });
 }
 
 function* batchesOf(records: readonly RawRecord[]): Iterable<RawRecord[]> {

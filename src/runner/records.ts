@@ -5,6 +5,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex } from "@noble/hashes/utils.js";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../client/json-text.ts";
+import { applySchema, describeIssues } from "../client/schema.ts";
 import type { Invocation } from "../core/handlers/invocation.ts";
 import { decodeRecords } from "../core/log/records.ts";
 import type { HandlerRecord } from "./definition.ts";
@@ -50,7 +51,7 @@ function idOf(secret: string, record: string): string {
 
 /** Replaces a record's value with the schema's output. Throws `NonRetryableError` if it does not fit. */
 export async function validate(record: HandlerRecord, schema: StandardSchemaV1): Promise<void> {
-  const result = await schema["~standard"].validate(record.json);
+  const result = await applySchema(schema, record);
   if (result.issues !== undefined) {
     const issues = describeIssues(result.issues);
     const hint = record.json === undefined ? " It was not appended as JSON." : "";
@@ -59,18 +60,4 @@ export async function validate(record: HandlerRecord, schema: StandardSchemaV1):
     error.stack = String(error);
     throw error;
   }
-  Object.assign(record, { json: result.value });
-}
-
-/** Why a value does not fit its schema, in one line that names the fields. */
-export function describeIssues(issues: readonly StandardSchemaV1.Issue[]): string {
-  return issues
-    .map(describeIssue)
-    .join("; ")
-    .replace(/\p{Cc}/gu, "\uFFFD");
-}
-
-function describeIssue({ path = [], message }: StandardSchemaV1.Issue): string {
-  const field = path.map((part) => String(typeof part === "object" ? part.key : part)).join(".");
-  return field === "" ? message : `${field}: ${message}`;
 }

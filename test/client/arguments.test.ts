@@ -79,7 +79,11 @@ async function expectToAllow(call: Call, allowed: Allowed): Promise<void> {
 it.each<[string, Call, Allowed]>([
   ["a log's name", (value) => client.log(value).delete(), ["text"]],
   ["a definition's name", (name) => client.log({ name, schema: undefined }).delete(), ["text"]],
-  ["a family's parameter", (id) => defineLog("users/:id", z.any()).of({ id }), ["text", "integer"]],
+  [
+    "a family's parameter",
+    (id) => defineLog("users/:id", z.any()).of({ id }),
+    ["dots", "negative", "text", "integer"],
+  ],
   ["a fork's name", (value) => log.fork(value), ["text"]],
   ["a consumer's name", (value) => log.consume(value), ["text"]],
   ["a handler's name", (value) => client.handler(value), ["text"]],

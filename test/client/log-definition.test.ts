@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
-import { defineLog, type Log, Timberline } from "../../src/client/index.ts";
+import { defineLog, encodeId, type Log, Timberline } from "../../src/client/index.ts";
+import { decodeId } from "../../src/client/log-definition.ts";
 import { isLogName } from "../../src/protocol/http/log-name.ts";
 import { FakeServer } from "./fake-server.ts";
 
@@ -51,18 +52,25 @@ describe("a family", () => {
     // @ts-expect-error It needs `of`.
     expect(() => new Timberline({ url: "https://log.test" }).log(feed)).toThrow("Choose one with of()");
     // @ts-expect-error The parameter is misspelled.
-    expect(() => feed.of({ user: "ada" })).toThrow(":id must begin");
+    expect(() => feed.of({ user: "ada" })).toThrow(":id must be a whole");
     expect(defineLog(":a/x:y/:b", Order).of({ a: "p:b", b: 0 }).name).toBe("p:b/x:y/0");
   });
 
-  it("takes exactly the values that the server takes as one part of a name", () => {
-    const values = fc.string({ unit: fc.constantFrom(..."aZ0/.:*_~-%\\?# \né"), maxLength: 3 });
-    const property = fc.property(values, (id) => {
-      if (isLogName(id) && !id.includes("/")) expect(feed.of({ id }).name).toBe(`users/${id}/feed`);
-      else expect(() => feed.of({ id })).toThrow(TypeError);
+  it("gives every id a log of its own, below its own prefix", () => {
+    const ids = fc.string({ unit: fc.constantFrom(..."aE07/.:*_~-%|@ \né🌲"), minLength: 1, maxLength: 5 });
+    const property = fc.property(ids, (id) => {
+      const { name } = feed.of({ id });
+      expect(isLogName(name)).toBe(true);
+      expect(name.split("/")).toEqual(["users", encodeId(id), "feed"]);
+      expect(decodeId(encodeId(id))).toBe(id);
     });
-    fc.assert(property, { examples: [["a/b"], [".."], [""], ["a\n"], ["*"], ["a%2Fb"]] });
-    for (const id of [null, Number.NaN, 2 ** 53, ["a"]])
+    fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0~_"], ["0@"], ["a~40"]] });
+    expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a~40b.c", "auth0~7C1", "0~_a"]);
+    expect(["ad~61", "a~"].map(decodeId)).toEqual(["ad~61", "a~"]);
+  });
+
+  it("refuses what is not an id", () => {
+    for (const id of ["", "\ud800", null, Number.NaN, 2 ** 53, ["a"]])
       expect(() => feed.of({ id } as never)).toThrow(TypeError);
   });
 });

@@ -9,7 +9,7 @@ import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
 /** Bytes of the compressed client, at most. */
-const clientBytesMax = 16_500;
+const clientBytesMax = 18_500;
 
 /** Bytes of the compressed transport of `timberline/ai`, at most. */
 const transportBytesMax = 2_500;

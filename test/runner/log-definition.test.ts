@@ -34,6 +34,19 @@ it("a family gives a handler its logs, its schema and the parameters", async () 
   expect(valuesIn(handled.outputs)).toEqual([{ total: 2 }]);
 });
 
+it("a handler gets decoded ids, passes records on as they were, and emits no stripped key", async () => {
+  const Cents = z.object({ price: z.number().transform((price) => price * 100) });
+  const copies = defineLog("copies", Cents);
+  const users = defineLog("copies", z.object({ id: z.string() }));
+  handle("typed", { logs: defineLog("in/:id", Cents) }, (record, { emit, params }) => {
+    const user = { id: params.id, passwordHash: "x" };
+    emit(copies, record);
+    emit(users, { json: user });
+  });
+  const { outputs } = await runner().run(declared(), invocationOf([{ price: 30 }], { log: "in/auth0~7C1" }));
+  expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1" }]);
+});
+
 it("a client's typed log is a source too", () => {
   const logs = new Timberline({ url: "https://log.test" }).log("orders", { schema: Order });
   handleBatch("typed", { logs }, (batch) => {

@@ -1,7 +1,7 @@
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
 import { client, type Permissions, scheduled, timberline } from "timberline";
-import { isProblem } from "timberline/client";
+import { encodeId, isProblem } from "timberline/client";
 import * as z from "zod";
 import { Order, orders } from "../logs.ts";
 import { jsonBody, limits } from "./input.ts";
@@ -38,7 +38,9 @@ app.get("/api/spending", async (c) => {
 /** A page may only read, and only its user's logs. An open connection is checked again after five minutes. */
 async function authorize(request: Request): Promise<Permissions | null> {
   const user = await userOf(request);
-  return user && { actions: ["read"], prefix: `users/${user.id}/`, expiresAt: Date.now() + 300_000 };
+  return (
+    user && { actions: ["read"], prefix: `users/${encodeId(user.id)}/`, expiresAt: Date.now() + 300_000 }
+  );
 }
 app.route("/api/log", timberline({ authorize }));
 
