@@ -27,3 +27,12 @@ test("within a Worker of one's own the dashboard works below its path, for the u
   await expectSound(opened);
   await page.close();
 });
+
+test("a user who may only read is not offered a new log", async () => {
+  const { page } = await browser.open(cluster.url);
+  await page.context().addCookies([{ name: "user", value: "guest", url: cluster.url }]);
+  await page.goto(`${cluster.url}/log`);
+  await page.getByText("There are no logs yet.").waitFor();
+  await expect.poll(() => page.getByRole("button", { name: "New log" }).count()).toBe(0);
+  await page.close();
+});
