@@ -115,8 +115,10 @@ const tokenPattern = /^(?![<{"])[!-~]+$/;
 
 /** Checks the result of a token function. The error does not quote it, because it may contain a secret. */
 async function tokenIn(result: string | Response): Promise<Token> {
-  const body = result instanceof Response ? await result.text() : result;
-  if (result instanceof Response && !result.ok) throw new Error(`It got the status ${result.status}.`);
+  // Some frameworks replace the global `Response`, so `instanceof` would fail.
+  const isResponse = typeof result === "object" && typeof result?.text === "function";
+  const body = isResponse ? await result.text() : result;
+  if (isResponse && !result.ok) throw new Error(`It got the status ${result.status}.`);
   const text = typeof body === "string" ? body.trim() : "";
   if (!tokenPattern.test(text)) throw new Error("Its result is not a token.");
   const { exp = Number.POSITIVE_INFINITY, sub, prefix } = claimsOf(text);
