@@ -127,8 +127,17 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
 
 /** The records that an entry appends, or null if it appends none. */
 export function batchOf(entry: LogEntry): Batch | null {
-  if (entry.kind === "append") return entry;
-  return "batch" in entry ? entry.batch : null;
+  switch (entry.kind) {
+    case "append":
+      return entry;
+    case "create":
+    case "alter":
+      return entry.batch;
+    case "delete":
+    case "metadata":
+    case "archive":
+      return null;
+  }
 }
 
 /** Encodes entries as one block of an archive segment. */

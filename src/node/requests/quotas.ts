@@ -213,8 +213,24 @@ function exceededLimit({ logs, bytes }: Quota, used: Usage, growth: Usage): Fail
   return bytes !== null && growth.bytes > 0 && used.bytes + growth.bytes > bytes ? "bytes-limit" : null;
 }
 
-const mayGrow = ({ kind, name }: Command): boolean =>
-  ["append", "create", "consumer", "snapshot", "restore"].includes(kind) || name === ALIASES_LOG;
+/** Whether a command can add usage. No quota applies to the others. */
+function mayGrow({ kind, name }: Command): boolean {
+  switch (kind) {
+    case "append":
+    case "create":
+    case "consumer":
+    case "snapshot":
+    case "restore":
+      return true;
+    case "metadata":
+    case "trim":
+    case "close":
+    case "fence":
+    case "renew":
+    case "delete":
+      return name === ALIASES_LOG;
+  }
+}
 
 /** An upper bound on the usage that these commands can add. */
 function growthMax(commands: readonly Command[], view: LogView): Usage {
@@ -229,8 +245,16 @@ function growthMax(commands: readonly Command[], view: LogView): Usage {
  * command has just read.
  */
 function growthOf(entry: LogEntry, view: LogView): Usage {
-  if (entry.kind === "metadata") return { logs: 0, bytes: metadataGrowth(entry, view) };
-  const logs = entry.kind === "create" ? 1 : 0;
-  const isNewName = entry.kind === "create" && view.incarnation(entry.name) === null;
-  return { logs, bytes: (isNewName ? ITEM_BYTES : 0) + (batchOf(entry)?.records.length ?? 0) };
+  const bytes = batchOf(entry)?.records.length ?? 0;
+  switch (entry.kind) {
+    case "create":
+      return { logs: 1, bytes: bytes + (view.incarnation(entry.name) === null ? ITEM_BYTES : 0) };
+    case "metadata":
+      return { logs: 0, bytes: metadataGrowth(entry, view) };
+    case "append":
+    case "alter":
+    case "delete":
+    case "archive":
+      return { logs: 0, bytes };
+  }
 }

@@ -174,7 +174,7 @@ export class RecentLogs implements LogView {
   #changed(entry: Exclude<LogEntry, AppendEntry>): void {
     if ("name" in entry) this.#incarnations.delete(entry.name);
     if ("log" in entry) this.#tails.delete(entry.log);
-    if (entry.kind === "alter" && entry.producer !== null)
+    if ("log" in entry && "producer" in entry && entry.producer !== null)
       this.#batches.delete(keyOf(entry.log, entry.producer.id));
   }
 

@@ -5,7 +5,6 @@
 // - The platform may run out of space before that. For this case each node keeps a ballast of filler data,
 //   which it then deletes. Such a node is called exhausted, and reports itself as full.
 
-import { batchOf } from "../../core/log/entry-codec.ts";
 import { BACKUPS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
 import { metadataGrowth } from "../../core/log/metadata.ts";
 import type { LogEntry } from "../../core/log/types.ts";
@@ -158,7 +157,17 @@ export class StorageLimit implements BackgroundTask {
 }
 
 function freesSpace(entry: LogEntry): boolean {
-  return entry.kind === "delete" || (entry.kind === "alter" && entry.trims && entry.batch === null);
+  switch (entry.kind) {
+    case "delete":
+      return true;
+    case "alter":
+      return entry.trims && entry.batch === null;
+    case "create":
+    case "append":
+    case "metadata":
+    case "archive":
+      return false;
+  }
 }
 
 /** Whether an entry adds records, a log, new metadata such as a consumer, or a larger snapshot. */
@@ -166,8 +175,18 @@ function isGrowth(entry: LogEntry, logs: LogView): boolean {
   // The operator of a full shard must still be able to limit a tenant, and to take a backup before trimming.
   const name = "name" in entry ? entry.name : logs.incarnationOf(entry.log)?.name;
   if (name === TENANTS_LOG || name === BACKUPS_LOG) return false;
-  if (entry.kind === "metadata") return metadataGrowth(entry, logs) > 0;
-  return entry.kind === "create" || batchOf(entry) !== null;
+  switch (entry.kind) {
+    case "create":
+    case "append":
+      return true;
+    case "alter":
+      return entry.batch !== null;
+    case "metadata":
+      return metadataGrowth(entry, logs) > 0;
+    case "delete":
+    case "archive":
+      return false;
+  }
 }
 
 /**

@@ -226,7 +226,7 @@ export const logMutants: readonly Mutant[] = [
   {
     name: "a change of a log's state leaves its producer's number as it was",
     file: "src/node/storage/recent.ts",
-    original: 'if (entry.kind === "alter" && entry.producer !== null)',
+    original: 'if ("log" in entry && "producer" in entry && entry.producer !== null)',
     fault: 'if (entry.kind === "alter" && entry.producer?.id === "")',
   },
   {
