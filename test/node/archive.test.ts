@@ -4,6 +4,7 @@ import { ITEM_BYTES } from "../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import type { LogView } from "../../src/core/log/view.ts";
+import { Raft } from "../../src/core/raft/raft.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { usageOf } from "../../src/node/reading/usage.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
@@ -314,4 +315,16 @@ it("segments of a log that was deleted while a member was absent go when it is b
   for (const id of [1, 3]) cluster.restart(id);
   work();
   expect(bucket.objects.size).toBe(0);
+});
+
+it("segments that Raft keeps refusing don't keep the shard awake", ({ onTestFinished }) => {
+  const options = { sleepAfterMs: 4 * archive.retryMs, archive };
+  const cluster = new ScriptedCluster({ options, archive: new MemoryBucket() });
+  for (const command of [createCommand("a"), ...batches("a", 20)])
+    cluster.ask(1, { kind: "command", command });
+  const propose = vi.spyOn(Raft.prototype, "propose").mockReturnValue("upgrade-in-progress");
+  onTestFinished(() => propose.mockRestore());
+  cluster.pass(2 * options.sleepAfterMs);
+  expect(propose).toHaveBeenCalled();
+  expect(cluster.node(1).status()?.asleep).toBe(true);
 });

@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
+import { between } from "../core/raft/harness/messages.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { batch, filled, low, options } from "./splitting.ts";
 
 /** No election timeout ends during these tests. */
@@ -32,6 +34,31 @@ test("a follower that alone can't reach the leader deposes nobody, and follows a
   ]);
   cluster.ask("main/2", { kind: "leader" });
   expect(cluster.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
+});
+
+test("after one lost ping, a follower accepts entries again as soon as its leader answers", () => {
+  const cluster = filled(patient);
+  cluster.isolate(2);
+  cluster.send(2, { kind: "leader", suspects: [1] });
+  cluster.pass(1);
+  cluster.heal();
+  cluster.pass(options.pingMs);
+  cluster.ask(1, batch(low, 3));
+  cluster.pass(options.heartbeatMs);
+  expect(cluster.node(2).status()?.lastIndex).toBe(cluster.node(1).status()?.lastIndex);
+});
+
+test("a follower that suspects its leader pings no sender that is not a member", () => {
+  const follower = new SoloNode({ id: 2, voters: 3 });
+  const pingsAfterHeartbeat = (sender: number): number => {
+    const { length } = follower.forwarded;
+    follower.hear(between(sender, 2).in(1).append({}));
+    return follower.forwarded.length - length;
+  };
+  expect(pingsAfterHeartbeat(1)).toBe(0);
+  follower.ask({ kind: "leader", suspects: [1] });
+  expect(pingsAfterHeartbeat(9)).toBe(0);
+  expect(pingsAfterHeartbeat(1)).toBe(1);
 });
 
 test("two followers that suspect the leader at the same moment don't split the vote", () => {

@@ -5,7 +5,8 @@ import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { options as leaderOptions, once } from "./leader.ts";
-import { command, madeLog, noop } from "./storage/fixture.ts";
+import { doing } from "./splitting.ts";
+import { appendTo, command, madeLog, noop } from "./storage/fixture.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 
@@ -132,4 +133,17 @@ test("what it does is counted", () => {
   follower.fireAlarm(2_000);
   expect(follower.sent.map(({ type }) => type)).toEqual(["PreVote", "PreVote"]);
   expect(follower.node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
+});
+
+test("a leader without peers removes its obsolete rows before it sleeps", () => {
+  const cluster = new ScriptedCluster({
+    regions: ["weur"],
+    options: { sleepAfterMs: 1, obsoleteRowsMax: 1 },
+  });
+  cluster.ask(1, doing(createCommand("a")));
+  for (let count = 0; count < 20; count += 1) cluster.ask(1, doing(appendTo("a")));
+  cluster.ask(1, doing({ kind: "delete", name: "a" }));
+  cluster.untilAsleep();
+  // Only the deletion and the no-op after it are left.
+  expect(cluster.machine(1).storage.rows(toIndex(1), toIndex(100), 1_000_000, 100)).toHaveLength(2);
 });

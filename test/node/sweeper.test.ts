@@ -7,6 +7,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options } from "./leader.ts";
+import { described } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
 
 const createWith = (name: string, parts: Partial<Settings>): Request => ({
@@ -105,4 +106,15 @@ it("a node that does not lead writes nothing", () => {
   expect(leader.node.status()?.role).not.toBe("leader");
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
   expect(leader.machine.database.written).toBeGreaterThanOrEqual(before);
+});
+
+it("a leader without peers that a read wakes sweeps before it sleeps again", () => {
+  const cluster = new ScriptedCluster({ regions: ["weur"], options: { sleepAfterMs: 200 } });
+  cluster.ask(1, createWith("a", { ttlS: 60 }));
+  cluster.pass(100_000);
+  const isDeleted = () => cluster.machine(1).storage.view(toIndex(1_000_000)).incarnation("a")?.deleted;
+  expect(isDeleted()).toBe(false);
+  cluster.ask(1, described("b"));
+  cluster.untilAsleep();
+  expect(isDeleted()).toBe(true);
 });

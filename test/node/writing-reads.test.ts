@@ -42,3 +42,10 @@ test("a follower confirms a read only by a new entry, which no old instance coul
   const answer = cluster.ask("main/1", { kind: "read-index", asker: { id: 2, term }, mayWrite: true });
   expect(answer).toMatchObject({ kind: "provisional", index: lastIndex + 1 });
 });
+
+test("a read whose entry another leader replaces fails as a read, not as a write", () => {
+  const cluster = filled(writing);
+  // The leader still answers forwarded requests, but its entries reach nobody.
+  cluster.network.passes = (from, _to, messages) => from !== "main/1" || messages.length === 0;
+  expect(cluster.ask("main/2", described(low))).toMatchObject({ reason: "not-leader" });
+});

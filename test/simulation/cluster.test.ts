@@ -36,10 +36,6 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
   );
 });
 
-test("a write that fails for a session restarts its node (seed 2147)", async () => {
-  expect(await runsOf([2147])).toMatchObject([{ finding: null }]);
-});
-
 test("a seed replays to the same history, whatever its thread has run before", async () => {
   const first = await runsOf([6, 7, 8, 23], true);
   const second = await runsOf([23, 8, 7, 6], true);

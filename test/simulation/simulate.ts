@@ -4,8 +4,7 @@
  * The seed determines a plan, and the plan determines the nodes, the clients and the faults. An oracle checks
  * every step. Then the faults stop, the cluster must recover, and all answers to clients are checked.
  *
- * The same seed always gives the same run. Adding, removing or reordering a random draw changes what the
- * seeds in `regressions.txt` test.
+ * The same seed always gives the same run.
  */
 
 import { CodecError } from "../../src/core/log/packed.ts";

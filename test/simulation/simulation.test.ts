@@ -1,26 +1,16 @@
-import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
-import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { searchSize } from "../suite/nightly.ts";
 import { common, rare } from "./expected-coverage.ts";
 import { replayCommand } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
-import { simulate } from "./simulate.ts";
 import { type RunReport, Summary } from "./summary.ts";
 
-/** Together, the nightly seeds have every fault, and reach all that is to be reached. */
+/** Together, the nightly seeds inject every fault, and reach every case in `expected-coverage.ts`. */
 const seeds = searchSize({ usual: seedsFrom(601, 50), nightly: [...seedsFrom(601, 300), 971] });
 const events = 3_000;
 /** Each thread has to warm up, which only pays off in a long search. */
 const jobs = searchSize({ usual: 1, nightly: availableParallelism() });
-
-/** Seeds of `regressions.txt`: a number of the seed, one of the events, and words. */
-const regressions = readFileSync(new URL("./regressions.txt", import.meta.url), "utf8")
-  .split("\n")
-  .map((line) => /^(\d+) (\d+) (.*)$/.exec(line))
-  .filter((match) => match !== null)
-  .map(([, seed, length, what]) => ({ seed: Number(seed), length: Number(length), what: String(what) }));
 
 test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 600_000 }, async () => {
   const summary = new Summary();
@@ -37,8 +27,4 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
   const required = (names: readonly string[]) =>
     names.filter((name) => /^(fault|reached): /.test(name) && !optional.includes(name)).sort();
   expect(required([...coverage])).toEqual(required([...common, ...rare]));
-});
-
-test.each(regressions)("seed $seed once found: $what", ({ seed, length }) => {
-  expect(simulate(seed, length).finding, replayCommand(seed, length)).toBeNull();
 });

@@ -9,15 +9,13 @@ import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 
-const clusterEdits = [...clusterMutants, ...handlerMutants, ...loadMutants].flatMap((mutant) =>
-  [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })),
-);
+const lists = [mutants, splitMutants, clusterMutants, handlerMutants, loadMutants, testedMutants];
+const edits = lists
+  .flat()
+  .flatMap((mutant) => [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })));
 
-test.each([...clusterEdits, ...mutants, ...splitMutants, ...testedMutants, ...chaosMutants])(
-  "the fault still applies: $name",
-  ({ file, original, fault }) => {
-    const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
-    expect(source.split(original)).toHaveLength(2);
-    expect(fault).not.toBe(original);
-  },
-);
+test.each([...edits, ...chaosMutants])("the fault still applies: $name", ({ file, original, fault }) => {
+  const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
+  expect(source.split(original)).toHaveLength(2);
+  expect(fault).not.toBe(original);
+});

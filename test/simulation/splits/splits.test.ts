@@ -2,11 +2,8 @@ import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
-/**
- * Seed 73 has turnover. In seed 155 only the newer of two instances finds damage. In seed 324 a node with
- * half of a snapshot leads.
- */
-const seeds = [2, 53, 73, 92, 127, 155, 324, 467];
+/** The last two reach rare cases. If a change to the simulator loses one, the test says which. */
+const seeds = [1, 2, 3, 4, 73, 324];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const coverage: string[] = [];
@@ -16,6 +13,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
     coverage.push(...run.coverage.keys());
   }
   for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);
+  expect(coverage).toContain("fault: a voter is away while members change");
   expect(coverage).toContain("reached: a node with half of a snapshot leads");
 });
 

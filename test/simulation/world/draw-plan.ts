@@ -2,7 +2,7 @@
  * Turns a seed into a plan.
  *
  * The order of the random draws matters. A draw inserted in the middle shifts all later ones, and the seeds
- * in `regressions.txt` no longer reproduce their scenarios. Add new draws at the end.
+ * that tests use may no longer reach the cases they expect. Add new draws at the end.
  */
 
 import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
