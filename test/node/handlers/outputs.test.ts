@@ -13,7 +13,7 @@ import { EMIT_LOGS_MAX } from "../../../src/runner/outputs.ts";
 import { range } from "../../core/handlers/records.ts";
 import { asking, doing, newNodes } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { minuteMs, nameIn, Scene, Service } from "./scene.ts";
+import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 
 const source = nameIn("main", "in/");
 const moving = nameIn("main~8", "in/");
@@ -21,19 +21,19 @@ const near = nameIn("main", "out-");
 const far = nameIn("main~8", "out-");
 const dayMs = 86_400_000;
 
-async function twoShards(target: string): Promise<Scene> {
-  const scene = await new Scene().deploy({ maxRetries: 0 }, () => {}, target);
-  scene.split();
-  await scene.untilIdle();
-  return scene;
+async function twoShards(target: string): Promise<HandlerApp> {
+  const app = await new HandlerApp().deploy({ maxRetries: 0 }, () => {}, target);
+  app.split();
+  await app.untilIdle();
+  return app;
 }
 
-function recreate(scene: Scene, name: string): void {
-  scene.ask(doing({ kind: "delete", name }), name === far ? "main~8" : "main");
-  scene.do(createCommand(name));
+function recreate(app: HandlerApp, name: string): void {
+  app.ask(doing({ kind: "delete", name }), name === far ? "main~8" : "main");
+  app.do(createCommand(name));
 }
 
-const errorOf = (scene: Scene) => scene.status()?.logs[0]?.failure?.error;
+const errorOf = (app: HandlerApp) => app.status()?.logs[0]?.failure?.error;
 
 describe.each([
   ["the same shard", near],
@@ -46,154 +46,154 @@ describe.each([
     ["is deleted", [createCommand(name), { kind: "delete", name }], /not-found/],
     ["has another type", [createCommand(name, { settings })], /content-type/],
   ])("that %s makes its source wait and say why, and gets all once repaired", async (_, commands, why) => {
-    const scene = await twoShards(name);
-    for (const command of commands) scene.do(command);
-    scene.append(source, 0);
-    scene.append(source, 1);
-    await scene.pass(5_000);
-    expect(errorOf(scene)).toContain(name);
-    expect(errorOf(scene)).toMatch(why);
-    expect(scene.seqs).toEqual([0]);
-    recreate(scene, name);
-    await scene.untilIdle();
-    expect(scene.read(name)).toEqual([0, 1]);
-    expect(scene.seqs).toEqual([0, 1]);
+    const app = await twoShards(name);
+    for (const command of commands) app.do(command);
+    app.append(source, 0);
+    app.append(source, 1);
+    await app.pass(5_000);
+    expect(errorOf(app)).toContain(name);
+    expect(errorOf(app)).toMatch(why);
+    expect(app.seqs).toEqual([0]);
+    recreate(app, name);
+    await app.untilIdle();
+    expect(app.read(name)).toEqual([0, 1]);
+    expect(app.seqs).toEqual([0, 1]);
   });
 });
 
 it("outputs go on within 5 s after an outage of their shard, whatever the handler's retryDelay", async () => {
-  const scene = await new Scene().deploy({ retryDelay: "1h" }, () => {}, far);
-  scene.split();
-  await scene.untilIdle();
-  scene.losesAnswers = true;
-  scene.append(source, 0);
-  scene.append(source, 1);
-  await scene.pass(20_000);
-  expect(scene.read(far)).toEqual([0]);
-  scene.losesAnswers = false;
-  await scene.pass(5_000);
-  expect(scene.read(far)).toEqual([0, 1]);
+  const app = await new HandlerApp().deploy({ retryDelay: "1h" }, () => {}, far);
+  app.split();
+  await app.untilIdle();
+  app.losesAnswers = true;
+  app.append(source, 0);
+  app.append(source, 1);
+  await app.pass(20_000);
+  expect(app.read(far)).toEqual([0]);
+  app.losesAnswers = false;
+  await app.pass(5_000);
+  expect(app.read(far)).toEqual([0, 1]);
 });
 
 it("a full shard drops no output, and blames no record", async () => {
-  const scene = await new Scene({ nodes: 1, options: { storageBytesMax: 1_000_000 } }).deploy({
+  const app = await new HandlerApp({ nodes: 1, options: { storageBytesMax: 1_000_000 } }).deploy({
     maxRetries: 0,
   });
   const value = "x".repeat(200_000);
-  scene.do(appendTo("filler", { bytes: 300_000, creates: "untyped" }));
-  scene.append("in/a", value);
-  await scene.pass(5_000);
-  expect(errorOf(scene)).toMatch(/storage.*full/);
-  scene.do({ kind: "delete", name: "filler" });
-  scene.do({ kind: "trim", name: "in/a", before: 1 });
-  await scene.untilIdle(5 * minuteMs);
-  expect(scene.read()).toEqual([value]);
-  expect(scene.letters()).toEqual([]);
+  app.do(appendTo("filler", { bytes: 300_000, creates: "untyped" }));
+  app.append("in/a", value);
+  await app.pass(5_000);
+  expect(errorOf(app)).toMatch(/storage.*full/);
+  app.do({ kind: "delete", name: "filler" });
+  app.do({ kind: "trim", name: "in/a", before: 1 });
+  await app.untilIdle(5 * minuteMs);
+  expect(app.read()).toEqual([value]);
+  expect(app.letters()).toEqual([]);
 });
 
 describe("decided outputs are delivered once", () => {
-  it.each<[string, (scene: Scene) => unknown]>([
-    ["their source is deleted", (scene) => scene.do({ kind: "delete", name: moving })],
-    ["their source moves in a split", (scene) => scene.split()],
+  it.each<[string, (app: HandlerApp) => unknown]>([
+    ["their source is deleted", (app) => app.do({ kind: "delete", name: moving })],
+    ["their source moves in a split", (app) => app.split()],
     [
       "their source is deleted, and then its name moves",
-      (scene) => {
-        scene.do({ kind: "delete", name: moving });
-        scene.split();
+      (app) => {
+        app.do({ kind: "delete", name: moving });
+        app.split();
       },
     ],
-    ["the pattern no longer has their source", (scene) => scene.deploy({ logs: "other" })],
-    ["the handler is paused", (scene) => scene.operate({ kind: "pause", at: scene.now })],
+    ["the pattern no longer has their source", (app) => app.deploy({ logs: "other" })],
+    ["the handler is paused", (app) => app.operate({ kind: "pause", at: app.now })],
   ])("if %s", async (_, happen) => {
-    const scene = await new Scene({ options: { trailingEntries: 2 } }).deploy({}, () => {}, near);
-    scene.do(createCommand(near, { closed: true }));
-    scene.append(moving, 0, 1);
-    await scene.pass(100);
-    await happen(scene);
-    await scene.pass(5_000);
-    recreate(scene, near);
-    scene.restart();
-    await scene.untilIdle();
-    expect(scene.read(near)).toEqual([0, 1]);
-    expect(scene.seqs).toEqual([0, 1]);
+    const app = await new HandlerApp({ options: { trailingEntries: 2 } }).deploy({}, () => {}, near);
+    app.do(createCommand(near, { closed: true }));
+    app.append(moving, 0, 1);
+    await app.pass(100);
+    await happen(app);
+    await app.pass(5_000);
+    recreate(app, near);
+    app.restart();
+    await app.untilIdle();
+    expect(app.read(near)).toEqual([0, 1]);
+    expect(app.seqs).toEqual([0, 1]);
   });
 
   it("if the answers of their shard are lost, and then the leader too", async () => {
-    const scene = await twoShards(far);
-    scene.losesAnswers = true;
-    scene.append(source, 0);
-    scene.append(source, 1);
-    await scene.pass(5_000);
-    expect(scene.read(far)).toEqual([0]);
-    scene.down.add("main/1");
-    scene.losesAnswers = false;
-    await scene.pass(20_000);
-    expect(scene.read(far)).toEqual([0, 1]);
+    const app = await twoShards(far);
+    app.losesAnswers = true;
+    app.append(source, 0);
+    app.append(source, 1);
+    await app.pass(5_000);
+    expect(app.read(far)).toEqual([0]);
+    app.down.add("main/1");
+    app.losesAnswers = false;
+    await app.pass(20_000);
+    expect(app.read(far)).toEqual([0, 1]);
   });
 
   it("to one target while another refuses", async () => {
-    const scene = await new Scene().deploy({}, ({ json }, { emit }) => emit(near, { json }));
-    scene.do(createCommand(near, { closed: true }));
-    scene.append(source, 0);
-    await scene.pass(5_000);
-    expect(scene.read()).toEqual([0]);
-    recreate(scene, near);
-    await scene.untilIdle();
-    expect([scene.read(), scene.read(near)]).toEqual([[0], [0]]);
+    const app = await new HandlerApp().deploy({}, ({ json }, { emit }) => emit(near, { json }));
+    app.do(createCommand(near, { closed: true }));
+    app.append(source, 0);
+    await app.pass(5_000);
+    expect(app.read()).toEqual([0]);
+    recreate(app, near);
+    await app.untilIdle();
+    expect([app.read(), app.read(near)]).toEqual([[0], [0]]);
   });
 });
 
 it("another shard gets no output that an election undoes", async () => {
-  const scene = new Scene();
-  await scene.deploy({}, (_, { emit }) => emit(far, { json: `call ${scene.calls.length}` }), null);
-  scene.split();
-  scene.append(source, 0);
-  scene.cluster.network.passes = (from, to) =>
+  const app = new HandlerApp();
+  await app.deploy({}, (_, { emit }) => emit(far, { json: `call ${app.calls.length}` }), null);
+  app.split();
+  app.append(source, 0);
+  app.cluster.network.passes = (from, to) =>
     ![from, to].includes("main/1") || [from, to].some((end) => newNodes.includes(end));
-  await scene.pass(10_000);
-  expect(scene.read(far)).toEqual(["call 2"]);
+  await app.pass(10_000);
+  expect(app.read(far)).toEqual(["call 2"]);
 });
 
 it("an outbox of six days is sent again only after a resume, since its target may forget it", async () => {
-  const scene = await twoShards(far);
-  for (const node of newNodes) scene.down.add(node);
-  scene.append(source, 0);
-  await scene.pass(10_100);
-  scene.cluster.jumpClocks(6 * dayMs);
-  scene.down.clear();
-  await scene.pass(60_000);
-  scene.cluster.jumpClocks(dayMs);
-  await scene.pass(60_000);
-  expect(scene.read(far)).toEqual([]);
-  expect(scene.status()?.failingLogs).toBe(1);
-  expect(errorOf(scene)).toContain("six days");
-  scene.operate({ kind: "resume", at: scene.now });
-  await scene.untilIdle();
-  expect(scene.read(far)).toEqual([0]);
+  const app = await twoShards(far);
+  for (const node of newNodes) app.down.add(node);
+  app.append(source, 0);
+  await app.pass(10_100);
+  app.cluster.jumpClocks(6 * dayMs);
+  app.down.clear();
+  await app.pass(60_000);
+  app.cluster.jumpClocks(dayMs);
+  await app.pass(60_000);
+  expect(app.read(far)).toEqual([]);
+  expect(app.status()?.failingLogs).toBe(1);
+  expect(errorOf(app)).toContain("six days");
+  app.operate({ kind: "resume", at: app.now });
+  await app.untilIdle();
+  expect(app.read(far)).toEqual([0]);
 });
 
 it("a split takes along a log's position, its dead letters and the ids of its records", async () => {
   const service = new Service();
-  const scene = await new Scene().deploy({ maxRetries: 0 }, service.failing("bad"), near);
-  scene.append(moving, "bad", 1);
-  await scene.untilIdle();
-  scene.split();
-  scene.append(moving, 2);
-  await scene.untilIdle();
-  expect([scene.status()?.openLetters, scene.status("main~8")?.openLetters]).toEqual([0, 1]);
-  expect(scene.letters()).toEqual([]);
+  const app = await new HandlerApp().deploy({ maxRetries: 0 }, service.failing("bad"), near);
+  app.append(moving, "bad", 1);
+  await app.untilIdle();
+  app.split();
+  app.append(moving, 2);
+  await app.untilIdle();
+  expect([app.status()?.openLetters, app.status("main~8")?.openLetters]).toEqual([0, 1]);
+  expect(app.letters()).toEqual([]);
   service.isDown = false;
-  scene.redrive("main~8");
-  await scene.untilIdle();
-  expect(scene.read(near)).toEqual([1, 2, "bad"]);
-  expect(scene.calls[3]?.id).toBe(scene.calls[0]?.id);
+  app.redrive("main~8");
+  await app.untilIdle();
+  expect(app.read(near)).toEqual([1, 2, "bad"]);
+  expect(app.calls[3]?.id).toBe(app.calls[0]?.id);
 });
 
 it("the largest legal result fits into an entry", async () => {
   const logOf = (call: string, at: number) => `${call}-${at}-`.padEnd(LOG_NAME_LENGTH_MAX, "x");
   const headers = Object.fromEntries(range(0, HEADERS_MAX).map((at) => [String(at).padStart(2), ""]));
   const largest = "x".repeat(Math.floor(BATCH_BYTES_MAX / BATCH_RECORDS_MAX) - 2 * HEADERS_MAX - 2);
-  const scene = await new Scene({ nodes: 1 }).deploy(
+  const app = await new HandlerApp({ nodes: 1 }).deploy(
     {},
     ({ json }, { emit }) => {
       if (json === "almost")
@@ -206,23 +206,23 @@ it("the largest legal result fits into an entry", async () => {
     },
     null,
   );
-  const write = vi.spyOn(scene.cluster.machine("main/1").storage, "write");
-  scene.append(logOf("in/a", 0), ...Array(16).fill("x".repeat(8_170)), "almost", "most");
-  await scene.untilIdle();
+  const write = vi.spyOn(app.cluster.machine("main/1").storage, "write");
+  app.append(logOf("in/a", 0), ...Array(16).fill("x".repeat(8_170)), "almost", "most");
+  await app.untilIdle();
   const sizes = write.mock.calls.flatMap(([{ append }]) => append.map(({ data }) => data.length));
   expect(Math.max(...sizes)).toBeLessThan(ENTRY_BYTES_MAX);
   expect(Math.max(...sizes)).toBeGreaterThan(1_650_000);
-  expect(scene.letters()).toHaveLength(16);
-  expect(scene.read(logOf("most", EMIT_LOGS_MAX - 1))).toEqual(Array(10).fill(largest));
+  expect(app.letters()).toHaveLength(16);
+  expect(app.read(logOf("most", EMIT_LOGS_MAX - 1))).toEqual(Array(10).fill(largest));
 });
 
 it("refused outputs count for the tenant of their source, even if that is deleted", async () => {
-  const scene = await new Scene().deploy();
-  scene.append("out", 0);
-  scene.do({ kind: "delete", name: "out" });
-  scene.append("in/a", "x".repeat(900_000));
-  await scene.pass(500);
-  scene.do({ kind: "delete", name: "in/a" });
-  const usage = scene.ask(asking({ kind: "usage", prefix: "in/", after: null }));
+  const app = await new HandlerApp().deploy();
+  app.append("out", 0);
+  app.do({ kind: "delete", name: "out" });
+  app.append("in/a", "x".repeat(900_000));
+  await app.pass(500);
+  app.do({ kind: "delete", name: "in/a" });
+  const usage = app.ask(asking({ kind: "usage", prefix: "in/", after: null }));
   expect(usage).toMatchObject({ result: { logs: 0, bytes: expect.closeTo(900_000, -4) } });
 });

@@ -5,7 +5,7 @@ import { range } from "../../core/handlers/records.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
 import { forkOf } from "../storage/fixture.ts";
-import { appending, deployed, minuteMs, Scene } from "./scene.ts";
+import { appending, deployed, HandlerApp, minuteMs } from "./handler-app.ts";
 
 const creating = (settings: Partial<Settings>) =>
   createCommand("in/a", { settings: { ...plainSettings, ...settings } });
@@ -16,50 +16,50 @@ describe("a new handler begins", () => {
     ["at a date", (now: number) => new Date(now - 6 * minuteMs), ["recent", "deploying", "new"]],
     ["at the tail as it was before the deployment", () => "tail" as const, ["deploying", "new"]],
   ])("%s", async (_, from, expected) => {
-    const scene = new Scene();
+    const app = new HandlerApp();
     for (const value of ["old", "recent", "deploying"]) {
-      await scene.untilIdle();
-      scene.cluster.jumpClocks(5 * minuteMs);
-      scene.append("in/a", value);
+      await app.untilIdle();
+      app.cluster.jumpClocks(5 * minuteMs);
+      app.append("in/a", value);
     }
-    await scene.deploy({ from: from(scene.now) });
-    scene.append("in/a", "new");
-    await scene.untilIdle();
-    expect(scene.read()).toEqual(expected);
+    await app.deploy({ from: from(app.now) });
+    app.append("in/a", "new");
+    await app.untilIdle();
+    expect(app.read()).toEqual(expected);
   });
 });
 
 describe("a handler gets", () => {
   it("no record that is not committed", async () => {
-    const scene = await new Scene().deploy();
-    scene.append("in/a", 0);
-    await scene.pass(10);
-    scene.down.add("main/1");
-    scene.cluster.send("main/1", doing(appending("in/a", [1])));
-    await scene.pass(10_000);
-    expect(scene.seqs).toEqual([0]);
+    const app = await new HandlerApp().deploy();
+    app.append("in/a", 0);
+    await app.pass(10);
+    app.down.add("main/1");
+    app.cluster.send("main/1", doing(appending("in/a", [1])));
+    await app.pass(10_000);
+    expect(app.seqs).toEqual([0]);
   });
 
   it("only a fork's own records, in a replay too", async () => {
-    const scene = await new Scene().deploy();
-    scene.append("origin", 0, 1);
-    scene.do(forkOf("origin", "in/fork"));
-    scene.append("in/fork", "own");
-    await scene.untilIdle();
-    scene.operate({ kind: "replay", log: "in/fork", from: { seq: 0 }, at: scene.now, emits: true });
-    await scene.untilIdle();
-    expect(scene.read()).toEqual(["own", "own"]);
+    const app = await new HandlerApp().deploy();
+    app.append("origin", 0, 1);
+    app.do(forkOf("origin", "in/fork"));
+    app.append("in/fork", "own");
+    await app.untilIdle();
+    app.operate({ kind: "replay", log: "in/fork", from: { seq: 0 }, at: app.now, emits: true });
+    await app.untilIdle();
+    expect(app.read()).toEqual(["own", "own"]);
   });
 
   it("the records of a log that is deleted and created again during a call", async () => {
-    const scene = await new Scene().deploy();
-    scene.append("in/a", "called");
-    scene.append("in/a", "deleted");
-    scene.do({ kind: "delete", name: "in/a" });
-    scene.do(createCommand("in/a"));
-    scene.append("in/a", "new");
-    await scene.untilIdle();
-    expect([scene.read(), scene.letters()]).toEqual([["called", "new"], []]);
+    const app = await new HandlerApp().deploy();
+    app.append("in/a", "called");
+    app.append("in/a", "deleted");
+    app.do({ kind: "delete", name: "in/a" });
+    app.do(createCommand("in/a"));
+    app.append("in/a", "new");
+    await app.untilIdle();
+    expect([app.read(), app.letters()]).toEqual([["called", "new"], []]);
   });
 
   it.each([0, 7])(
@@ -67,22 +67,22 @@ describe("a handler gets", () => {
     async (first) => {
       const bucket = new MemoryBucket();
       const archive = { ...deployed.archive, segmentBytes: 60, blockBytes: 30 };
-      const scene = new Scene({ archive: bucket, options: { archive, trailingEntries: 1 } });
-      scene.do(creating({ archive: { afterBytes: 10, afterAgeMs: null } }));
-      const from = new Date(scene.now + first * 100);
+      const app = new HandlerApp({ archive: bucket, options: { archive, trailingEntries: 1 } });
+      app.do(creating({ archive: { afterBytes: 10, afterAgeMs: null } }));
+      const from = new Date(app.now + first * 100);
       for (const at of range(0, 30)) {
-        scene.append("in/a", at);
-        await scene.pass(100);
+        app.append("in/a", at);
+        await app.pass(100);
       }
-      await scene.pass(10_000);
+      await app.pass(10_000);
       bucket.isDown = true;
-      await scene.deploy({ from, maxRetries: 0 });
-      await scene.pass(20_000);
-      expect(scene.calls).toEqual([]);
-      expect(scene.status()?.lag).toBeGreaterThan(0);
+      await app.deploy({ from, maxRetries: 0 });
+      await app.pass(20_000);
+      expect(app.calls).toEqual([]);
+      expect(app.status()?.lag).toBeGreaterThan(0);
       bucket.isDown = false;
-      await scene.pass(20_000);
-      expect(scene.seqs).toEqual(range(first, 30));
+      await app.pass(20_000);
+      expect(app.seqs).toEqual(range(first, 30));
     },
   );
 });
@@ -91,57 +91,57 @@ describe.each<[string, Partial<Settings>, string]>([
   ["retention", { retention: { ...keepAll, ageMs: 20_000 } }, "were trimmed"],
   ["time to live", { ttlS: 20 }, "expired"],
 ])("when the %s of a log ends,", (_, settings, what) => {
-  async function lapse(scene: Scene): Promise<void> {
-    await scene.pass(minuteMs);
-    scene.append("unrelated", 0);
-    await scene.pass(minuteMs);
-    scene.restart();
-    scene.operate({ kind: "resume", at: scene.now });
-    await scene.pass(10_000);
+  async function lapse(app: HandlerApp): Promise<void> {
+    await app.pass(minuteMs);
+    app.append("unrelated", 0);
+    await app.pass(minuteMs);
+    app.restart();
+    app.operate({ kind: "resume", at: app.now });
+    await app.pass(10_000);
   }
 
   it.each([0, 1])("unhandled records from number %i on leave one dead letter", async (seq) => {
-    const scene = await new Scene({ options: { trailingEntries: 1 } }).deploy();
-    scene.do(creating(settings));
-    if (seq > 0) scene.append("in/a", 0);
-    scene.operate({ kind: "pause", at: scene.now });
-    scene.append("in/a", ...range(seq, 3));
-    await lapse(scene);
+    const app = await new HandlerApp({ options: { trailingEntries: 1 } }).deploy();
+    app.do(creating(settings));
+    if (seq > 0) app.append("in/a", 0);
+    app.operate({ kind: "pause", at: app.now });
+    app.append("in/a", ...range(seq, 3));
+    await lapse(app);
     const error = `Records ${seq} to 2 ${what} before they were handled.`;
-    expect(scene.letters()).toMatchObject([{ log: "in/a", seq, count: 3 - seq, error }]);
-    scene.do(creating(settings));
-    scene.append("in/a", 3);
-    await scene.pass(100);
-    expect(scene.read()).toEqual([...range(0, seq), 3]);
-    expect(scene.letters()).toHaveLength(1);
+    expect(app.letters()).toMatchObject([{ log: "in/a", seq, count: 3 - seq, error }]);
+    app.do(creating(settings));
+    app.append("in/a", 3);
+    await app.pass(100);
+    expect(app.read()).toEqual([...range(0, seq), 3]);
+    expect(app.letters()).toHaveLength(1);
   });
 
   it("a record that is still being retried leaves a dead letter", async () => {
-    const scene = await new Scene().deploy({}, () => Promise.reject(new Error("503")));
-    scene.do(creating(settings));
-    scene.append("in/a", 0);
-    await scene.pass(3 * minuteMs);
-    expect(scene.letters()).toMatchObject([{ seq: 0, error: expect.stringContaining(what) }]);
+    const app = await new HandlerApp().deploy({}, () => Promise.reject(new Error("503")));
+    app.do(creating(settings));
+    app.append("in/a", 0);
+    await app.pass(3 * minuteMs);
+    expect(app.letters()).toMatchObject([{ seq: 0, error: expect.stringContaining(what) }]);
   });
 
   it("handled records leave none", async () => {
-    const scene = await new Scene().deploy();
-    scene.do(creating(settings));
-    scene.append("in/a", 0);
-    await lapse(scene);
-    expect([scene.read("in/a"), scene.read(), scene.letters()]).toEqual([[], [0], []]);
+    const app = await new HandlerApp().deploy();
+    app.do(creating(settings));
+    app.append("in/a", 0);
+    await lapse(app);
+    expect([app.read("in/a"), app.read(), app.letters()]).toEqual([[], [0], []]);
   });
 });
 
 it("a log that is older than its handler gets a letter for a record that is trimmed before its turn", async () => {
-  const scene = new Scene();
-  await scene.untilAsleep();
-  scene.append("in/old", "before");
-  await scene.pass(120_000);
-  await scene.deploy({ from: "tail" });
-  await scene.untilIdle();
+  const app = new HandlerApp();
+  await app.untilAsleep();
+  app.append("in/old", "before");
+  await app.pass(120_000);
+  await app.deploy({ from: "tail" });
+  await app.untilIdle();
   const trim = { kind: "trim", name: "in/old", before: 2 } as const;
-  scene.ask({ kind: "commands", commands: [appending("in/old", ["owed"]), trim] });
-  await scene.untilIdle();
-  expect(scene.letters()).toMatchObject([{ log: "in/old", seq: 1, count: 1 }]);
+  app.ask({ kind: "commands", commands: [appending("in/old", ["owed"]), trim] });
+  await app.untilIdle();
+  expect(app.letters()).toMatchObject([{ log: "in/old", seq: 1, count: 1 }]);
 });

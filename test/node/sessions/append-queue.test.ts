@@ -16,7 +16,7 @@ import type {
 } from "../../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { settled } from "./scene.ts";
+import { settled } from "./session-leader.ts";
 
 const fails = (reason: FailureReason): Failure => ({ kind: "failure", reason, leader: null });
 const [unknown, undone, busy] = [fails("outcome-unknown"), fails("not-leader"), fails("busy")];

@@ -2,7 +2,7 @@ import { Sockets } from "../../../src/node/sessions/sockets.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
 import type { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
-import { FakeWire } from "./scene.ts";
+import { FakeWire } from "./session-leader.ts";
 
 const fanOutOptions = { pageRecords: 10, pageBytes: 10_000, roundBytes: 100_000, stallMs: 5_000 };
 

@@ -14,9 +14,9 @@ import {
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { problem } from "../../worker/api/harness.ts";
 import { appendTo, snapshotOf } from "../storage/fixture.ts";
-import { type FakeWire, Scene, settled } from "./scene.ts";
+import { type FakeWire, SessionLeader, settled } from "./session-leader.ts";
 
-let scene: Scene;
+let scene: SessionLeader;
 let session: Session;
 let wire: FakeWire;
 beforeEach(() => {
@@ -24,7 +24,7 @@ beforeEach(() => {
 });
 
 function open(parts: Partial<SessionState> = {}): void {
-  scene = new Scene();
+  scene = new SessionLeader();
   ({ session, wire } = scene.open(parts));
 }
 

@@ -5,11 +5,11 @@ import { Unread, unreadBytesMax } from "../../../src/node/sessions/unread.ts";
 import { closeCodes } from "../../../src/protocol/sessions/protocol.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { FakeBuffer, Scene, settled } from "./scene.ts";
+import { FakeBuffer, SessionLeader, settled } from "./session-leader.ts";
 
-let scene: Scene;
+let scene: SessionLeader;
 beforeEach(() => {
-  scene = new Scene();
+  scene = new SessionLeader();
   scene.run(appendTo("a"));
 });
 

@@ -6,13 +6,13 @@ import { Signer } from "./signer.ts";
 
 const [one, two] = [await Signer.make("ES256", "one"), await Signer.make("ES256", "two")];
 
-/** A provider whose answers the test gives, and a clock that moves only as the test says. */
-class Scene implements ProviderDeps {
+/** An identity provider and a clock, both controlled by the test. */
+class FakeProvider implements ProviderDeps {
   time = 1_000_000;
   published: readonly Signer[] = [one];
   isDown = false;
   fetched = 0;
-  /** Answers are held back while there is something to wait for. */
+  /** If set, responses wait for this promise. */
   hold: Promise<void> | null = null;
   /** What happens while a request waits for another one. */
   meanwhile: () => void = () => {};
@@ -35,12 +35,12 @@ class Scene implements ProviderDeps {
   }
 }
 
-let scene: Scene;
+let provider: FakeProvider;
 let keys: ProviderKeys;
 beforeEach(() => {
   vi.spyOn(console, "warn").mockReturnValue();
-  scene = new Scene();
-  keys = new ProviderKeys("https://id.example/keys", scene);
+  provider = new FakeProvider();
+  keys = new ProviderKeys("https://id.example/keys", provider);
 });
 afterEach(() => {
   vi.restoreAllMocks();
@@ -62,45 +62,45 @@ describe("a provider's keys", () => {
   test("are fetched once, and imported once", async () => {
     const of = () => keys.keyOf({ alg: "ES256", kid: "one" }, { payload: "", signature: "" });
     expect(await of()).toBe(await of());
-    expect(scene.fetched).toBe(1);
+    expect(provider.fetched).toBe(1);
   });
 
   test("are fetched anew for one that is not known, at a bounded rate", async () => {
     await finds("one");
-    scene.time += keyTimes.againMs;
+    provider.time += keyTimes.againMs;
     for (let round = 0; round < 100; round += 1) expect(await finds(`unknown ${round}`)).toBe(false);
-    expect(scene.fetched).toBe(2);
-    scene.time += keyTimes.againMs;
+    expect(provider.fetched).toBe(2);
+    provider.time += keyTimes.againMs;
     expect(await finds("unknown")).toBe(false);
-    expect(scene.fetched).toBe(3);
+    expect(provider.fetched).toBe(3);
   });
 
   test("are rotated: the new one is taken as it is used, the old one until it is gone", async () => {
     await finds("one");
-    scene.published = [one, two];
-    scene.time += keyTimes.againMs;
+    provider.published = [one, two];
+    provider.time += keyTimes.againMs;
     expect([await finds("two"), await finds("one")]).toEqual([true, true]);
-    scene.published = [two];
-    scene.time += keyTimes.freshMs;
+    provider.published = [two];
+    provider.time += keyTimes.freshMs;
     expect([await finds("one"), await finds("two")]).toEqual([false, true]);
   });
 
   test("keep working while the provider is down, which is asked at a bounded rate", async () => {
     await finds("one");
-    scene.isDown = true;
+    provider.isDown = true;
     for (let round = 0; round < 10; round += 1) {
-      scene.time += keyTimes.freshMs;
+      provider.time += keyTimes.freshMs;
       for (const kid of ["one", "two", "one"]) expect(await finds(kid)).toBe(kid === "one");
     }
-    expect(scene.fetched).toBe(11);
+    expect(provider.fetched).toBe(11);
   });
 
   test("are tried again soon while none is known", async () => {
-    scene.isDown = true;
+    provider.isDown = true;
     for (let round = 0; round < 10; round += 1) expect(await finds("one")).toBe("unavailable");
-    expect(scene.fetched).toBe(1);
-    scene.isDown = false;
-    scene.time += keyTimes.firstAgainMs;
+    expect(provider.fetched).toBe(1);
+    provider.isDown = false;
+    provider.time += keyTimes.firstAgainMs;
     expect(await finds("one")).toBe(true);
   });
 });
@@ -108,35 +108,35 @@ describe("a provider's keys", () => {
 describe("requests at the same time", () => {
   test("share a fetch", async () => {
     let release = (): void => {};
-    scene.hold = new Promise((resolve) => {
+    provider.hold = new Promise((resolve) => {
       release = resolve;
     });
-    scene.meanwhile = () => release();
+    provider.meanwhile = () => release();
     const found = await Promise.all(Array.from({ length: 20 }, () => finds("one")));
     expect(found).toEqual(Array(20).fill(true));
-    expect(scene.fetched).toBe(1);
+    expect(provider.fetched).toBe(1);
   });
 
   test("do not wait for a fetch that was abandoned, and make another one", async () => {
     // As if its request had been cancelled.
-    scene.hold = new Promise(() => {});
+    provider.hold = new Promise(() => {});
     void finds("one");
     await new Promise((resolve) => setImmediate(resolve));
-    const since = scene.time;
+    const since = provider.time;
     expect(await finds("one")).toBe("unavailable");
-    expect(scene.time - since).toBe(keyTimes.fetchMs);
-    scene.hold = null;
+    expect(provider.time - since).toBe(keyTimes.fetchMs);
+    provider.hold = null;
     expect(await finds("one")).toBe(true);
-    expect(scene.fetched).toBe(2);
+    expect(provider.fetched).toBe(2);
   });
 
   test("go on with the keys that are known while another one asks for newer ones", async () => {
     await finds("one");
-    scene.time += keyTimes.freshMs;
-    scene.hold = new Promise(() => {});
+    provider.time += keyTimes.freshMs;
+    provider.hold = new Promise(() => {});
     void finds("one");
-    const since = scene.time;
+    const since = provider.time;
     expect(await finds("one")).toBe(true);
-    expect([scene.time - since, scene.fetched]).toEqual([0, 2]);
+    expect([provider.time - since, provider.fetched]).toEqual([0, 2]);
   });
 });

@@ -2,7 +2,7 @@ import { createHmac } from "node:crypto";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { anyJsonLine, anyJsonText } from "../../apis/json-texts.ts";
-import { Scene, settled } from "../../node/sessions/scene.ts";
+import { SessionLeader, settled } from "../../node/sessions/session-leader.ts";
 import { searchSize } from "../../suite/nightly.ts";
 import { json, Streams } from "./streams.ts";
 
@@ -80,7 +80,7 @@ describe("a JSON value is kept as the text that was sent", () => {
     const given = fc.array(anyJsonText, { minLength: 1, maxLength: 3 });
     await fc.assert(
       fc.asyncProperty(given, async (texts) => {
-        const scene = new Scene();
+        const scene = new SessionLeader();
         const { session, wire } = scene.open();
         scene.guard(() => session.message('{"kind":"follow","reader":1,"log":"a","from":"earliest"}'));
         const records = texts.map((text) => `{"json": ${text}}`);

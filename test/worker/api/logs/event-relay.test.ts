@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { READER_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
 import { eventStream } from "../../../../src/worker/api/logs/follow.ts";
-import { FakeSocket } from "../../../node/sessions/fake-socket.ts";
+import { FakeNodeSocket } from "./fake-node-socket.ts";
 
-let socket: FakeSocket;
+let socket: FakeNodeSocket;
 let reader: ReadableStreamDefaultReader<Uint8Array>;
 beforeEach(() => {
   vi.useFakeTimers();
-  socket = new FakeSocket();
+  socket = new FakeNodeSocket();
   reader = eventStream(socket, { pingMs: 100, idleMs: 1_000 }).getReader();
 });
 afterEach(() => {

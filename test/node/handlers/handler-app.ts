@@ -36,7 +36,7 @@ export const deployed = optionsFrom({});
 export const appending = (log: string, values: readonly unknown[]): Command =>
   appendCommand(log, batchOf(values), { creates: "untyped" });
 
-/** A name with this prefix that `Scene.split` leaves in `main`, or moves to `main~8`. */
+/** A name with this prefix that `HandlerApp.split` leaves in `main`, or moves to `main~8`. */
 export function nameIn(shard: "main" | "main~8", prefix: string): string {
   return prefix + range(0, 99).find((at) => slotOf(prefix + at) < 0x8000 === (shard === "main"));
 }
@@ -45,7 +45,7 @@ export function nameIn(shard: "main" | "main~8", prefix: string): string {
  * A `ScriptedCluster` with the deployed timing, whose Worker declares the handler `bill`. Its runners are
  * real.
  */
-export class Scene {
+export class HandlerApp {
   readonly cluster: ScriptedCluster;
   /** Each call of the handler's function. */
   readonly calls: { log: string; seq: number; id: string; at: number }[] = [];
@@ -96,7 +96,7 @@ export class Scene {
     await this.untilAsleep();
     this.#definitions = definitions;
     this.restart();
-    // An object runs new code only once it gets an event. A request for its status is the least one.
+    // An object runs new code only once it gets an event. A status request is the cheapest one.
     for (const machine of this.cluster.machines) machine.load().keepAlarm();
     await this.pass(100);
   }

@@ -38,7 +38,7 @@ export class FakeWire implements Wire {
   /** Counts a message as unread. */
   count: (message: string | Uint8Array) => void = () => {};
 
-  /** What is said as a message has to be one of the documented ones, member for member. */
+  /** Checks that each text message matches the documented schema exactly. */
   send(message: string | Uint8Array): void {
     const said = typeof message === "string" ? JSON.parse(message) : new TextDecoder().decode(message);
     if (typeof message === "string") this.texts.push(message);
@@ -56,8 +56,8 @@ export class FakeWire implements Wire {
   }
 }
 
-/** A node that leads alone, and sessions at it. */
-export class Scene implements SessionNode {
+/** A `Leader` without peers that serves sessions. */
+export class SessionLeader implements SessionNode {
   readonly leader = new Leader();
   readonly fanOut = new FanOut(() => this.leader.node.replica, this.leader.machine, {
     pageRecords: 10,
@@ -72,7 +72,7 @@ export class Scene implements SessionNode {
   readonly firstSlot = 0;
   readonly lastCall = { ms: 0 };
   readonly logged: object[] = [];
-  /** What was asked of the node. */
+  /** The requests that sessions have sent to the node. */
   readonly asked: Request[] = [];
   /** Answers a request in the node's place; null leaves it to the node. */
   instead: (request: Request) => Promise<Answer> | null = () => null;
@@ -118,7 +118,7 @@ export class Scene implements SessionNode {
     this.guard(() => this.leader.ask({ kind: "command", command }));
   }
 
-  /** Time passes: rounds that are due take place. */
+  /** Lets time pass, so that the fan-out's rounds run. */
   pass(ms = 1_000): void {
     this.leader.pass(ms);
   }
@@ -133,5 +133,5 @@ export class Scene implements SessionNode {
   }
 }
 
-/** Lets all promises that can be settled be settled. */
+/** Runs all pending promise callbacks. */
 export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -1,10 +1,10 @@
-import { PING_TEXT, PONG_TEXT } from "../../../src/protocol/sessions/messages.ts";
-import type { NodeSocket } from "../../../src/worker/api/logs/follow.ts";
+import { PING_TEXT, PONG_TEXT } from "../../../../src/protocol/sessions/messages.ts";
+import type { NodeSocket } from "../../../../src/worker/api/logs/follow.ts";
 
-/** The Worker's end of a socket to a node; the test is the node. */
-export class FakeSocket extends EventTarget implements NodeSocket {
+/** The Worker's end of a socket to a node. The test plays the node. */
+export class FakeNodeSocket extends EventTarget implements NodeSocket {
   binaryType: NodeSocket["binaryType"] = "blob";
-  /** What the Worker said. */
+  /** The messages that the Worker has sent. */
   readonly sent: unknown[] = [];
   /** Whether pings get no answer. */
   hangs = false;
@@ -21,12 +21,12 @@ export class FakeSocket extends EventTarget implements NodeSocket {
     this.closed = code;
   }
 
-  /** The node says something. */
+  /** The node sends a message. */
   say(text: string): void {
     this.dispatchEvent(new MessageEvent("message", { data: new TextEncoder().encode(text).buffer }));
   }
 
-  /** The node ends it. */
+  /** The node closes the socket. */
   end(): void {
     this.dispatchEvent(new Event("close"));
   }
