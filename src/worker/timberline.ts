@@ -53,18 +53,35 @@ export interface ServerOptions<Bindings extends object = Cloudflare.Env> {
 export const wholeApp = createWholeApp(api);
 
 /**
- * Creates the whole API as a Hono app, to mount in your Worker: `app.route("/log", timberline({ … }))`. Call
- * it while the Worker starts.
+ * Creates the whole API as a `fetch` handler that serves `basePath`. Call it while the Worker starts.
  * @param options the settings in code; all other settings are variables
  * @throws TypeError if `basePath` is not a plain path that begins with a slash
  * @example
  * const api = timberline({ basePath: "/api/log" });
  * export default { fetch: api.fetch };
  */
-export function timberline<Bindings extends object = Cloudflare.Env>({
-  regions,
-  ...options
-}: ServerOptions<Bindings> = {}): Hono<{ Bindings: Bindings }> {
+export function timberline<Bindings extends object = Cloudflare.Env>(
+  options: ServerOptions<Bindings> & { readonly basePath: string },
+): {
+  fetch(
+    request: Request,
+    env: Bindings,
+    ctx?: Pick<ExecutionContext, "waitUntil">,
+  ): Response | Promise<Response>;
+};
+/**
+ * Creates the whole API as an app to mount in Hono 4 or 5. Call it while the Worker starts.
+ *
+ * The result is untyped. Hono's class has private fields, so `app.route` refuses the type of any other copy
+ * of Hono, and this package may have a different one than your Worker.
+ * @param options the settings in code; all other settings are variables
+ * @example
+ * import { Hono } from "hono";
+ * export default new Hono().route("/log", timberline());
+ */
+// biome-ignore lint/suspicious/noExplicitAny: no other type fits every copy of Hono
+export function timberline<Bindings extends object = Cloudflare.Env>(options?: ServerOptions<Bindings>): any;
+export function timberline({ regions, ...options }: ServerOptions = {}): unknown {
   if (regions !== undefined) setOwnRegions(regions);
   return mounted(wholeApp, options);
 }

@@ -28,8 +28,14 @@ async function expectToServe(data: string): Promise<void> {
   });
 }
 
-test("a Worker with Hono 4 mounts the package, and the types fit", async () => {
+test("a Worker with Hono 4 mounts the package", async () => {
   expect(versionIn(project.directory)).toMatch(/^4\./);
+  await expectToServe("one-copy");
+});
+
+test("it also type-checks and serves if the package has Hono 5 for itself", async () => {
+  cpSync("node_modules/hono", project.installed("node_modules/hono"), { recursive: true });
+  expect(versionIn(project.installed("."))).toMatch(/^5\./);
   const options = [
     "--noEmit",
     "--singleThreaded",
@@ -41,11 +47,5 @@ test("a Worker with Hono 4 mounts the package, and the types fit", async () => {
     "@cloudflare/workers-types",
   ];
   await project.run(process.execPath, join(dirname(compilers.present), "bin/tsc"), ...options, "site.ts");
-  await expectToServe("one-copy");
-});
-
-test("it also serves if the package has Hono 5 for itself", async () => {
-  cpSync("node_modules/hono", project.installed("node_modules/hono"), { recursive: true });
-  expect(versionIn(project.installed("."))).toMatch(/^5\./);
   await expectToServe("two-copies");
 });

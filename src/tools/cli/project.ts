@@ -85,9 +85,8 @@ function workerName(directory: string): string {
 }
 
 /**
- * Packs this package into the project if it was not installed from a registry. Linking to its folder would
- * pull in that folder's dependencies, and a Worker with two copies of Hono does not type-check. The build
- * scripts are skipped, because running programs may be using the current build.
+ * Packs this package into the project if it was not installed from a registry. A link to its folder would
+ * break in a clone. The build scripts are skipped, because running programs may be using the current build.
  */
 export function packIfNeeded(directory: string): void {
   if (isFromRegistry()) return;

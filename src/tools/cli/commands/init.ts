@@ -66,10 +66,24 @@ interface Report {
   readonly entry: string;
   readonly usesHono: boolean;
   readonly isMounted: boolean;
+  readonly devCommand: string;
 }
 
+const adds = ({ diff }: FileChange, key: string): boolean =>
+  diff.find((line) => line.includes(key))?.startsWith("+") ?? false;
+
 const addsDependency = (changes: readonly FileChange[]) =>
-  changes.some(({ file }) => file === "package.json");
+  changes.some((change) => change.file === "package.json" && adds(change, '"timberline":'));
+
+/** What to say when one of these settings changes, because it affects the rest of the application. */
+const notes = {
+  run_worker_first:
+    "Only the paths in run_worker_first reach your Worker. Check that it lists all your routes.",
+  sideEffects: "sideEffects must be true, or the bundler drops a file that only declares handlers.",
+  invocation_logs: `Invocation logs are off for the whole Worker. They would record every call between
+nodes as a billable event, and can contain tokens. Console output is still logged.
+To keep them, set the value to true.`,
+};
 
 const findingText = ({ file, lines }: SetupFinding): string => `${file}: ${lines.join("\n  ")}`;
 
@@ -78,14 +92,13 @@ function reportText(report: Report): string {
   const paragraphs = changes.map(changeText);
   if (changes.length === 0) paragraphs.push("Timberline is set up. Nothing was changed.");
   paragraphs.push(...unfixed.map(findingText));
-  if (changes.some(({ diff }) => diff.some((line) => line.includes("run_worker_first"))))
-    paragraphs.push(
-      "Only the paths in run_worker_first reach your Worker. Check that it lists all your routes.",
-    );
+  for (const [setting, note] of Object.entries(notes))
+    if (changes.some(({ diff }) => diff.join().includes(setting))) paragraphs.push(note);
   if (isDryRun) return [...paragraphs, "This was a dry run: nothing was written."].join("\n\n");
 
   if (addsDependency(changes)) paragraphs.push("Install the new dependency: npm install");
   if (!report.isMounted) paragraphs.push(mountText(report));
+  paragraphs.push(startText(report));
   return paragraphs.join("\n\n");
 }
 
@@ -110,18 +123,22 @@ function mountText({ path, entry, usesHono }: Report): string {
   const belowPath = `// At the start of fetch(request, env, ctx):
   const { pathname } = new URL(request.url);
   if (pathname === "${path}" || pathname.startsWith("${path}/")) return api.fetch(request, env, ctx);`;
-  const dashboard = path === "/" ? path : `${path}/`;
+  const where = path === "/" ? "after your routes" : "before any catch-all route";
   const mount = usesHono
-    ? `app.route("${path}", timberline());`
+    ? `app.route("${path}", timberline()); // ${where}`
     : `const api = timberline({ basePath: "${path}" });
 
   ${path === "/" ? atRoot : belowPath}`;
   return `Your code can now use \`client\` and \`handle\`. For the API and the dashboard, add to ${entry}:
 
   import { timberline } from "timberline";
-  ${mount}
+  ${mount}`;
+}
 
-Start your application as usual, open ${dashboard} and sign in with your local TIMBERLINE_ADMIN_TOKEN.
+function startText({ path, devCommand }: Report): string {
+  const dashboard = path === "/" ? path : `${path}/`;
+  return `Start the Worker with: ${devCommand}
+Then open ${dashboard} and sign in with your local TIMBERLINE_ADMIN_TOKEN.
 The command line needs that token as TIMBERLINE_TOKEN, and --url http://localhost:PORT${path}.
 The deployed Worker needs a token of its own: npx wrangler secret put TIMBERLINE_ADMIN_TOKEN`;
 }

@@ -24,6 +24,7 @@ const assets = z.object({
   not_found_handling: z.string(),
   run_worker_first: names.or(z.boolean()),
 });
+const logs = z.object({ enabled: z.boolean(), invocation_logs: z.boolean() }).partial();
 
 /** The settings that an environment inherits from the top level, unless it has its own. */
 const inherited = z.object({
@@ -33,6 +34,7 @@ const inherited = z.object({
   migrations: z.array(migration),
   exports: z.record(z.string(), declaration),
   assets: assets.partial(),
+  observability: z.object({ enabled: z.boolean(), logs }).partial(),
 });
 
 const section = inherited

@@ -41,7 +41,7 @@ export interface FileChange {
   readonly diff: readonly string[];
 }
 
-/** Fixes only insert text, so one pass finds the old lines. A line that only gains a comma is not shown. */
+/** Fixes never move text, so one pass finds the old lines. A line that only gains a comma is not shown. */
 function diffOf(before: string, after: string): readonly string[] {
   const linesOf = (text: string) => text.replaceAll("\t", "  ").split(/\r?\n/).filter(Boolean);
   const added = (line: string) => `+ ${line.replace(/(?<=_TOKEN=).*/, "(random)")}`;
@@ -121,6 +121,12 @@ export class Draft {
     if (status === 1 && !this.#changed.has(".gitignore")) return false;
     // Git does not know the draft, or the project has no repository yet.
     return excludes(this.read(".gitignore"), file);
+  }
+
+  /** False if git ignores the file, or if the project has a repository and the file is outside it. */
+  canCommit(file: string): boolean {
+    const isOutside = this.#git("rev-parse") === 0 && this.#git("ls-files", "--", file) !== 0;
+    return !isOutside && !this.isIgnored(file);
   }
 
   #git(...args: readonly string[]): number | null {

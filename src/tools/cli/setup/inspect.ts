@@ -1,14 +1,15 @@
 /** Runs every setup rule over every environment of a project, for both `init` and `doctor`. */
 import { dirname, resolve, sep } from "node:path";
 import { describeError } from "../failure.ts";
-import { ownDependency } from "../project.ts";
 import { assetIssues } from "./assets.ts";
 import { compatibilityIssues } from "./compatibility.ts";
 import { configFileOf, type Environment, environmentsOf } from "./config.ts";
 import { parseDocument } from "./documents.ts";
-import { Draft, lacking, type SetupIssue } from "./draft.ts";
+import { Draft, type SetupIssue } from "./draft.ts";
 import { codeOf, entryIssues } from "./entry.ts";
 import { bindingIssues, classIssues } from "./objects.ts";
+import { observabilityIssues } from "./observability.ts";
+import { devCommandOf, packageIssues } from "./package.ts";
 import { secretIssues } from "./secret.ts";
 import { regionIssues, variableIssues } from "./variables.ts";
 
@@ -20,6 +21,7 @@ const rules: readonly Rule[] = [
   classIssues,
   variableIssues,
   assetIssues,
+  observabilityIssues,
   entryIssues,
   secretIssues,
 ];
@@ -92,11 +94,16 @@ export function applicationAround(directory: string): string | undefined {
   return undefined;
 }
 
-/** The facts about the entry point that `init` needs to explain how to mount the API. */
+/** The facts about the entry point that `init` needs to explain how to mount the API and start it. */
 export function describeEntry({ draft, file }: Inspection) {
   const entry = environmentsOf(draft, file)[0]?.settings.main ?? "";
   const code = codeOf(draft, entry);
-  return { entry, usesHono: /\bnew \w*Hono\b/.test(code), isMounted: /\btimberline[(<]/.test(code) };
+  return {
+    entry,
+    usesHono: /\bnew \w*Hono\b/.test(code),
+    isMounted: /\btimberline[(<]/.test(code),
+    devCommand: devCommandOf(draft),
+  };
 }
 
 function* issuesOf(
@@ -126,21 +133,10 @@ https://developers.cloudflare.com/workers/static-assets/migration-guides/migrate
       for (const issue of rule(environment, draft, basePath)) yield { ...issue, text: where + issue.text };
     }
   }
-  yield* dependencyIssues(draft);
-}
-
-function* dependencyIssues(draft: Draft): Generator<SetupIssue> {
-  const file = "package.json";
-  // In a workspace, a folder further up may have the dependencies.
-  if (!draft.has(file)) return;
   try {
-    const { name, dependencies, devDependencies } = parseDocument(file, draft.read(file));
-    const declared = Object.assign({}, dependencies, devDependencies);
-    if (name === "timberline" || "timberline" in declared) return;
-    const addition = { path: ["dependencies", "timberline"], value: ownDependency() };
-    yield lacking(file, "Timberline is not a dependency.", addition);
+    yield* packageIssues(draft);
   } catch (error) {
-    yield unreadable(file, error);
+    yield unreadable("package.json", error);
   }
 }
 

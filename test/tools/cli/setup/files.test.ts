@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -47,8 +47,6 @@ describe("the Worker's entry", () => {
 });
 
 describe("the local secret", () => {
-  const git = ({ directory: cwd }: Project, ...args: string[]) =>
-    execFileSync("git", args, { cwd, encoding: "utf8" });
   const holders = (project: Project) =>
     Object.entries(project.files()).flatMap(([file, text]) =>
       /^TIMBERLINE_ADMIN_TOKEN=\w{64}$/m.test(text) ? file : [],
@@ -67,9 +65,10 @@ describe("the local secret", () => {
     const project = new Project({ ...configWith({ env: { staging: {} } }), ...files });
     expect(project.fix()).toEqual([]);
     expect(holders(project).sort()).toEqual(expected);
-    git(project, "init", "--quiet");
+    project.git("init", "--quiet");
     expect(
-      git(project, "check-ignore", ...expected)
+      project
+        .git("check-ignore", ...expected)
         .trim()
         .split("\n"),
     ).toEqual(expected);
@@ -77,15 +76,15 @@ describe("the local secret", () => {
 
   test("never goes into a file that git tracks", () => {
     const project = new Project({ ...config, ".dev.vars": "A=1" });
-    git(project, "init", "--quiet");
-    git(project, "add", ".");
+    project.git("init", "--quiet");
+    project.git("add", ".");
     expect(project.fix()).toEqual([expect.stringContaining("git rm --cached .dev.vars")]);
     expect(holders(project)).toEqual([]);
   });
 
   test("never goes through a symbolic link, and is reported if git sees it there", () => {
     const project = new Project({ ...config, shared: "A=1" });
-    git(project, "init", "--quiet");
+    project.git("init", "--quiet");
     symlinkSync("shared", join(project.directory, ".dev.vars"));
     expect(project.fix()).toEqual([expect.stringContaining("symbolic link")]);
     expect(holders(project)).toEqual([]);
@@ -171,10 +170,17 @@ describe("with a single-page fallback", () => {
   );
 });
 
-test("a missing dependency is added", () => {
-  const project = new Project({ ...config, "package.json": '{ "private": true }' });
-  project.fix();
-  expect(JSON.parse(project.files()["package.json"] ?? "").dependencies.timberline).toMatch(/^file:.*tgz$/);
+test.each([
+  [{ enabled: true }, false],
+  [{ logs: { enabled: true } }, false],
+  [{ enabled: true, logs: { invocation_logs: true } }, true],
+  [{ enabled: false }, undefined],
+])("with the observability %j, invocation logs become %s", (observability, expected) => {
+  const project = new Project(configWith({ observability, env: { own: { observability }, heir: {} } }));
+  expect(project.fix()).toEqual([]);
+  const { env, ...top } = JSON.parse(project.files()["wrangler.jsonc"] ?? "");
+  for (const one of [top, env.own]) expect(one.observability.logs?.invocation_logs).toBe(expected);
+  expect(env.heir.observability).toBeUndefined();
 });
 
 describe("the commands", () => {
@@ -182,7 +188,10 @@ describe("the commands", () => {
     spawnSync(process.execPath, [entry, ...args], { cwd, encoding: "utf8" });
 
   test("doctor and a dry run write nothing, and init fixes what they show", () => {
-    const project = new Project({ ...config, ".dev.vars": "KEY=private" });
+    const project = new Project({
+      ...configWith({ observability: { enabled: true } }),
+      ".dev.vars": "KEY=private",
+    });
     const before = project.files();
     expect(run(project, "doctor", "--files")).toMatchObject({
       status: 1,
@@ -192,6 +201,7 @@ describe("the commands", () => {
     expect(project.files()).toEqual(before);
     const { stdout } = run(project, "init", "--path", "/log/");
     expect(stdout).toContain('timberline({ basePath: "/log" })');
+    expect(stdout).toMatch(/Invocation logs are off.*Start the Worker with: npx wrangler dev/s);
     expect(stdout).not.toMatch(/private|\w{64}/);
     expect(run(project, "doctor", "--files")).toMatchObject({
       status: 0,

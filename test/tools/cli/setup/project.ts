@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative } from "node:path";
@@ -29,6 +30,10 @@ export class Project {
       .filter((entry) => entry.isFile())
       .map((entry) => join(entry.parentPath, entry.name));
     return Object.fromEntries(paths.map((one) => [relative(this.directory, one), readFileSync(one, "utf8")]));
+  }
+
+  git(...args: readonly string[]): string {
+    return execFileSync("git", args, { cwd: this.directory, encoding: "utf8" });
   }
 
   /** Saves all fixes, and checks that a second run changes nothing. Returns the faults that are left. */
