@@ -279,6 +279,18 @@ export function compactionContract(withStorage: WithStorage): void {
       }),
   );
 
+  it("trimmed records are removed even if a snapshot omits the trim, and only has a later state", () =>
+    withStorage((storage) => {
+      const trim: Command = { kind: "trim", name: "a", before: 1 };
+      const close: Command = { kind: "close", name: "a", producer: null };
+      run(begun(storage), [create, appendTo("a"), appendTo("a"), trim, close]);
+      const rows = storage.entries(toIndex(5), toIndex(5), 10_000);
+      const metadata = { index: toIndex(5), term: 1, readableIndex: toIndex(5) };
+      storage.write(persist({ truncateFrom: toIndex(4), snapshot: { metadata, rows } }));
+      collectAllGarbage(storage, 100);
+      expect(indexes(storage)).toEqual([3, 5]);
+    }));
+
   it("rows of a snapshot have gaps, and the log ends at its index", () =>
     withStorage((storage) => {
       begun(storage, 3).write(persist({ append: [noop(1), noop(2)] }));
