@@ -143,6 +143,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       disconnected,
     ],
     ["live readers", count(sessionLimits.readers), "follow-refused"],
+    [
+      `room for live readers: each takes ${sessionLimits.bytesPerReader} bytes, plus its log's name after the token's prefix`,
+      `${count(sessionLimits.readerBytes)} bytes`,
+      "follow-refused",
+    ],
     ["total credit of all live readers", mebibytes(sessionLimits.credit), disconnected],
   ],
 };

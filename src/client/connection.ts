@@ -62,6 +62,8 @@ export interface ApiCall {
   readonly history?: AttemptHistory | undefined;
   /** Overrides the client's `retryForMs`. */
   readonly retryForMs?: number | undefined;
+  /** How often the pause between attempts may double. */
+  readonly doublingsMax?: number;
   /** Called when an attempt has failed, and another one will follow. */
   readonly onRetry?: (() => void) | undefined;
 }
@@ -227,7 +229,7 @@ export class Connection {
         refusedToken = token;
         continue;
       }
-      const waitMs = backoffMs(attempt, retryAfterMs);
+      const waitMs = backoffMs(Math.min(attempt, call.doublingsMax ?? attempt), retryAfterMs);
       const isSafe = fate === "later" || (fate === "unknown" && (isRead || call.isRepeatable === true));
       if (!isSafe || performance.now() + waitMs > deadline) throw error;
       call.onRetry?.();

@@ -1,14 +1,13 @@
 // Sends a producer's batches in order, each exactly once.
 //
-// The fast path is a session: a WebSocket with many batches in flight. If anything goes wrong, the session is
-// dropped, and the oldest batch is sent alone over HTTP until its outcome is known. The next session then
-// resends the others under the same numbers, so the log recognizes any that it already has.
+// The fast path is a shared session, with many batches in flight. If anything goes wrong, the producer leaves
+// it and ignores its late answers. The oldest batch is sent alone over HTTP until its outcome is known. The
+// others are then resent under the same numbers, so the log recognizes any that it already has.
 //
 // The log accepts the batches of an epoch only without gaps. So if batch 5 is refused for good, batch 6 can't
 // have been stored, and can safely be renumbered in a new epoch. The log then refuses any batch of the old
 // epoch that arrives late.
 
-import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, apiTerms, appendBatch } from "./appending.ts";
 import {
   Backlog,
@@ -18,57 +17,31 @@ import {
   Sequencer,
 } from "./backlog.ts";
 import type { Connection } from "./connection.ts";
-import { isProblem, OutcomeUnknownError, problemIn, TimberlineError } from "./errors.ts";
+import { isProblem, OutcomeUnknownError, type Problem, TimberlineError } from "./errors.ts";
 import { isUnfit, leavesOpen } from "./failure.ts";
-import { Heartbeat, PING, Socket, webSocketOf } from "./socket.ts";
+import { unlessAborted, whenAborted } from "./pause.ts";
+import { type Claim, poolOf, type SessionPool, SLOW_OPENING_MS } from "./sessions/pool.ts";
+import {
+  type NodeMessage,
+  type SessionRequest,
+  type SharedSession,
+  WINDOW_LENGTH,
+} from "./sessions/session.ts";
+import { webSocketOf } from "./sessions/socket.ts";
 
-/** While sessions fail to open, about this fraction of the time is spent on trying again. */
-const SHARE_FOR_ATTEMPTS = 0.1;
-
-interface Welcome {
-  readonly kind: "welcome";
-  readonly requests_max: number;
-  readonly characters_max: number;
-  readonly message_characters_max: number;
+/** A producer's use of a session, until something goes wrong. */
+interface Pipeline {
+  readonly session: SharedSession;
+  /** The unanswered requests. They carry the first batches of the backlog. */
+  readonly requests: SessionRequest[];
+  readonly onEnd: () => void;
 }
-
-/** What a session says to a client that appends (docs/reference/sessions.md). */
-type SessionAnswer =
-  | Welcome
-  | (Appended & { readonly kind: "appended" })
-  | { readonly kind: "error"; readonly problem: unknown };
-
-/** A session that has begun. */
-interface Session extends Welcome {
-  readonly socket: Socket<SessionAnswer>;
-  /** The number of batches in flight. They are the first ones of the backlog. */
-  sent: number;
-}
-
-/** The limit on bytes in flight. More would not be faster, and other clients need room too. */
-const WINDOW_BYTES = 2_097_152;
 
 /** How many batches may be in flight at first, after the server has said that it is overloaded. */
 const SLOW_START_BATCHES = 2;
 
 /** The characters reserved for the parts of a message other than its records. */
 const ENVELOPE_LENGTH = 4_096;
-
-/** How long a session may take to open. Nothing is appended in the meantime. */
-const OPENING_MS = 5_000;
-
-/** How long a batch may go unanswered in a session. A healthy server reports a failure before that. */
-const BATCH_TIMEOUT_MS = 30_000;
-
-/** The ping interval of an idle session. Proxies close silent connections, often after a minute. */
-const IDLE_PING_MS = 20_000;
-
-/** How often a session is checked, and how long it may be silent while a batch is waiting. */
-const CHECK_MS = 500;
-const SILENCE_MS = 2_000;
-
-/** The slowest expected upload. A ping queues behind the batches, so its timeout must allow for them. */
-const BYTES_PER_MS_MIN = 20;
 
 /** Drains the backlog of one producer. */
 export class Delivery {
@@ -78,8 +51,10 @@ export class Delivery {
   readonly #sequencer: Sequencer;
   readonly #signal: AbortSignal;
   #isRunning = false;
-  #session: Session | null = null;
-  #sessionAfter = 0;
+  readonly #pool: SessionPool;
+  /** The producer keeps its claim while it appends over HTTP for lack of a session. */
+  #claim: Claim | null = null;
+  #pipeline: Pipeline | null = null;
   /**
    * The limit on batches in flight. It drops after a 429, and then doubles with each round trip, as in TCP's
    * slow start (RFC 5681 §3.1). Otherwise each refusal would make the next session send all batches again.
@@ -102,7 +77,12 @@ export class Delivery {
     this.#log = log;
     this.#sequencer = new Sequencer({ ...options });
     this.#signal = signal;
-    signal.addEventListener("abort", () => this.#wake(), { once: true });
+    this.#pool = poolOf(connection);
+    const stop = (): void => {
+      this.#leave();
+      this.#wake();
+    };
+    signal.addEventListener("abort", stop, { once: true });
   }
 
   get hasEnded(): boolean {
@@ -123,7 +103,7 @@ export class Delivery {
 
   /** Appends the batches that are ready. */
   #wake(): void {
-    if (this.#session !== null) this.#send(this.#session);
+    if (this.#pipeline !== null) this.#send(this.#pipeline);
     if (!this.#isRunning) void this.#work();
   }
 
@@ -146,113 +126,83 @@ export class Delivery {
 
   /** Appends over a session, until anything goes wrong in it. */
   async #appendMany(): Promise<void> {
-    const startedAt = performance.now();
-    if (webSocketOf(this.#connection.options) === null || startedAt < this.#sessionAfter) return;
-    const session = await this.#open().catch(() => null);
-    const now = performance.now();
-    if (session === null) this.#sessionAfter = now + (now - startedAt) / SHARE_FOR_ATTEMPTS;
-    else await this.#run(session);
+    if (webSocketOf(this.#connection.options) === null) return;
+    const { session } = this.#claim ?? (await this.#newClaim());
+    this.#signal.throwIfAborted();
+    if (session === null) return;
+    if (session.ended.aborted) return this.#leave();
+    const release = whenAborted(session.ended, () => this.#leave());
+    await new Promise<void>((onEnd) => {
+      this.#pipeline = { session, requests: [], onEnd };
+      this.#send(this.#pipeline);
+    }).finally(release);
     this.#signal.throwIfAborted();
   }
 
-  /** Opens a session, or returns null if the server does not welcome it in time. */
-  async #open(): Promise<Session | null> {
-    const socket = await Socket.to<SessionAnswer>(
-      this.#connection,
-      "sessions",
-      { log: this.#log },
-      new Heartbeat(IDLE_PING_MS),
-      this.#signal,
-    );
-    const opening = setTimeout(socket.close, OPENING_MS);
-    const answer = await socket.next().catch(() => null);
-    clearTimeout(opening);
-    if (answer?.kind === "welcome") return { ...answer, socket, sent: 0 };
-    socket.close();
-    return null;
+  /** Claims a session, and waits a short time for it. Nothing is appended in the meantime. */
+  async #newClaim(): Promise<Claim> {
+    const claim = this.#pool.claim(this.#log, "producer");
+    this.#claim = claim;
+    if (claim.session !== null || claim.state !== "opening") return claim;
+    const timer = setTimeout(() => claim.onChange(), SLOW_OPENING_MS);
+    await unlessAborted(claim.changed(), this.#signal).finally(() => clearTimeout(timer));
+    return claim;
   }
 
-  /** Runs a session to its end, and marks the sent batches without an answer as uncertain. */
-  async #run(session: Session): Promise<void> {
-    const { socket } = session;
-    const watch = this.#watch(session);
-    let answer: SessionAnswer | null = null;
-    this.#session = session;
-    try {
-      this.#send(session);
-      for (answer = await socket.next(); answer?.kind === "appended"; answer = await socket.next()) {
-        this.#stored(answer);
-        this.#windowBatches += 1;
-        session.sent = lowered(session.sent, 1, "the batches in flight");
-        this.#send(session);
-      }
-    } finally {
-      this.#session = null;
-      clearInterval(watch);
-      socket.close();
-      const problem = answer?.kind === "error" ? problemIn(answer.problem, 0) : null;
-      if (problem?.kind === "too-many-requests") this.#windowBatches = SLOW_START_BATCHES;
-      const isRefused = problem !== null && !leavesOpen(problem);
-      for (const batch of this.backlog.batches.slice(isRefused ? 1 : 0, session.sent))
-        batch.isUncertain = true;
-    }
+  /**
+   * Leaves the session, and marks the batches that were sent and not answered as uncertain. `problem` is the
+   * answer to the first one.
+   */
+  #leave(problem: Problem | null = null): void {
+    const pipeline = this.#pipeline;
+    this.#pipeline = null;
+    const sent = pipeline?.requests.filter((request) => !pipeline.session.withdraw(request)) ?? [];
+    const isRefused = problem !== null && !leavesOpen(problem);
+    for (const batch of this.backlog.batches.slice(isRefused ? 1 : 0, sent.length)) batch.isUncertain = true;
+    if (problem?.kind === "too-many-requests") this.#windowBatches = SLOW_START_BATCHES;
+    this.#claim?.release();
+    this.#claim = null;
+    pipeline?.onEnd();
   }
 
   /** Sends the batches that are ready, as far as there is room. */
-  #send(session: Session): void {
-    for (let next = this.#next(session); next !== undefined; next = this.#next(session)) {
-      const id = session.sent;
-      const terms = apiTerms(this.#sequencer.terms(id, next));
-      const producer = this.#sequencer.batch(id);
-      const head = JSON.stringify({ kind: "append", id, log: this.#log, producer, ...terms });
-      session.socket.send(`${head.slice(0, -1)},"records":[${next.seal()}]}`);
-      session.sent += 1;
+  #send(pipeline: Pipeline): void {
+    const { session, requests } = pipeline;
+    const log = this.#log;
+    for (let next = this.#next(pipeline); next !== undefined; next = this.#next(pipeline)) {
+      const id = session.newId();
+      const terms = apiTerms(this.#sequencer.terms(requests.length, next));
+      const producer = this.#sequencer.batch(requests.length);
+      const head = JSON.stringify({ kind: "append", id, log, producer, ...terms });
+      const text = `${head.slice(0, -1)},"records":[${next.seal()}]}`;
+      const request = { id, log, text, onAnswer: this.#answered.bind(this, pipeline) };
+      requests.push(request);
+      session.request(request);
     }
   }
 
-  #next({
-    socket,
-    sent,
-    requests_max,
-    characters_max,
-    message_characters_max,
-  }: Session): PendingBatch | undefined {
+  #answered(pipeline: Pipeline, answer: NodeMessage, problem: Problem | null): void {
+    if (pipeline !== this.#pipeline) return;
+    if (answer.kind !== "appended") {
+      this.#leave(problem);
+      return;
+    }
+    pipeline.requests.shift();
+    this.#stored(answer as NodeMessage & Appended);
+    this.#windowBatches += 1;
+    this.#send(pipeline);
+  }
+
+  #next({ session: { welcome }, requests: { length: sent } }: Pipeline): PendingBatch | undefined {
     const { batches } = this.backlog;
     const next = batches[sent];
     if (next?.isReady !== true) return undefined;
     const bytes = batches.slice(0, sent).reduce((sum, batch) => sum + batch.bytes, next.bytes);
-    const isTooLong = next.bytes + ENVELOPE_LENGTH > message_characters_max;
-    // This batch is too large for any session, so close the session and let it go over HTTP.
-    if (isTooLong && sent === 0) socket.close();
-    // `bytes` counts only the records, but the node counts whole messages, and closes a session that exceeds
-    // `characters_max`. The other half leaves room for the commas and envelopes.
-    const hasRoom =
-      sent < Math.min(requests_max, this.#windowBatches) &&
-      bytes <= Math.min(WINDOW_BYTES, characters_max / 2);
+    const isTooLong = next.bytes + ENVELOPE_LENGTH > welcome.message_characters_max;
+    // This batch is too large for the session, so let it go over HTTP.
+    if (isTooLong && sent === 0) this.#leave();
+    const hasRoom = sent < Math.min(welcome.requests_max, this.#windowBatches) && bytes <= WINDOW_LENGTH;
     return !isTooLong && (hasRoom || sent === 0) ? next : undefined;
-  }
-
-  /**
-   * Closes the socket if a batch gets no answer for too long, and much sooner if a ping gets none: the node's
-   * region may hang.
-   */
-  #watch(session: Session): ReturnType<typeof setInterval> {
-    const { socket } = session;
-    let oldest: PendingBatch | undefined;
-    let received = 0;
-    let waitedMs = 0;
-    let silentMs = 0;
-    return setInterval(() => {
-      const sent = this.backlog.batches.slice(0, session.sent);
-      waitedMs = oldest !== undefined && sent[0] === oldest ? waitedMs + CHECK_MS : 0;
-      silentMs = waitedMs > 0 && socket.received === received ? silentMs + CHECK_MS : 0;
-      oldest = sent[0];
-      received = socket.received;
-      const uploadMs = sent.reduce((sum, { bytes }) => sum + bytes, 0) / BYTES_PER_MS_MIN;
-      const isPongOverdue = silentMs + CHECK_MS > SILENCE_MS + uploadMs;
-      if (waitedMs >= BATCH_TIMEOUT_MS || isPongOverdue) socket.close();
-      else if (silentMs === CHECK_MS) socket.send(PING);
-    }, CHECK_MS);
   }
 
   /** Appends the first batch over HTTP, until its outcome is known. */
@@ -304,6 +254,7 @@ export class Delivery {
   }
 
   #stop(error: unknown): void {
+    this.#leave();
     // Each batch has its own outcome. One that was never sent must not be reported as in doubt.
     const cause = error instanceof OutcomeUnknownError ? error.cause : error;
     this.#end ??= { error: cause };

@@ -1,19 +1,19 @@
-// Implements `Log.tail`, over a WebSocket, server-sent events or long polls.
+// Implements `Log.tail`, over a shared session, server-sent events or long polls.
 //
 // Invariant: every connection starts at the first record that has not been delivered, so the caller gets each
 // record once and in order, however often the reader reconnects.
 //
-// The reader begins with an ordinary request for a page, and sends another after each lost connection. That
-// request returns the next records, or a proper error. So the reader never needs to know why a connection
-// ended or failed to open, which a browser's WebSocket would not reveal anyway.
+// The reader begins with an ordinary request for a page, and sends another whenever it is refused or keeps
+// failing. That request returns the next records, or a proper error. A lost session needs no such request,
+// because hundreds of them would queue for the browser's few connections.
 
 import { advanced } from "../core/soft-invariant.ts";
-import { parseRecord, type WireRecord } from "./codec.ts";
-import type { Connection, QueryParameters } from "./connection.ts";
+import { type Connection, logPath } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
-import { piecesOf } from "./failure.ts";
-import { backoffMs, pause, whenAborted } from "./pause.ts";
+import { followEvents, holdConnection, shortPollTurn } from "./live-http.ts";
+import { backoffMs, pause, unlessAborted, whenAborted } from "./pause.ts";
 import {
+  type LiveEnd,
   type PageOptions,
   type PageRequest,
   type Position,
@@ -21,16 +21,23 @@ import {
   type ReadOptions,
   recordsQuery,
   type Start,
+  type Updates,
   type WirePage,
-  wirePage,
 } from "./reading.ts";
-import { Heartbeat, Socket, webSocketOf } from "./socket.ts";
+import { type Claim, poolOf, type SessionPool } from "./sessions/pool.ts";
+import { webSocketOf } from "./sessions/socket.ts";
 
 /** The options of `Log.tail`. */
 export interface TailOptions<From = Position>
   extends Pick<PageOptions, "consistency" | "allowMissing" | "signal"> {
   /** Where to begin. With the default, the first record is the next one that is appended. @default "tail" */
   readonly from?: From;
+  /**
+   * Lets the reader skip records. If it is still more than this many behind after a page, for example after
+   * an outage, it continues with the newest `maxLag` records.
+   * @default no record is skipped
+   */
+  readonly maxLag?: number;
   /**
    * Called once, when your loop has handled all records that existed when it started. It is also called for
    * an empty log.
@@ -44,7 +51,8 @@ export interface TailOptions<From = Position>
    */
   readonly onStatus?: (status: "connecting" | "live", error?: Error) => void;
   /**
-   * Forces one transport, with no fallback. Use it if you know that a proxy breaks the others.
+   * Forces one transport. While it is unavailable, the reader asks for pages.
+   * Use it if you know that a proxy breaks the others.
    * @default the first of "websocket", "events" and "poll" that works; "poll" for `cached` reads, or if the
    *   log has very many readers
    */
@@ -65,26 +73,23 @@ const POLL_MS = 30_000;
  * wait is 500 ms, which is half of a one-second time to live.
  */
 const SHORT_MS = 400;
-/** How long to wait before trying a better transport again, in case the network has changed. */
+/** How long to wait before trying event streams again, or leaving the cache. */
 const RETRY_MS = 600_000;
-/** The ping interval on a WebSocket. The runtime answers pings without waking the node. */
-const PING_MS = 1_000;
+/** After this many sessions in a row that brought nothing, the reader asks for a page. */
+const FRUITLESS_MAX = 4;
 
 /** Follows a log until it is closed. Throws if the signal aborts, or on an error that a retry can't fix. */
 export class LiveReader {
   readonly #connection: Connection;
-  readonly #path: string;
+  readonly #log: string;
   readonly #options: TailOptions<Start>;
   readonly #signal: AbortSignal;
-  readonly #heartbeat = new Heartbeat(PING_MS);
-  /**
-   * The transports that this live reader tries before it polls, best first. A proxy may refuse WebSockets, or
-   * hold back event streams.
-   */
-  readonly #transports: readonly Transport[];
-  /** How many transports have failed to open although plain requests work, and when the last one did. */
-  #transportsFailed = 0;
-  #transportFailedAt = 0;
+  readonly #pool: SessionPool | null;
+  /** The reader keeps its claim while it falls back, and so learns when a session has opened. */
+  #claim: Claim | null = null;
+  #fruitless = 0;
+  /** When an event stream last failed to open although plain requests work. A proxy may hold them back. */
+  #eventsFailedAt = Number.NEGATIVE_INFINITY;
   /** The first record that is not read yet. */
   #next = 0;
   #failures = 0;
@@ -103,39 +108,126 @@ export class LiveReader {
   #crowdedAt = Number.NEGATIVE_INFINITY;
 
   /** Throws a `TypeError` if this runtime does not have the transport that the options force. */
-  constructor(connection: Connection, path: string, options: TailOptions<Start>, signal: AbortSignal) {
+  constructor(connection: Connection, log: string, options: TailOptions<Start>, signal: AbortSignal) {
     this.#connection = connection;
-    this.#path = path;
+    this.#log = log;
     this.#options = options;
     this.#signal = signal;
     const hasSocket = webSocketOf(connection.options) !== null;
     if (options.via === "websocket" && !hasSocket) throw new TypeError("This runtime has no WebSocket.");
-    this.#transports = hasSocket ? ["websocket", "events"] : ["events"];
+    this.#pool = hasSocket && (options.via ?? "websocket") === "websocket" ? poolOf(connection) : null;
   }
 
   async *pages(): Pages<void> {
-    let page = await this.#page({ from: this.#options.from ?? "tail" });
-    this.#catchUpTo = page.tail;
-    for (;;) {
-      this.#next = page.next;
-      this.#liveAt ??= page.tail;
-      yield page;
-      this.#reportProgress();
-      if (page.closed) return;
-      if (performance.now() - this.#transportFailedAt > RETRY_MS) this.#transportsFailed = 0;
-      if (page.isCrowded) this.#crowdedAt = performance.now();
-      const best = this.#consistency === "cached" ? "poll" : this.#transports[this.#transportsFailed];
-      const transport = this.#options.via ?? best ?? "poll";
-      // If plain requests fail too, the transport was not at fault. Otherwise an overload would move all
-      // readers to long polls, which cost the cluster more.
-      const failedBefore = this.#transportsFailed;
-      const onRetry = (): void => {
-        this.#transportsFailed = failedBefore;
-      };
-      if (transport === "poll") page = await this.#poll();
-      else if ((yield* this.#follow(transport, page)) === "closed") return;
-      else page = await this.#nextPage({ onRetry });
+    const release = whenAborted(this.#signal, () => this.#releaseClaim());
+    try {
+      let page: WirePage | null = await this.#page({ from: this.#options.from ?? "tail" });
+      this.#catchUpTo = page.tail;
+      while (page !== null) {
+        this.#next = page.next;
+        this.#liveAt ??= page.tail;
+        yield page;
+        this.#reportProgress();
+        if (page.closed) return;
+        if (page.isCrowded) this.#crowdedAt = performance.now();
+        page = this.#skipTowards(page.tail) ? await this.#nextPage() : yield* this.#follow();
+      }
+    } finally {
+      release();
+      this.#releaseClaim();
     }
+  }
+
+  /** Follows the log by the best transport. Returns the next page, or null at the end of a closed log. */
+  async *#follow(): Pages<WirePage | null> {
+    for (;;) {
+      const subscriptions = await this.#awaitSession();
+      if (subscriptions === null) {
+        const page = yield* this.#followOverHttp();
+        if (page === "interrupted") continue;
+        return page;
+      }
+      const beganAt = performance.now();
+      this.#fruitless += 1;
+      const live = subscriptions.follow(this.#log, this.#next, this.#allowMissing, this.#signal);
+      const end = yield* this.#read(live);
+      if (end === "closed") return null;
+      if (end === "skipped") return this.#nextPage();
+      this.#releaseClaim();
+      this.#lost();
+      await this.#backOff(beganAt);
+      if (end !== "lost" || this.#fruitless >= FRUITLESS_MAX) return this.#nextPage();
+    }
+  }
+
+  /** Waits for the log's session. Returns null if the reader has to do without one for now. */
+  async #awaitSession(): Promise<Claim["subscriptions"]> {
+    this.#signal.throwIfAborted();
+    if (this.#pool === null || (this.#consistency === "cached" && this.#options.via === undefined)) {
+      this.#releaseClaim();
+      return null;
+    }
+    this.#claim ??= this.#pool.claim(this.#log, "reader");
+    const claim = this.#claim;
+    while (claim.session === null && claim.state !== "blocked") {
+      if (claim.state === "failing") this.#lost();
+      if (claim.error) this.#options.onStatus?.("connecting", claim.error);
+      await unlessAborted(claim.changed(), this.#signal);
+    }
+    return claim.subscriptions;
+  }
+
+  #releaseClaim(): void {
+    this.#claim?.release();
+    this.#claim = null;
+  }
+
+  /** Like `#follow`, with one event stream or poll. It is interrupted as soon as a session opens. */
+  async *#followOverHttp(): Pages<WirePage | null | "interrupted"> {
+    if (this.#claim?.session) return "interrupted";
+    const over = new AbortController();
+    const { signal } = over;
+    const release = whenAborted(this.#signal, () => over.abort());
+    if (this.#claim !== null) this.#claim.onChange = () => this.#claim?.session && over.abort();
+    const hasEvents = this.#consistency !== "cached" && performance.now() - this.#eventsFailedAt > RETRY_MS;
+    const { via = hasEvents ? "events" : "poll" } = this.#options;
+    try {
+      // Only a page can show that the reader is live again, or why it was refused a session.
+      if (this.#liveAt === null) return await this.#nextPage({ signal });
+      if (via !== "websocket" && holdConnection(this.#connection, signal))
+        return via === "events" ? yield* this.#followEvents(signal) : await this.#poll(signal, POLL_MS);
+      await shortPollTurn(signal);
+      return await this.#poll(signal);
+    } catch (error) {
+      if (signal.aborted) return "interrupted";
+      throw error;
+    } finally {
+      release();
+      over.abort();
+    }
+  }
+
+  async *#followEvents(signal: AbortSignal): Pages<WirePage | null> {
+    const beganAt = performance.now();
+    const query = {
+      from: this.#next,
+      ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing),
+    };
+    const end = yield* this.#read(followEvents(this.#connection, this.#path, query, signal));
+    if (end === "closed") return null;
+    signal.throwIfAborted();
+    this.#lost();
+    await this.#backOff(beganAt);
+    if (end === "unopened") this.#eventsFailedAt = performance.now();
+    // If plain requests fail too, the stream was not at fault.
+    const onRetry = (): void => {
+      this.#eventsFailedAt = Number.NEGATIVE_INFINITY;
+    };
+    return this.#nextPage({ onRetry, signal });
+  }
+
+  get #path(): string {
+    return logPath(this.#log, "records");
   }
 
   /**
@@ -157,35 +249,33 @@ export class LiveReader {
     return this.#options.allowMissing === true && this.#next === 0;
   }
 
-  /** Follows the log over one connection. */
-  async *#follow(transport: "websocket" | "events", { ttlS }: WirePage): Pages<"closed" | "lost"> {
-    const beganAt = performance.now();
-    const query = {
-      from: this.#next,
-      ...recordsQuery(this.#connection, this.#consistency, this.#allowMissing),
-    };
+  /** Delivers the records of one connection. */
+  async *#read(live: Updates): Pages<LiveEnd | "skipped" | "unopened"> {
     let isOpen = false;
-    const live =
-      transport === "websocket"
-        ? followSocket(this.#connection, this.#path, query, this.#heartbeat, this.#signal, ttlS)
-        : followEvents(this.#connection, this.#path, query, this.#signal);
     for await (const update of live) {
-      if (update === "closed") return update;
       // Don't confirm this with a page request, which might read from a new log with the same name.
       if (update === "deleted")
         throw new TimberlineError({ kind: "log-not-found", status: 404, detail: "The log was deleted." });
+      if (typeof update === "string") return update;
+      const { records, tail = 0 } = update;
       isOpen = true;
-      this.#next = advanced(this.#next, (update.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
-      yield { records: update };
+      this.#liveAt ??= tail;
+      this.#next = advanced(this.#next, (records.at(-1)?.seq ?? this.#next - 1) + 1, "a live reader");
+      yield { records };
       this.#reportProgress();
+      if (records.length > 0 || this.#next >= tail) this.#fruitless = 0;
+      // A reader of a busy log is always a little behind when it connects. If that made it skip, it would
+      // never get to read from a session.
+      if (records.length > 0 && this.#skipTowards(tail)) return "skipped";
     }
-    this.#lost();
-    if (!isOpen) {
-      this.#transportsFailed += 1;
-      this.#transportFailedAt = performance.now();
-    }
-    await this.#backOff(beganAt);
-    return "lost";
+    return isOpen ? "failed" : "unopened";
+  }
+
+  /** Applies `maxLag`, and returns whether it has skipped any records. */
+  #skipTowards(tail: number): boolean {
+    const before = this.#next;
+    this.#next = Math.max(before, tail - (this.#options.maxLag ?? Infinity));
+    return this.#next > before;
   }
 
   /** Called when the loop has handled all records so far. Runs the callbacks if it has caught up. */
@@ -205,10 +295,12 @@ export class LiveReader {
     this.#liveAt = null;
   }
 
-  async #poll(): Promise<WirePage> {
+  async #poll(signal: AbortSignal, waitMs = 0): Promise<WirePage> {
     const beganAt = performance.now();
-    const page = await (this.#options.onStatus ? this.#pollOnce() : this.#nextPage({ waitMs: POLL_MS }));
-    if (page.records.length === 0 && !page.closed) await this.#backOff(beganAt);
+    const page = await (this.#options.onStatus
+      ? this.#pollOnce({ waitMs, signal })
+      : this.#nextPage({ waitMs, signal }));
+    if (waitMs > 0 && page.records.length === 0 && !page.closed) await this.#backOff(beganAt);
     return page;
   }
 
@@ -216,13 +308,14 @@ export class LiveReader {
    * A long poll that keeps `onStatus` accurate. Automatic retries would hide an outage, so there are none.
    * After a failure we ask without waiting, because a long poll would hide the recovery for up to `POLL_MS`.
    */
-  async #pollOnce(): Promise<WirePage> {
+  async #pollOnce(options: PageRequest): Promise<WirePage> {
     try {
-      return await this.#page({ from: this.#next, waitMs: POLL_MS, retryForMs: 0 });
+      return await this.#page({ ...options, from: this.#next, retryForMs: 0 });
     } catch (error) {
       if (isRefusal(error)) throw error;
+      options.signal?.throwIfAborted();
       this.#lost();
-      return this.#nextPage();
+      return this.#nextPage({ signal: options.signal });
     }
   }
 
@@ -241,7 +334,7 @@ export class LiveReader {
       } catch (error) {
         if (isRefusal(error)) throw error;
         if (isProblem(error, "no-token")) this.#options.onStatus?.("connecting", error);
-        await pause(backoffMs(attempt), this.#signal);
+        await pause(backoffMs(attempt), options.signal ?? this.#signal);
       }
     }
   }
@@ -249,7 +342,7 @@ export class LiveReader {
   async #page(options: PageRequest): Promise<WirePage> {
     const { from } = this.#options;
     const consistency = this.#consistency;
-    const all = { ...options, maxBytes: PAGE_BYTES, allowMissing: this.#allowMissing, signal: this.#signal };
+    const all = { signal: this.#signal, ...options, maxBytes: PAGE_BYTES, allowMissing: this.#allowMissing };
     try {
       return await pageOfLoop(this.#connection, this.#path, from, { ...all, consistency });
     } catch (error) {
@@ -260,152 +353,4 @@ export class LiveReader {
       throw error;
     }
   }
-}
-
-/** What a connection delivers: a possibly empty list of records, or the end of the log. */
-type Update = readonly WireRecord[] | "closed" | "deleted";
-
-/**
- * A connection that follows a log. Its first item, which may be empty, shows that it has opened. When the
- * connection is lost, the generator returns instead of throwing, and the next page request finds out why.
- */
-type Live = AsyncGenerator<Update, void, undefined>;
-
-/**
- * Whether a live reader's last message or event says that the log itself has ended, and not only the
- * connection.
- */
-function isLogEnd(kind: string): kind is "closed" | "deleted" {
-  return kind === "closed" || kind === "deleted";
-}
-
-/** The flow-control window: how far the server may send ahead of the caller. */
-const WINDOW_BYTES = 524_288;
-
-interface Message {
-  readonly kind: string;
-  /** The first credit, in a `following` message. */
-  readonly credit?: number;
-  readonly records?: readonly WireRecord[];
-  /** The credit that a `records` message has used. */
-  readonly bytes?: number;
-}
-
-/**
- * Follows a log over a WebSocket (docs/reference/sessions.md). The server gets new credit only as the caller
- * consumes records, so a slow loop does not fill up memory.
- */
-async function* followSocket(
-  connection: Connection,
-  path: string,
-  query: QueryParameters,
-  heartbeat: Heartbeat,
-  signal: AbortSignal,
-  ttlS: number | undefined,
-): Live {
-  const stopRenewing = ttlS === undefined ? undefined : keepRenewing(connection, path, ttlS, signal);
-  let socket: Socket<Message> | undefined;
-  /** The bytes of credit that we owe the server. */
-  let due = 0;
-  try {
-    socket = await Socket.to<Message>(connection, path, query, heartbeat, signal);
-    for (let message = await socket.next(); message !== null; message = await socket.next()) {
-      const { kind, credit, records = [], bytes = 0 } = message;
-      if (isLogEnd(kind)) yield kind;
-      if (kind !== "following" && kind !== "records") return;
-      yield records;
-      // The server starts with a small credit, so top it up to the full window. After that, give back what
-      // the caller has consumed, once it adds up to a quarter of the window.
-      due += credit === undefined ? bytes : WINDOW_BYTES - credit;
-      if (due < WINDOW_BYTES / 4) continue;
-      socket.send(`{"kind":"credit","reader":0,"bytes":${due}}`);
-      due = 0;
-    }
-  } catch {
-    // The token function failed, or this runtime does not allow the connection.
-  } finally {
-    stopRenewing?.();
-    socket?.close();
-  }
-}
-
-/** Caps the interval between renewals, because timers overflow at 2^31 ms. */
-const RENEWAL_MS_MAX = 86_400_000;
-
-/**
- * Renews a log's time to live with empty reads until the returned function is called. Polls and event streams
- * renew it automatically, but an idle socket does not, because its node is asleep.
- */
-function keepRenewing(connection: Connection, path: string, ttlS: number, signal: AbortSignal): () => void {
-  const over = new AbortController();
-  const release = whenAborted(signal, () => over.abort());
-  const renew = async (): Promise<void> => {
-    while (!over.signal.aborted) {
-      try {
-        await pause(Math.min(ttlS * 500, RENEWAL_MS_MAX), over.signal);
-        await wirePage(connection, path, { from: "tail", signal: over.signal });
-      } catch {
-        // Ignore the failure. If the log is gone, the socket reports that.
-      }
-    }
-    release();
-  };
-  void renew();
-  return () => over.abort();
-}
-
-/** The keep-alive interval that we request for an idle event stream. The server may take twice as long. */
-const BEAT_MS = 10_000;
-/** An event stream that is silent for this long has been lost, or is being buffered by a proxy. */
-const SILENCE_MS = 25_000;
-
-/** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
-async function* followEvents(
-  connection: Connection,
-  path: string,
-  query: QueryParameters,
-  signal: AbortSignal,
-): Live {
-  const lost = new AbortController();
-  const lose = (): void => lost.abort();
-  const release = whenAborted(signal, lose);
-  const releaseLogin = connection.login.whenEnded(lose);
-  const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
-  // The server sends its first bytes immediately, so the first timeout can be shorter.
-  let timer = setTimeout(lose, BEAT_MS);
-  try {
-    const request = connection.requestOf(call, await connection.token(lost.signal));
-    const { ok, body } = await connection.send(call, request, lost.signal);
-    let rest = "";
-    for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
-      clearTimeout(timer);
-      const text = rest + piece;
-      // Only whole events are used. If the connection breaks within an event, that event is read again later.
-      const end = text.lastIndexOf("\n\n") + 1;
-      rest = text.slice(end);
-      yield* updatesOf(text.slice(0, end));
-      timer = setTimeout(lose, SILENCE_MS);
-    }
-  } catch {
-    // The connection is lost.
-  } finally {
-    clearTimeout(timer);
-    release();
-    releaseLogin();
-    lose();
-  }
-}
-
-/**
- * Parses complete events into records, followed by the end of the log if it has come. This relies on our
- * server giving each event a name and a single data line.
- */
-function updatesOf(events: string): readonly Update[] {
-  const records: WireRecord[] = [];
-  let name = "";
-  for (const line of events.split("\n")) {
-    if (line.startsWith("event: ")) name = line.slice(7);
-    else if (line.startsWith("data: ") && name === "record") records.push(parseRecord(line.slice(6)));
-  }
-  return isLogEnd(name) ? [records, name] : [records];
 }

@@ -130,7 +130,6 @@ export class Log<In = unknown, Out = In> {
     const {
       snapshot,
       isCrowded: _,
-      ttlS: __,
       ...page
     } = await wirePage(this.#connection(), this.#path("records"), options);
     const records = await decode(this.schema, page.records);
@@ -180,7 +179,7 @@ export class Log<In = unknown, Out = In> {
   tail(options: TailOptions<Start> = {}): Records<Out, unknown> {
     checkedOptions(options, tailRules);
     const connection = this.#connection();
-    const open = (stop: AbortSignal) => new LiveReader(connection, this.#path("records"), options, stop);
+    const open = (stop: AbortSignal) => new LiveReader(connection, this.name, options, stop);
     return new Records((signal) => decodePages(this.schema, open(signal).pages()), options.signal);
   }
 

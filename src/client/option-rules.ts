@@ -70,6 +70,7 @@ export const tailRules = {
   ...queryRules,
   from: aStart,
   allowMissing: aBoolean,
+  maxLag: aCount,
   onCaughtUp: aFunction,
   onStatus: aFunction,
   via: among("websocket", "events", "poll"),

@@ -106,9 +106,20 @@ export interface WirePage extends Omit<Page, "records" | "snapshot"> {
   readonly records: readonly WireRecord[];
   /** Set if the server wants the log's live readers to long-poll through its cache. */
   readonly isCrowded?: true;
-  /** The log's time to live in seconds, if it has one. */
-  readonly ttlS?: number;
 }
+
+/** Records that have arrived for a live reader. A session also gives the log's tail, and the credit used. */
+export interface Update {
+  readonly records: readonly WireRecord[];
+  readonly tail?: number;
+  readonly bytes?: number;
+}
+
+/** Why updates end. After `lost` the reader can simply reconnect. After `failed` it must find out why. */
+export type LiveEnd = "closed" | "deleted" | "lost" | "failed";
+
+/** Follows a log over one connection, and never throws. Its first update shows that it has opened. */
+export type Updates = AsyncGenerator<Update | LiveEnd, void, undefined>;
 
 /** The query parameters for a consistency. `min_index` lets a local read see this client's own writes. */
 export function consistencyParameters(
@@ -138,8 +149,7 @@ export function wirePage(connection: Connection, path: string, options: PageRequ
   return connection.request(call, ({ text, headers }) => {
     const page = parseWithRecords<WirePage>(text);
     if (!Array.isArray(page.records)) throw new TypeError("The response is not a page of records.");
-    const ttl = headers.get("Timberline-TTL");
-    return { ...page, ...hintIn(headers), ...(ttl !== null && { ttlS: Number(ttl) }) };
+    return { ...page, ...hintIn(headers) };
   });
 }
 

@@ -20,13 +20,13 @@ export interface Scene {
   /** The URL of sessions. */
   sessions(): string;
   /** A token for a page: it may read and append to logs whose names begin with `prefix`. */
-  token(prefix: string): Promise<string>;
+  token(prefix: string, validS?: number): Promise<string>;
 }
 
 /** Prepares the scene for the tests of this file, with a log. */
-export async function useScene(log: string): Promise<Scene> {
+export async function useScene(log: string, vars: Record<string, string> = {}): Promise<Scene> {
   const [allowed, foreign] = [await useSite(), await useSite()];
-  const cluster = useCluster(securedFor(allowed));
+  const cluster = useCluster({ vars: { ...securedFor(allowed).vars, ...vars } });
   const browser = useChromium();
   const admin = new Admin(() => cluster.url);
   beforeAll(() => admin.createLog(log));
@@ -37,8 +37,8 @@ export async function useScene(log: string): Promise<Scene> {
     foreign,
     records: (name) => `${cluster.url}/v1/logs/${name}/records`,
     sessions: () => `${cluster.url}/v1/sessions`,
-    token: (prefix) => {
-      const exp = Math.floor(Date.now() / 1_000) + TOKEN_S;
+    token: (prefix, validS = TOKEN_S) => {
+      const exp = Math.floor(Date.now() / 1_000) + validS;
       return sign({ actions: ["read", "append"], prefix, exp }, TIMBERLINE_JWT_SECRET, "HS256");
     },
   };

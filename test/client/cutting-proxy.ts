@@ -6,11 +6,14 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
  * is another number each time, so the cuts are anywhere in a message.
  */
 export class CuttingProxy {
-  readonly #server = createServer((client) => this.#pass(client));
+  readonly #server = createServer((client) => (this.isDown ? client.destroy() : this.#pass(client)));
   readonly #target: URL;
   readonly #bytesMax: number | undefined;
   #connections = 0;
+  readonly #ends = new Set<() => void>();
   cuts = 0;
+  /** Refuses new connections. */
+  isDown = false;
 
   constructor(target: string, bytesMax?: number) {
     this.#bytesMax = bytesMax;
@@ -21,6 +24,10 @@ export class CuttingProxy {
     this.#server.listen(0, "127.0.0.1");
     await once(this.#server, "listening");
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  cutAll(): void {
+    for (const end of this.#ends) end();
   }
 
   stop(): void {
@@ -35,6 +42,7 @@ export class CuttingProxy {
       client.destroy();
       server.destroy();
     };
+    this.#ends.add(end);
     server.on("data", (bytes) => {
       client.write(bytes.subarray(0, left));
       left -= bytes.length;

@@ -1,13 +1,7 @@
 import { vi } from "vitest";
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { pause } from "../../src/client/pause.ts";
-import { PING } from "../../src/client/socket.ts";
-
-const recordsOf = (from: number, next: number) =>
-  Array.from({ length: Math.max(0, next - from) }, (_, i) => {
-    const seq = from + i;
-    return { seq, timestamp: 1, headers: {}, json: seq };
-  });
+import { type FakeSocket, fakeWebSocket, recordsOf } from "./fake-socket.ts";
 
 /** The events of the records from `from` up to `next`, as the server sends them. */
 export function eventsOf(from: number, next: number): string {
@@ -15,53 +9,6 @@ export function eventsOf(from: number, next: number): string {
     (record) => `id: ${record.seq + 1}\nevent: record\ndata: ${JSON.stringify(record)}\n\n`,
   );
   return `retry: 500\n\n${events.join("")}`;
-}
-
-/** A client's WebSocket whose other end is the test. */
-export class FakeSocket extends EventTarget {
-  readonly url: URL;
-  readonly protocols: readonly string[];
-  readonly sent: unknown[] = [];
-  isClosed = false;
-  /** How long the answer to a ping takes. Null if none comes. */
-  pongMs: number | null = 0;
-
-  constructor(url: string, protocols: readonly string[]) {
-    super();
-    this.url = new URL(url);
-    this.protocols = protocols;
-  }
-
-  send(text: string): void {
-    if (text !== PING) this.sent.push(JSON.parse(text));
-    else if (this.pongMs !== null) setTimeout(() => this.say({ kind: "pong" }), this.pongMs);
-  }
-
-  close(): void {
-    this.isClosed = true;
-  }
-
-  say(message: object): void {
-    this.dispatchEvent(new MessageEvent("message", { data: JSON.stringify(message) }));
-  }
-
-  /** The reader has begun. */
-  begin(): void {
-    this.say({
-      kind: "following",
-      reader: 0,
-      next: Number(this.url.searchParams.get("from")),
-      credit: 65_536,
-    });
-  }
-
-  sayRecords(from: number, next: number, bytes = 1): void {
-    this.say({ kind: "records", reader: 0, records: recordsOf(from, next), next, log_tail: next, bytes });
-  }
-
-  lose(): void {
-    this.dispatchEvent(new Event("close"));
-  }
 }
 
 interface Asked {
@@ -86,19 +33,16 @@ export class FakeServer {
   readonly options: TimberlineOptions;
 
   constructor(options: Partial<TimberlineOptions> = {}) {
-    const { sockets } = this;
-    class ClientSocket extends FakeSocket {
-      constructor(url: string, protocols: readonly string[]) {
-        super(url, protocols);
-        sockets.push(this);
-      }
-    }
     this.options = {
       url: "https://log.test",
       fetch: (url, init) => this.#answer(url, init),
-      WebSocket: ClientSocket as unknown as typeof WebSocket,
+      WebSocket: fakeWebSocket((socket) => this.accept(socket)),
       ...options,
     };
+  }
+
+  accept(socket: FakeSocket): void {
+    this.sockets.push(socket);
   }
 
   /** The client's socket number `at`, once it has been opened. */

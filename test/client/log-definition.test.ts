@@ -87,7 +87,7 @@ describe("a client whose address is a path", () => {
     vi.unstubAllGlobals();
     onTestFinished(() => reader.cancel());
     void reader.read();
-    expect((await server.socket(0)).url.href).toBe(`wss://site.test${root}/v1/logs/a/records?from=0`);
+    expect((await server.socket(0)).url.href).toBe(`wss://site.test${root}/v1/sessions?log=a`);
   });
 
   it("can be made without a page, as in server rendering, and fails when it is used", async () => {

@@ -91,18 +91,8 @@ it("a live reader honours a Retry-After that is longer than a request would wait
   const { server, records, socket } = await following();
   const limit = { account_limit: { name: "requests" } };
   server.answers.push(...Array.from({ length: 100 }, () => problem("account-limit", 503, limit)));
-  socket.begin();
   socket.lose();
   await vi.advanceTimersByTimeAsync(100_000);
   expect(100 - server.answers.length).toBe(2);
-  await records.return?.();
-});
-
-it("a live reader keeps to WebSockets if one failed to open during an outage", async () => {
-  const { server, records, socket } = await following();
-  server.answers.push(new TypeError("offline"));
-  socket.lose();
-  await vi.advanceTimersByTimeAsync(5_000);
-  expect(server.sockets).toHaveLength(2);
   await records.return?.();
 });

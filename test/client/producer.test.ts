@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { z } from "zod";
 import { OutcomeUnknownError, TimberlineError } from "../../src/client/errors.ts";
 import type { Producer } from "../../src/client/producer.ts";
+import { fakeWebSocket, welcome } from "./fake-socket.ts";
 import { inTime } from "./in-time.ts";
 import { type Luck, UnluckyServer } from "./unlucky-server.ts";
 
@@ -58,12 +59,6 @@ describe("a producer", () => {
     expect(await append(log.producer(single), ...values)).toEqual(values);
     // The first session sends eight batches in vain, and each of the next nine only two.
     expect(server.arrived).toHaveLength(values.length + 8 + 9 * 2);
-  });
-
-  it("names its log when it opens a session", async () => {
-    const { server, log } = scene();
-    await append(log.producer(), 1);
-    expect(server.opened).toEqual(["wss://log.test/v1/sessions?log=orders"]);
   });
 
   it("counts a batch's bytes, and sends a long record alone, over HTTP if no session takes it", async () => {
@@ -123,12 +118,8 @@ describe("a producer", () => {
   it("goes on over HTTP when a session does not answer, or does not begin", async () => {
     const { server, log } = scene("fine", "silent");
     expect(await append(log.producer(single), 1, 2, 3)).toEqual([0, 1, 2]);
-    const silent = class extends EventTarget {
-      send(): void {}
-      close(): void {}
-    };
     const deaf = server
-      .connect({ WebSocket: silent as unknown as typeof WebSocket })
+      .connect({ WebSocket: fakeWebSocket(() => {}) })
       .log("orders")
       .producer();
     const before = server.arrived.length;
@@ -138,19 +129,17 @@ describe("a producer", () => {
 
   it("leaves a session within three seconds if its node answers neither a batch nor a ping", async () => {
     const { server } = scene();
-    const welcome = { kind: "welcome", requests_max: 9, characters_max: 1e6, message_characters_max: 1e6 };
-    const hung = class extends EventTarget {
-      readonly opening = setTimeout(() =>
-        this.dispatchEvent(new MessageEvent("message", { data: JSON.stringify(welcome) })),
-      );
-      send(): void {}
-      close(): void {}
-    };
-    const log = server.connect({ WebSocket: hung as unknown as typeof WebSocket }).log("orders");
+    const hung = fakeWebSocket((socket) => {
+      socket.pongMs = null;
+      setTimeout(() => socket.say(welcome));
+    });
+    const log = server.connect({ WebSocket: hung }).log("orders");
     void log.producer(single).append({ json: 1 });
     await vi.advanceTimersByTimeAsync(2_000);
     expect(server.log.values).toEqual([]);
     await vi.advanceTimersByTimeAsync(1_000);
+    // The append over HTTP takes a moment.
+    await vi.advanceTimersByTimeAsync(1);
     expect(server.log.values).toEqual([1]);
   });
 

@@ -42,7 +42,7 @@ it.each([
   const { server, network, store } = watch(counting(), options);
   server.tail = 2;
   await pass(1_000);
-  server.sockets[0]?.begin();
+  await server.sockets[0]?.begin();
   expect(store.current()).toEqual({ status: "live", state: 2 });
   network.isDown = true;
   server.sockets[0]?.lose();
@@ -50,6 +50,8 @@ it.each([
   expect(store.current()).toEqual({ status: "connecting", state: 2 });
   network.isDown = false;
   await pass(6_000);
+  await server.sockets.at(-1)?.begin();
+  await pass(100);
   expect(store.current()).toEqual({ status: "live", state: 2 });
 });
 
@@ -133,6 +135,7 @@ it("notifies once when it has caught up, and once for many messages within a fra
   const { server, shown } = watch(counting());
   server.tail = 1_001;
   await pass(100);
+  await server.sockets[0]?.begin();
   for (let seq = 1_000; seq < 1_010; seq += 1) {
     server.sockets[0]?.sayRecords(seq, seq + 1);
     await pass(seq === 1_000 ? 100 : 1);
@@ -161,8 +164,8 @@ it.each<[string, View<object>, object]>([
   await pass(100);
   server.tail = 9;
   server.answers.push(problem("trimmed", 410, { earliest: 5 }));
-  server.sockets[0]?.begin();
-  server.sockets[0]?.lose();
+  await server.sockets[0]?.begin();
+  server.sockets[0]?.say({ kind: "trimmed", reader: 1 });
   await pass(1_000);
   expect(store.current()).toMatchObject(expected);
 });

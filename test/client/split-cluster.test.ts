@@ -47,8 +47,6 @@ test("producers, live readers and consumers go on by themselves while their clus
   await fetch(stream, { method: "PUT", headers: plain, body: "before" });
   const events = (await fetch(`${stream}?offset=-1&live=sse`)).text();
   const polled = values(client.log(quiet).tail({ from: 1, via: "poll" }));
-  const single = new Socket(cluster.url, `/v1/logs/${quiet}/records`);
-  await single.until("following");
   await client.log(quiet).saveSnapshot(1, { data: "the state" });
   const early = (["websocket", "events", "poll"] as const).map((via) =>
     values(client.log(late).tail({ via, allowMissing: true })),
@@ -96,11 +94,13 @@ test("producers, live readers and consumers go on by themselves while their clus
   expect(await polled).toHaveLength(1);
   const resumed = await Array.fromAsync(client.log(quiet).read({ from: "snapshot" }));
   expect(resumed).toMatchObject([{ before: 1, data: "the state" }, { seq: 1 }]);
-  expect(await single.until("moved")).toEqual({ kind: "moved", reader: 0, next: 1 });
   for (const [reader, log] of [stays, highName, moves, lowName].entries())
     first.say({ kind: "follow", reader, log });
   await first.until("error", 2);
+  await first.until("following", 3);
   expect(first.of("following")).toHaveLength(3);
-  expect(first.of("error")).toMatchObject([2, 3].map((reader) => ({ reader, problem: { status: 421 } })));
-  for (const socket of [single, first, second]) socket.close();
+  expect(first.of("error").toSorted((a, b) => a.reader - b.reader)).toMatchObject(
+    [2, 3].map((reader) => ({ reader, problem: { status: 421 } })),
+  );
+  for (const socket of [first, second]) socket.close();
 });

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import type { TailOptions } from "../../src/client/live-reader.ts";
 import { Timberline } from "../../src/client/timberline.ts";
-import { eventsOf, FakeServer, problem } from "./fake-server.ts";
+import { eventsOf, FakeServer } from "./fake-server.ts";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -102,7 +102,7 @@ describe("a WebSocket", () => {
     const next = readerOf(server)[Symbol.asyncIterator]().next();
     await vi.advanceTimersByTimeAsync(0);
     const socket = await server.socket(0);
-    socket.begin();
+    await socket.begin();
     return { server, socket, next };
   }
 
@@ -115,7 +115,9 @@ describe("a WebSocket", () => {
       socket.pongMs = null;
       await vi.advanceTimersByTimeAsync(3_000);
       expect(socket.isClosed).toBe(true);
-      (await server.socket(1)).sayRecords(0, 1);
+      const second = await server.socket(1);
+      await second.begin();
+      second.sayRecords(0, 1);
       expect((await next).value?.json).toBe(0);
     },
   );
@@ -134,7 +136,7 @@ describe("a WebSocket", () => {
     socket.pongMs = 5_000;
     await vi.advanceTimersByTimeAsync(4_000);
     const second = await server.socket(1);
-    second.begin();
+    await second.begin();
     for (const pongMs of [5_000, 0]) {
       second.pongMs = pongMs;
       await vi.advanceTimersByTimeAsync(660_000);
@@ -180,6 +182,7 @@ describe("a connection that is dead", () => {
 
 describe("the way of a live reader", () => {
   const page = "application/json";
+  const probe = null;
   const accepted = ({ requests }: FakeServer) => requests.map(({ headers }) => headers.get("Accept"));
 
   it("is another one if a proxy refuses WebSockets or holds back events, and the best again later", async () => {
@@ -187,14 +190,12 @@ describe("the way of a live reader", () => {
     server.events = ({ signal }) => stream(signal, []);
     const records = readerOf(server)[Symbol.asyncIterator]();
     const next = records.next();
-    await vi.advanceTimersByTimeAsync(0);
-    server.sockets[0]?.lose();
+    for (const at of [0, 1]) (await server.socket(at)).lose();
     await vi.advanceTimersByTimeAsync(30_000);
-    expect(accepted(server)).toEqual([page, page, "text/event-stream", page, page]);
+    expect(accepted(server)).toEqual([page, probe, probe, page, "text/event-stream", page, page]);
     expect(server.requests.at(-1)?.url.searchParams.get("wait")).toBe("30000");
-    await vi.advanceTimersByTimeAsync(600_000);
-    expect(server.sockets).toHaveLength(2);
-    server.sockets[1]?.sayRecords(0, 1);
+    await server.sockets.at(-1)?.begin();
+    server.sockets.at(-1)?.sayRecords(0, 1);
     expect((await next).value?.json).toBe(0);
     await records.return?.();
   });
@@ -204,26 +205,3 @@ describe("the way of a live reader", () => {
     await expect(Array.fromAsync(readerOf(server, { via: "websocket" }))).rejects.toThrow(TypeError);
   });
 });
-
-it.each([
-  [{ "Timberline-TTL": "4" }, 4],
-  [{ "Timberline-TTL": "3155760000" }, 0],
-  [{}, 0],
-])(
-  "an idle socket of a log with %j renews it %i times in 9 s, and never after its end",
-  async (headers, reads) => {
-    const server = new FakeServer();
-    const page = { records: [], next: 0, tail: 0, complete: true, closed: false };
-    // The first renewal fails.
-    server.answers.push(Response.json(page, { headers }), problem("forbidden", 403));
-    const records = readerOf(server)[Symbol.asyncIterator]();
-    void records.next();
-    (await server.socket(0)).begin();
-    await vi.advanceTimersByTimeAsync(9_000);
-    expect(server.sockets).toMatchObject([{ isClosed: false }]);
-    await records.return?.();
-    await vi.advanceTimersByTimeAsync(9_000);
-    expect(server.requests).toHaveLength(1 + reads);
-    expect(vi.getTimerCount()).toBe(0);
-  },
-);

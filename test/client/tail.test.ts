@@ -20,29 +20,30 @@ async function valuesOf(server: FakeServer, options: TailOptions = {}): Promise<
   return records.map(({ json }) => json);
 }
 
+/** Ends the reader on the socket number `at`, and returns where it began. */
+async function endWith(kind: string, server: FakeServer, at: number): Promise<number> {
+  const socket = await server.socket(at);
+  const from = await socket.begin();
+  socket.say({ reader: 1, kind });
+  return from;
+}
+
 describe("a live reader", () => {
   it("goes on where it was through lost connections, and ends when the log is closed", async () => {
     const server = new FakeServer();
     server.tail = 2;
     const values = valuesOf(server);
     const first = await server.socket(0);
-    expect(first.url.href).toBe("wss://log.test/v1/logs/orders/records?from=2");
-    server.tail = 4;
-    first.begin();
+    expect(await first.begin()).toBe(2);
     first.sayRecords(2, 4);
     first.lose();
     const second = await server.socket(1);
-    expect(second.url.searchParams.get("from")).toBe("4");
-    server.tail = 6;
-    second.begin();
-    second.lose();
-    const third = await server.socket(2);
-    expect(third.url.searchParams.get("from")).toBe("6");
-    third.begin();
-    third.sayRecords(6, 7);
-    third.say({ reader: 0, kind: "closed", next: 7 });
+    expect(await second.begin()).toBe(4);
+    second.sayRecords(4, 7);
+    second.say({ reader: 1, kind: "closed" });
     expect(await values).toEqual(upTo(7));
-    expect(server.sockets.map(({ isClosed }) => isClosed)).toEqual([true, true, true]);
+    expect(server.sockets.map(({ isClosed }) => isClosed)).toEqual([true, true]);
+    expect(server.requests).toHaveLength(1);
   });
 
   it("that waits for the first new record goes on from where it began", async () => {
@@ -50,22 +51,16 @@ describe("a live reader", () => {
     server.tail = 5;
     const values = valuesOf(server, { from: "tail" });
     const first = await server.socket(0);
-    first.lose();
     server.tail = 7;
-    server.isClosed = true;
-    expect(await values).toEqual([5, 6]);
-    expect(server.requests.map(({ url }) => url.searchParams.get("from"))).toEqual(["tail", "5"]);
+    first.lose();
+    expect(await endWith("closed", server, 1)).toBe(5);
+    await values;
   });
 
   it("goes on after it was dropped, or a replica could not read the log", async () => {
     const server = new FakeServer();
     const values = valuesOf(server);
-    for (const [at, kind] of ["dropped", "unreadable"].entries()) {
-      const socket = await server.socket(at);
-      socket.begin();
-      socket.say({ reader: 0, kind });
-    }
-    (await server.socket(2)).say({ reader: 0, kind: "closed", next: 0 });
+    for (const [at, kind] of ["dropped", "unreadable", "closed"].entries()) await endWith(kind, server, at);
     expect(await values).toEqual([]);
     expect(server.sockets.every(({ isClosed }) => isClosed)).toBe(true);
   });
@@ -75,13 +70,13 @@ describe("a live reader", () => {
     const next = valuesOf(trimmed);
     const socket = await trimmed.socket(0);
     trimmed.answers.push(problem("trimmed", 410, { earliest: 7, tail: 9 }));
-    socket.begin();
-    socket.say({ reader: 0, kind: "trimmed", next: 0, earliest: 7 });
+    await socket.begin();
+    socket.say({ reader: 1, kind: "trimmed", next: 0, earliest: 7 });
     await expect(next).rejects.toMatchObject({ problem: { kind: "trimmed", earliest: 7 } });
 
     const deleted = new FakeServer();
     const never = valuesOf(deleted);
-    (await deleted.socket(0)).say({ reader: 0, kind: "deleted", next: 0 });
+    await endWith("deleted", deleted, 0);
     await expect(never).rejects.toMatchObject({ problem: { kind: "log-not-found" } });
     // The name may be that of another log by now.
     expect(deleted.requests).toHaveLength(1);
@@ -90,7 +85,7 @@ describe("a live reader", () => {
   it("waits for a server that is away or badly deployed, but not after a refusal", async () => {
     const server = new FakeServer({ retryForMs: 0 });
     const values = valuesOf(server);
-    const socket = await server.socket(0);
+    await server.socket(0);
     const away = [
       new TypeError("offline"),
       problem("no-leader", 503),
@@ -98,7 +93,7 @@ describe("a live reader", () => {
       new Response("Log in!", { status: 403 }),
     ];
     server.answers.push(...away, problem("forbidden", 403));
-    socket.lose();
+    await endWith("dropped", server, 0);
     await expect(values).rejects.toMatchObject({ problem: { kind: "forbidden" } });
     expect(server.requests).toHaveLength(6);
   });
@@ -111,9 +106,8 @@ describe("a live reader", () => {
     const socket = await server.socket(0);
     expect(socket.protocols).toEqual(["timberline.v1", "timberline.bearer.dG9rZW4tMQ"]);
     server.answers.push(problem("unauthorized", 401));
-    socket.begin();
     socket.lose();
-    (await server.socket(1)).say({ reader: 0, kind: "closed", next: 0 });
+    await endWith("closed", server, 1);
     expect(await values).toEqual([]);
     expect(tokens).toEqual(["", "token-1"]);
   });
@@ -135,7 +129,7 @@ describe("a live reader", () => {
     const attempts = vi.mocked(Math.random).mock.calls;
     await expect.poll(() => attempts.length).toBeGreaterThan(3);
     isOnline = true;
-    server.isClosed = true;
+    await endWith("closed", server, 1);
     expect(await values).toEqual([]);
   });
 
@@ -143,13 +137,12 @@ describe("a live reader", () => {
     const server = new FakeServer();
     const values = valuesOf(server, { consistency: "local" });
     const socket = await server.socket(0);
-    expect(socket.url.searchParams.get("consistency")).toBe("local");
-    socket.begin();
+    await socket.begin();
     socket.sayRecords(0, 3);
     server.answers.push(problem("beyond-tail", 416, { tail: 1 }));
     server.tail = 4;
     server.isClosed = true;
-    socket.lose();
+    socket.say({ reader: 1, kind: "dropped" });
     expect(await values).toEqual(upTo(4));
     const asked = server.requests.map(({ url }) => url.searchParams.get("consistency"));
     expect(asked).toEqual(["local", "local", null]);
@@ -165,24 +158,6 @@ describe("a reader", () => {
     expect(server.requests).toHaveLength(1);
   });
 
-  it("gets more only as it takes records", async () => {
-    const server = new FakeServer();
-    const records = logOf(server).tail({ from: 0 })[Symbol.asyncIterator]();
-    const first = records.next();
-    const socket = await server.socket(0);
-    socket.begin();
-    for (const from of [0, 2, 4]) socket.sayRecords(from, from + 2, 200_000);
-    await first;
-    // The window is larger than the credit that a live reader begins with.
-    const window = [{ kind: "credit", reader: 0, bytes: 524_288 - 65_536 }];
-    expect(socket.sent).toEqual(window);
-    await records.next();
-    expect(socket.sent).toEqual(window);
-    expect((await records.next()).value?.json).toBe(2);
-    expect(socket.sent).toEqual([...window, { kind: "credit", reader: 0, bytes: 200_000 }]);
-    await records.return?.();
-  });
-
   it("that stops closes the connection at once, whatever it waits for", async () => {
     const server = new FakeServer();
     const opening = logOf(server).tail()[Symbol.asyncIterator]();
@@ -196,7 +171,7 @@ describe("a reader", () => {
     const reader = logOf(server).tail({ from: 0 }).stream().getReader();
     const read = reader.read();
     const second = await server.socket(1);
-    second.begin();
+    await second.begin();
     await reader.cancel();
     expect(second.isClosed).toBe(true);
     expect(await read).toEqual({ done: true, value: undefined });

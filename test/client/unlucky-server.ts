@@ -3,6 +3,7 @@ import { Timberline } from "../../src/client/timberline.ts";
 import { ProblemError, problemBody, problemResponse } from "../../src/protocol/http/problem.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
 import { type Append, FakeLog } from "./fake-log.ts";
+import { type FakeSocket, fakeWebSocket, welcome } from "./fake-socket.ts";
 
 /**
  * What becomes of an append. `fine`: it is carried out and answered. A problem: it is refused. Otherwise its
@@ -14,13 +15,6 @@ export type Luck = "fine" | ProblemName | "unanswered" | "lost" | "late" | "sile
 
 /** How many appends overtake those that are late. */
 const delay = 4;
-
-const welcome = {
-  kind: "welcome",
-  requests_max: 8,
-  characters_max: 1_000_000,
-  message_characters_max: 100_000,
-};
 
 /** A server with one log, over HTTP and over sessions. */
 export class UnluckyServer {
@@ -37,17 +31,10 @@ export class UnluckyServer {
 
   /** A client of it. */
   connect(options: Partial<TimberlineOptions> = {}): Timberline {
-    const server = this;
-    const socket = class extends FakeSocket {
-      constructor(url: string) {
-        super(server);
-        server.opened.push(url);
-      }
-    };
     return new Timberline({
       url: "https://log.test",
       fetch: (url, init) => this.#fetch(new URL(url), init),
-      WebSocket: socket as unknown as typeof WebSocket,
+      WebSocket: fakeWebSocket((socket) => this.#accept(socket)),
       ...options,
     });
   }
@@ -91,6 +78,31 @@ export class UnluckyServer {
     }
   }
 
+  #accept(socket: FakeSocket): void {
+    const line: Line = { way: "session", end: null };
+    let inFlight = 0;
+    this.opened.push(socket.url.href);
+    setTimeout(() => socket.say(welcome), 1);
+    socket.onMessage = (append) => {
+      this.inFlightMax = Math.max(this.inFlightMax, ++inFlight);
+      setTimeout(() => {
+        inFlight -= 1;
+        this.#answer(socket, line, append);
+      }, 1);
+    };
+  }
+
+  #answer(socket: FakeSocket, line: Line, append: Append & { readonly id: number }): void {
+    try {
+      const answer = this.take(append, line);
+      if (answer !== null) socket.say({ kind: "appended", id: append.id, ...answer });
+      else if (line.end !== "silent") setTimeout(() => socket.lose(), 1);
+    } catch (error) {
+      if (!(error instanceof ProblemError)) throw error;
+      socket.say({ kind: "error", id: append.id, problem: problemBody(error) });
+    }
+  }
+
   async #fetch({ searchParams }: URL, { headers, body, signal }: RequestInit): Promise<Response> {
     await new Promise((resolve) => setTimeout(resolve, 1));
     signal?.throwIfAborted();
@@ -127,51 +139,4 @@ interface Line {
   readonly way: "session" | "http";
   /** What becomes of all that still comes over it. */
   end: "lost" | "late" | "silent" | null;
-}
-
-/** The client's end of a session. */
-class FakeSocket extends EventTarget {
-  readonly #server: UnluckyServer;
-  readonly #line: Line = { way: "session", end: null };
-  #inFlight = 0;
-
-  constructor(server: UnluckyServer) {
-    super();
-    this.#server = server;
-    setTimeout(() => {
-      this.dispatchEvent(new Event("open"));
-      this.#say(welcome);
-    }, 1);
-  }
-
-  send(text: string): void {
-    this.#inFlight += 1;
-    this.#server.inFlightMax = Math.max(this.#server.inFlightMax, this.#inFlight);
-    setTimeout(() => this.#hear(JSON.parse(text)), 1);
-  }
-
-  close(): void {
-    setTimeout(() => this.dispatchEvent(new Event("close")), 1);
-  }
-
-  #hear(message: Append & { readonly kind: string; readonly id: number }): void {
-    const { kind, id } = message;
-    this.#inFlight -= 1;
-    if (kind === "ping") {
-      this.#say({ kind: "pong" });
-      return;
-    }
-    try {
-      const answer = this.#server.take(message, this.#line);
-      if (answer === null && this.#line.end !== "silent") this.close();
-      if (answer !== null) this.#say({ kind: "appended", id, ...answer });
-    } catch (error) {
-      if (!(error instanceof ProblemError)) throw error;
-      this.#say({ kind: "error", id, problem: problemBody(error) });
-    }
-  }
-
-  #say(message: object): void {
-    this.dispatchEvent(new MessageEvent("message", { data: JSON.stringify(message) }));
-  }
 }

@@ -42,8 +42,7 @@ async function readersWaiting(): Promise<number> {
 }
 
 test("a socket is not compressed, so a small frame can't be a large message", async () => {
-  await send("PUT", "plain");
-  const socket = new WebSocket(new URL("/v1/logs/plain/records", cluster.url.replace("http", "ws")));
+  const socket = new WebSocket(new URL("/v1/sessions", cluster.url.replace("http", "ws")));
   await new Promise((onopen, onerror) => Object.assign(socket, { onopen, onerror }));
   expect(socket.extensions).toBe("");
   socket.close();

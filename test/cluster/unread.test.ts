@@ -27,9 +27,11 @@ function openReader(log: string, token: string): Promise<Socket | null> {
     "Sec-WebSocket-Version": "13",
     "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
   };
+  const follow = Buffer.from(JSON.stringify({ kind: "follow", reader: 0, log, from: 0 }));
+  const frame = Uint8Array.of(0x81, 0x80 + follow.length, 0, 0, 0, 0, ...follow);
   return new Promise((resolve, reject) => {
-    request(`${cluster.url}/v1/logs/${log}/records?from=0`, { headers, agent: false })
-      .on("upgrade", (_, socket) => resolve(socket))
+    request(`${cluster.url}/v1/sessions`, { headers, agent: false })
+      .on("upgrade", (_, socket) => socket.write(frame, () => resolve(socket)))
       .on("response", (response) => response.resume().on("end", () => resolve(null)))
       .on("error", reject)
       .end();

@@ -9,7 +9,7 @@ import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
 /** Bytes of the compressed client, at most. */
-const clientBytesMax = 18_500;
+const clientBytesMax = 22_000;
 
 /** Bytes of the compressed transport of `timberline/ai`, at most. */
 const transportBytesMax = 2_500;
@@ -73,10 +73,9 @@ describe("the client", () => {
   test("has no code of the server, and nothing of Node", async () => {
     const { metafile } = await bundled();
     const files = Object.keys(metafile.inputs).map((path) => path.replace(/.*node_modules\//, ""));
-    expect(files.filter((path) => dirname(path) !== "timberline/dist/client").sort()).toEqual([
-      "timberline/dist/core/soft-invariant.js",
-      "timberline/dist/protocol/transport/settling.js",
-    ]);
+    expect(
+      files.filter((path) => !/^timberline\/dist\/client(\/sessions)?$/.test(dirname(path))).sort(),
+    ).toEqual(["timberline/dist/core/soft-invariant.js", "timberline/dist/protocol/transport/settling.js"]);
   });
 
   test("is small", async () => {

@@ -88,7 +88,6 @@ describe("a session", () => {
 describe.each(["source", "copy"])("a reader of %s", (log) => {
   const records = `/v1/logs/${log}/records?from=1&consistency=local&min_index=1000`;
   test.each([
-    ["follow", records, upgrade],
     ["events", records, { Accept: "text/event-stream" }],
     ["watch", `${records}&wait=5000`, { Accept: "application/json" }],
     ["watch", `/v1/stream/${log}${from(1, "&live=long-poll")}`, {}],

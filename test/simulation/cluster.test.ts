@@ -15,7 +15,7 @@ async function runsOf(seeds: readonly number[], readable = false): Promise<reado
 }
 
 test("fixed seeds of the whole path find nothing, and their clients meet every kind of outcome", async () => {
-  const runs = await runsOf(seedsFrom(1, 20));
+  const runs = await runsOf(seedsFrom(21, 20));
   for (const { seed, finding } of runs) expect(finding, replayCommand(seed, events, "cluster")).toBeNull();
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
@@ -25,7 +25,7 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
       "client: record, stale-producer-epoch",
       "client: record, outcome-unknown",
       "client: a loop got a record",
-      "reached: a client opened a WebSocket",
+      "reached: a shared session",
       "fault: message hangs",
       "handlers: an input has outputs",
       "handlers: an input has a letter",

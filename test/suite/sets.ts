@@ -11,7 +11,7 @@ const fast = [
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
   "test/simulation/short.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",
-  "test/client/{connection,json-text,log,log-definition,producer,react-store,tail}.test.ts",
+  "test/client/{connection,json-text,log,log-definition,producer,react-store,sessions,tail}.test.ts",
   "test/cluster/{cluster,native}.test.ts",
   "test/tools/local/{variables,worker-config}.test.ts",
   "test/docs/links.test.ts",

@@ -1,5 +1,4 @@
 import { everything } from "../../src/protocol/auth/grant.ts";
-import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { encodeOpening, type SocketOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Conversation } from "../sockets/conversation.ts";
@@ -27,9 +26,12 @@ export class Client extends Conversation {
     return new Client(webSocket);
   }
 
-  /** A socket that follows one log. */
-  static follow(cluster: TestCluster, id: number, position: ReaderPosition): Promise<Client> {
-    return Client.open(cluster, id, { kind: "follow", grant: { ...everything, actions: [] }, position });
+  /** A session that follows the log "a". */
+  static async follow(cluster: TestCluster, id: number, credit = 100_000, from = 0): Promise<Client> {
+    const client = await Client.open(cluster, id);
+    client.say({ kind: "follow", reader: 0, log: "a", from, credit });
+    await client.until("following");
+    return client;
   }
 
   close(): void {

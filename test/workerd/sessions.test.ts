@@ -41,18 +41,17 @@ beforeAll(async () => {
 });
 
 it("no session is opened without a token that allows something here", async () => {
-  for (const path of ["/v1/sessions", "/v1/logs/mine/records"]) {
-    expect(await open(path, null)).toBe(401);
-    expect(await open(path, "nonsense")).toBe(401);
-    expect(await open(path, await token(["admin"], ""))).toBe(403);
-  }
-  expect(await open("/v1/logs/mine/records", await token(["read"], "other"))).toBe(403);
+  const path = "/v1/sessions";
+  expect(await open(path, null)).toBe(401);
+  expect(await open(path, "nonsense")).toBe(401);
+  expect(await open(path, await token(["admin"], ""))).toBe(403);
 });
 
 it("a session does what its token allows, and nothing else", async () => {
   const client = await opened("/v1/sessions", await token(["append"], "mine"));
   client.say({ kind: "append", id: 1, log: "mine", records: [{ data: "x" }] });
   client.say({ kind: "append", id: 2, log: "other", records: [{ data: "x" }] });
+  await client.until("error");
   client.say({ kind: "follow", reader: 3, log: "mine" });
   await client.until("error", 2);
   const answers = client.said
@@ -65,21 +64,15 @@ it("a session does what its token allows, and nothing else", async () => {
   ]);
 });
 
-it("a live reader reads, and does not append, though its token might", async () => {
-  const client = await opened("/v1/logs/mine/records", await token(["read", "append"], "mine"));
-  await client.until("records");
-  client.say({ kind: "append", id: 1, log: "mine", records: [{ data: "x" }] });
-  expect(await client.until("error")).toMatchObject({ id: 1, problem: { status: 403 } });
-});
-
 it("what follows a log ends with the token that it began with, wherever that was", async () => {
   const exp = Math.floor(Date.now() / 1_000) + 3;
   const brief = await token(["read"], "mine", { exp });
   const carrier = `timberline.bearer.${btoa(brief).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`;
   const headers = { Upgrade: "websocket", "Sec-WebSocket-Protocol": `timberline.v1, ${carrier}` };
-  const agreed = await ask("/v1/logs/mine/records", null, { headers });
+  const agreed = await ask("/v1/sessions", null, { headers });
   expect([agreed.status, agreed.headers.get("Sec-WebSocket-Protocol")]).toEqual([101, "timberline.v1"]);
-  const reader = await opened(`/v1/logs/mine/records?access_token=${brief}`, null);
+  const reader = await opened(`/v1/sessions?access_token=${brief}`, null);
+  reader.say({ kind: "follow", reader: 0, log: "mine" });
   const streams = await Promise.all([
     ask(`/v1/logs/mine/records?access_token=${brief}`, null, { headers: { Accept: "text/event-stream" } }),
     ask(`/v1/stream/mine?offset=now&live=sse&access_token=${brief}`, null),

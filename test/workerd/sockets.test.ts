@@ -1,11 +1,8 @@
 import { evictDurableObject } from "cloudflare:test";
 import { env } from "cloudflare:workers";
 import { describe, expect, it, vi } from "vitest";
-import { toSeq } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
 import { Node } from "../../src/node/node.ts";
 import { everything } from "../../src/protocol/auth/grant.ts";
-import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { encodeOpening } from "../../src/protocol/sessions/protocol.ts";
 import { openSocket } from "../../src/protocol/transport/calls.ts";
 import { Client } from "./client.ts";
@@ -27,18 +24,10 @@ const write = (cluster: TestCluster, seq: number) => cluster.append("a", `record
 const sockets = (cluster: TestCluster, id: number) =>
   cluster.inside(id, (state) => state.getWebSockets().length);
 
-/** The beginning of the log "a", as far as a node knows it. */
-async function beginning(cluster: TestCluster, id: number, credit = 100_000): Promise<ReaderPosition> {
-  const { log } = await cluster.read(id, "a");
-  return { name: "a", log, next: toSeq(0), credit, minIndex: toIndex(log), stalledAt: null };
-}
-
 describe("a live reader outlives the memory of its object", () => {
   it("at a leader and at a follower, each time that it is evicted", async () => {
     const { cluster, leader, follower } = await started();
-    const clients = await Promise.all(
-      [leader, follower].map(async (id) => Client.follow(cluster, id, await beginning(cluster, id))),
-    );
+    const clients = await Promise.all([leader, follower].map(async (id) => Client.follow(cluster, id)));
     for (let seq = 0; seq < 4; seq += 1) {
       await write(cluster, seq);
       for (const client of clients) await client.untilTexts(0, seq + 1);
@@ -61,7 +50,7 @@ describe("a live reader outlives the memory of its object", () => {
 
   it("with the credit that it had", async () => {
     const { cluster, follower } = await started();
-    const client = await Client.follow(cluster, follower, await beginning(cluster, follower, 1));
+    const client = await Client.follow(cluster, follower, 1);
     await write(cluster, 0);
     await client.untilTexts(0, 1);
     await evictDurableObject(cluster.stub(follower));
@@ -74,12 +63,14 @@ describe("a live reader outlives the memory of its object", () => {
   it("and so do as many as a session may have, whatever their logs are called", async () => {
     const { cluster, follower } = await started();
     const client = await Client.open(cluster, follower);
-    const names = Array.from({ length: 32 }, (_, at) => `${at}`.padEnd(255, "x"));
+    const names = Array.from({ length: 47 }, (_, at) => `${at}`.padEnd(255, "x"));
     for (const [reader, log] of names.entries()) {
       await cluster.create(log);
-      client.say({ kind: "follow", reader, log });
+      client.say({ kind: "follow", reader, log, credit: 1_000 });
     }
-    await client.until("following", 32);
+    await client.until("following", 47);
+    client.say({ kind: "follow", reader: 47, log: "a" });
+    expect(await client.until("error")).toMatchObject({ problem: { type: "/problems/follow-refused" } });
     await evictDurableObject(cluster.stub(follower));
     for (const [at, log] of names.entries()) await cluster.append(log, `record ${at}`, producer(0));
     for (const reader of names.keys())
@@ -161,17 +152,11 @@ describe("a node", () => {
 
   it("drops a slow client when there are new records, and tells where to continue", async () => {
     const { cluster, follower } = await started(env.HASTY);
-    const position = await beginning(cluster, follower, 1);
-    const [slow, quick] = [
-      await Client.follow(cluster, follower, position),
-      await Client.follow(cluster, follower, { ...position, credit: 100_000 }),
-    ];
+    const [slow, quick] = [await Client.follow(cluster, follower, 1), await Client.follow(cluster, follower)];
     let seq = 0;
-    // The platform may close the connection only when the object has a moment's rest.
     for (; slow.of("dropped").length === 0; seq += 1) await write(cluster, seq);
     const { resume } = await slow.until("dropped");
-    expect(await slow.untilClosed()).toEqual({ code: 4000, reason: "dropped" });
-    const again = await Client.follow(cluster, follower, { ...position, next: resume, credit: 100_000 });
+    const again = await Client.follow(cluster, follower, 100_000, resume);
     await again.untilTexts(0, seq - resume);
     expect([...slow.texts(0), ...again.texts(0)]).toEqual(upTo(seq));
     expect(await quick.untilTexts(0, seq)).toEqual(upTo(seq));
@@ -183,7 +168,7 @@ describe("a node", () => {
     // The nodes of other tests may be awake too.
     const isOurs = ({ identity }: Node) => identity?.shard === cluster.name && identity.id === follower;
     const last = () => followed.mock.calls.findLast((_, at) => isOurs(followed.mock.contexts[at] as Node));
-    const client = await Client.follow(cluster, follower, await beginning(cluster, follower));
+    const client = await Client.follow(cluster, follower);
     await expect.poll(last).toEqual([true]);
     client.close();
     await expect.poll(last).toEqual([false]);
@@ -192,7 +177,7 @@ describe("a node", () => {
 
   it("that finds damage as it starts sends the clients elsewhere that have outlived its memory", async () => {
     const { cluster, follower } = await started();
-    const client = await Client.follow(cluster, follower, await beginning(cluster, follower));
+    const client = await Client.follow(cluster, follower);
     await cluster.inside(follower, ({ storage }) => void storage.sql.exec("UPDATE node SET step_sum = 1"));
     await evictDurableObject(cluster.stub(follower));
     await expect.poll(async () => (await cluster.status(follower))?.damage).toContain("is damaged");
@@ -201,10 +186,7 @@ describe("a node", () => {
 
   it("that is removed sends its clients elsewhere", async () => {
     const { cluster, leader, follower } = await started();
-    const clients = [
-      await Client.open(cluster, follower),
-      await Client.follow(cluster, follower, await beginning(cluster, follower)),
-    ];
+    const clients = [await Client.open(cluster, follower), await Client.follow(cluster, follower)];
     const change = { add: [], remove: [follower], expectedIndex: null };
     expect(await cluster.ask(leader, { kind: "members", change })).toMatchObject({ kind: "members" });
     for (const client of clients)

@@ -27,7 +27,7 @@ export const naive: Contender = {
     "get-rows": readsInTurn(pathOf, fill),
     "get-batch": readsInTurn(pathOf, fill),
     "read-json": pages(READ_PATH, "application/json", fill),
-    ...following(async (_server, name) => `/${name}`),
+    ...following(async (_server, name) => `/${name}/records`),
   },
 };
 

@@ -25,11 +25,13 @@ export const basicKinds: Readonly<Record<string, Kind>> = {
 /**
  * A reader that begins together with an append. `follow` says whether one connection has brought the record.
  */
-function newReader(follow: (client: Client, path: string) => Promise<boolean>): Kind {
+function newReader(
+  follow: (client: Client, path: string, start: { log: string; from: number }) => Promise<boolean>,
+): Kind {
   return (client, log) => {
     let next = 0;
     const read = async (): Promise<void> => {
-      while (!(await follow(client, `${recordsPath(log)}?from=${next}`)))
+      while (!(await follow(client, `${recordsPath(log)}?from=${next}`, { log, from: next })))
         await pause(RETRY_MS, client.signal);
     };
     return async () => {
@@ -65,10 +67,14 @@ export const newKinds: Readonly<Record<string, Kind>> = {
     }
     return false;
   }),
-  "new-socket": newReader((client, path) => {
-    const socket = client.socket(path);
+  "new-socket": newReader((client, _path, start) => {
+    const socket = client.socket(`/v1/sessions?log=${start.log}`);
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    socket.addEventListener("message", ({ data }) => String(data).includes(RECORD) && resolve(true));
+    socket.addEventListener("message", ({ data }) => {
+      const { kind } = JSON.parse(String(data));
+      if (kind === "welcome") socket.send(JSON.stringify({ kind: "follow", reader: 0, ...start }));
+      else if (kind !== "following") resolve(kind === "records");
+    });
     socket.addEventListener("close", () => resolve(false));
     return unlessAborted(promise, client.signal).finally(() => socket.close());
   }),

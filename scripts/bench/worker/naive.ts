@@ -23,7 +23,7 @@ export class Naive extends DurableObject {
     const body = await request.text();
     if (request.method === "PUT") return this.#fill(body, Number(query.get("count")));
     const { seq } = this.#sql.exec("INSERT INTO records (body) VALUES (?) RETURNING seq", body).one();
-    const message = JSON.stringify({ records: [{ seq, data: body }] });
+    const message = JSON.stringify({ kind: "records", records: [{ seq, data: body }] });
     for (const socket of this.ctx.getWebSockets()) socket.send(message);
     return Response.json({ seq });
   }
@@ -32,6 +32,7 @@ export class Naive extends DurableObject {
   #follow(): Response {
     const { 0: client, 1: server } = new WebSocketPair();
     this.ctx.acceptWebSocket(server);
+    server.send(JSON.stringify({ kind: "following" }));
     const headers = { "Sec-WebSocket-Protocol": "timberline.v1" };
     return new Response(null, { status: 101, webSocket: client, headers });
   }
@@ -60,7 +61,10 @@ export class Naive extends DurableObject {
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
 export default {
-  /** Every path is a log of its own. */
-  fetch: (request: Request, env: Env): Promise<Response> =>
-    env.TIMBERLINE_NODES.getByName(new URL(request.url).pathname).fetch(request),
+  /** Every path is a log of its own. A socket names its log in the query, as a session does. */
+  fetch(request: Request, env: Env): Promise<Response> {
+    const { pathname, searchParams } = new URL(request.url);
+    const name = pathname === "/v1/sessions" ? `/${searchParams.get("log")}/records` : pathname;
+    return env.TIMBERLINE_NODES.getByName(name).fetch(request);
+  },
 };

@@ -56,7 +56,12 @@ export class List implements View<{ readonly records: readonly LogRecord[] }> {
       options.onStatus?.("connecting");
       if (this.#records.splice(0).length > 0) onChange();
       try {
-        for await (const record of log.tail({ ...options, from: { last: this.#limit } })) {
+        for await (const record of log.tail({
+          ...options,
+          from: { last: this.#limit },
+          maxLag: this.#limit,
+        })) {
+          if (this.#records.at(-1)?.seq !== record.seq - 1) this.#records = [];
           if (this.#records.push(record) > this.#limit) this.#records.shift();
           onChange();
         }

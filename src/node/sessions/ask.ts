@@ -5,6 +5,7 @@
  */
 
 import type { Outcome } from "../../core/log/outcome.ts";
+import type { Slots } from "../../core/log/slot.ts";
 import { toIndex } from "../../core/raft/types.ts";
 import type { FollowMessage } from "../../protocol/sessions/input.ts";
 import { positionAt, type ReaderPosition, type SocketContext } from "../../protocol/sessions/protocol.ts";
@@ -24,9 +25,9 @@ export interface AskableNode {
   readonly leaderWaits: LeaderWaits;
 }
 
-/** `firstSlot` is a slot that stays with the node's shard through every split. */
+/** The first of `slots` stays with the node's shard through every split. */
 export interface ShardNode extends AskableNode {
-  readonly firstSlot: number;
+  readonly slots: Slots;
 }
 
 /**
@@ -44,7 +45,7 @@ export function askedFor(node: ShardNode, { tenant, limits, alias }: SocketConte
     const slot = alias && isAbout(request, alias.log) && { slot: alias.slot };
     const byName = await node.ask<R>({ ...request, ...header, ...slot });
     if (byName.kind !== "failure" || byName.reason !== "moved") return byName;
-    const byLog = await node.ask<R>({ ...request, ...header, slot: node.firstSlot });
+    const byLog = await node.ask<R>({ ...request, ...header, slot: node.slots.from });
     // If no fork is here, keep the answer `moved`. Only the name's own shard can say that there is no log.
     return findsNoIncarnation(byLog) ? byName : byLog;
   };
@@ -115,7 +116,7 @@ export async function openReader(
   node: AskableNode,
   wanted: FollowMessage,
   cluster: string,
-): Promise<ReaderPosition> {
+): Promise<{ readonly position: ReaderPosition; readonly ttlS: number | null }> {
   const { log: name, from, credit } = wanted;
   const first = { kind: "page", name, from, until: null, recordsMax: 1, bytesMax: 1, waitMs: 0 } as const;
   const query = wanted.allow_missing ? ({ ...first, allowMissing: true } as const) : first;
@@ -125,7 +126,7 @@ export async function openReader(
   assertInRange(from, page, name);
   const { ttlS, expiresAt } = page.state;
   if (ttlS !== null || expiresAt !== null) await renewAt(node, name, cluster);
-  return positionAt(name, { page, index: answer.index }, credit);
+  return { position: positionAt(name, { page, index: answer.index }, credit), ttlS };
 }
 
 /** Renews a log, and throws if it has expired. Only the leader can tell, because its clock decides. */

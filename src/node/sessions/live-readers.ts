@@ -10,6 +10,7 @@
 import { softInvariant } from "../../core/soft-invariant.ts";
 import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import { ProblemError } from "../../protocol/http/problem.ts";
+import type { FollowMessage } from "../../protocol/sessions/input.ts";
 import { caughtUpAfter, type ReaderFormat } from "../../protocol/sessions/messages.ts";
 import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol.ts";
 import { type SavedReader, sessionLimits } from "../../protocol/sessions/protocol.ts";
@@ -25,7 +26,7 @@ export class SessionReaders {
   /** The running readers. The one that has waited longest comes first. */
   readonly #readers = new Map<number, SessionReader>();
   /** The readers that have not started yet, with the credit that each has received so far. */
-  readonly #reserved = new Map<number, number>();
+  readonly #reserved = new Map<number, { readonly name: string; credit: number }>();
 
   /** `permits` limits the number of readers across all sessions of the node. */
   constructor(fanOut: FanOut, permits: PermitPool, session: ReaderSession) {
@@ -58,8 +59,15 @@ export class SessionReaders {
 
   /** Whether the session may have `bytes` more credit, counting the readers that have not begun yet. */
   #mayHave(bytes: number): boolean {
-    const reserved = [...this.#reserved.values()].reduce((sum, credit) => sum + credit, 0);
+    const reserved = [...this.#reserved.values()].reduce((sum, { credit }) => sum + credit, 0);
     return this.credit + reserved + bytes <= sessionLimits.credit;
+  }
+
+  #hasRoomFor(name: string, prefix: string): boolean {
+    const { readers, readerBytes, bytesPerReader } = sessionLimits;
+    const all = [...this.saved(), ...this.#reserved.values(), { name }];
+    const bytes = all.reduce((sum, one) => sum + bytesPerReader + one.name.length - prefix.length, 0);
+    return all.length <= readers && bytes <= readerBytes;
   }
 
   /**
@@ -67,17 +75,20 @@ export class SessionReaders {
    * reservation many concurrent requests could all pass the limits. Throws the problems `follow-refused` and
    * `too-many-requests`.
    */
-  async reserve<T>(id: number, credit: number, open: () => Promise<T>): Promise<T> {
+  async reserve<T>(
+    { reader: id, log: name, credit }: FollowMessage,
+    prefix: string,
+    open: () => Promise<T>,
+  ): Promise<T> {
     const refused = (detail: string) => new ProblemError("follow-refused", detail);
     if (this.#readers.has(id) || this.#reserved.has(id))
       throw refused(`The session already has a reader with the id ${id}.`);
-    if (this.#readers.size + this.#reserved.size >= sessionLimits.readers)
-      throw refused(`A session can have at most ${sessionLimits.readers} live readers.`);
+    if (!this.#hasRoomFor(name, prefix)) throw refused("The session has no room for another live reader.");
     if (!this.#mayHave(credit))
       throw refused(`A session can have at most ${sessionLimits.credit} bytes of credit.`);
     if (!this.#permits.hasRoom(this.#session.tenant, 1))
       throw new ProblemError("too-many-requests", "This tenant has too many live readers on this node.");
-    this.#reserved.set(id, credit);
+    this.#reserved.set(id, { name, credit });
     this.#permits.take(this.#session.tenant, 1);
     try {
       return await open();
@@ -94,7 +105,7 @@ export class SessionReaders {
 
   /** Starts a reader and returns its position, including any credit that arrived since its reservation. */
   begin(id: number, found: ReaderPosition): ReaderPosition {
-    const position = { ...found, credit: this.#reserved.get(id) ?? found.credit };
+    const position = { ...found, credit: this.#reserved.get(id)?.credit ?? found.credit };
     this.#release(id);
     const reader = new SessionReader(id, position, this.#session, this);
     this.#change(() => {
@@ -127,11 +138,11 @@ export class SessionReaders {
    */
   grant(id: number, bytes: number): boolean {
     const reader = this.#readers.get(id);
-    const before = reader?.position.credit ?? this.#reserved.get(id);
-    if (before === undefined) return true;
+    const reserved = this.#reserved.get(id);
+    if (reader === undefined && reserved === undefined) return true;
     if (!this.#mayHave(bytes)) return false;
-    if (reader === undefined) this.#reserved.set(id, before + bytes);
-    else this.#change(() => this.#fanOut.grant(reader, bytes));
+    if (reserved !== undefined) reserved.credit += bytes;
+    if (reader !== undefined) this.#change(() => this.#fanOut.grant(reader, bytes));
     return true;
   }
 

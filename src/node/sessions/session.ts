@@ -2,8 +2,8 @@
  * A session is one WebSocket connection, over which a client can append to many logs and follow many logs.
  *
  * Invariants:
- * - Requests run concurrently, but are answered in the order in which they arrived. Records for live readers
- *   can come between the answers.
+ * - Requests run concurrently. Appends are answered in the order in which they arrived, and so are the
+ *   requests about one reader. So a reader that waits for the archive delays no other answer.
  * - Every change to a live reader is saved with the socket, so readers survive hibernation. Requests need no
  *   saving, because an object with work in progress does not hibernate.
  * - Once the token has expired, no message is accepted and no record or answer is delivered.
@@ -23,11 +23,10 @@ import {
 } from "../../protocol/sessions/input.ts";
 import {
   encodeServerMessage,
-  followingText,
   formats,
   PONG_TEXT,
   type ReaderFormat,
-  WELCOME_TEXT,
+  welcomeText,
 } from "../../protocol/sessions/messages.ts";
 import type { ServerMessage } from "../../protocol/sessions/output.ts";
 import {
@@ -97,8 +96,8 @@ export class Session implements ReaderSession {
   /** The longest message that is accepted. Only a session that may append needs long ones. */
   readonly #messageLengthMax: number;
   readonly #resume = (): void => this.#readers.resume();
-  /** Resolves when all requests so far are answered. */
-  #answered = Promise.resolve();
+  /** Resolves when all appends so far are answered, or all requests about the reader with this id. */
+  readonly #answered = new Map<number | "appends", Promise<void>>();
   /** The number of unanswered requests, and the total length of their messages. */
   #requests = 0;
   #characters = 0;
@@ -125,10 +124,10 @@ export class Session implements ReaderSession {
   /** Sends the first message of a new session. */
   begin(): void {
     this.save();
-    if (this.#context.kind === "session") this.#wire.send(WELCOME_TEXT);
+    if (this.#context.kind === "session")
+      this.#wire.send(welcomeText(this.#node.slots, this.#messageLengthMax));
     const [only] = this.#readers.saved();
     if (only === undefined) return;
-    if (this.#context.kind === "follow") this.#wire.send(followingText(only.id, only));
     const { caughtUp } = this.format;
     // A reader without `catchUpTo` has no backlog, so it is caught up from the start.
     if (caughtUp !== undefined && only.catchUpTo === undefined) this.#wire.send(caughtUp(only.next));
@@ -177,7 +176,7 @@ export class Session implements ReaderSession {
   ended(reader: SessionReader, why: ReaderEnd): void {
     this.#readers.end(reader.id);
     this.save();
-    if (this.#context.kind !== "session") this.close(closeCodes[why.kind], why.kind);
+    if (this.#context.kind !== "session") this.close(closeCodes.normal, why.kind);
   }
 
   #read(text: string): void {
@@ -197,11 +196,23 @@ export class Session implements ReaderSession {
     }
     this.#requests += 1;
     this.#characters += characters;
-    this.#answered = this.#sendAfter(this.#answered, this.#answerTo(message, characters), characters);
+    const queue = "id" in message ? "appends" : message.reader;
+    this.#enqueue(queue, this.#answerTo(message, characters), characters);
+  }
+
+  #enqueue(queue: number | "appends", answer: Promise<() => void>, characters: number): void {
+    const sent = this.#sendAfter(this.#answered.get(queue), answer, characters).then(() => {
+      if (this.#answered.get(queue) === sent) this.#answered.delete(queue);
+    });
+    this.#answered.set(queue, sent);
   }
 
   /** Sends an answer after all earlier ones. The event that caused it is over by then, hence the guard. */
-  async #sendAfter(earlier: Promise<void>, answer: Promise<() => void>, characters: number): Promise<void> {
+  async #sendAfter(
+    earlier: Promise<void> | undefined,
+    answer: Promise<() => void>,
+    characters: number,
+  ): Promise<void> {
     const send = await answer;
     await earlier;
     this.#requests = lowered(this.#requests, 1, "the requests of a session");
@@ -268,14 +279,17 @@ export class Session implements ReaderSession {
 
   async #follow(message: FollowMessage): Promise<PendingReply> {
     const { grant, cluster } = this.#context;
-    const { reader: id, log, credit } = message;
+    const { reader, log } = message;
     assertAllowed(grant, "read", log);
-    const found = await this.#readers.reserve(id, credit, () => openReader(this.#asked, message, cluster));
+    const open = () => openReader(this.#asked, message, cluster);
+    const { position, ttlS } = await this.#readers.reserve(message, grant.prefix, open);
     const send = (): void => {
-      this.deliver(followingText(id, this.#readers.begin(id, found)));
+      const { next, credit, catchUpTo: log_tail = next } = this.#readers.begin(reader, position);
+      const ttl = ttlS !== null && { ttl_s: ttlS };
+      this.deliver(encodeServerMessage({ kind: "following", reader, next, log_tail, credit, ...ttl }));
       this.save();
     };
-    return { outcome: "following", seq: found.next, send };
+    return { outcome: "following", seq: position.next, send };
   }
 
   #unfollow(id: number): void {

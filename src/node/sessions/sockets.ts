@@ -7,6 +7,7 @@
  * for a tenant that has the node to itself. All tenants together stay below twice that (see `PermitPool`).
  */
 
+import { allSlots, type Slots } from "../../core/log/slot.ts";
 import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
 import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
@@ -24,6 +25,7 @@ import type { Answer, Request as NodeRequest } from "../../protocol/transport/re
 import type { Host } from "../host.ts";
 import type { Node } from "../node.ts";
 import { FanOut, type FanOutOptions } from "../reading/fan-out.ts";
+import { type Attachment, fromAttachment, toAttachment } from "./attachment.ts";
 import { LeaderWaits } from "./leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "./session.ts";
 import { Unread } from "./unread.ts";
@@ -88,14 +90,14 @@ export class Sockets implements SessionNode {
     this.leaderWaits = new LeaderWaits(host);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
     for (const socket of state.getWebSockets()) {
-      const saved = socket.deserializeAttachment() as SessionState | null;
+      const saved = socket.deserializeAttachment() as Attachment | null;
       if (saved === null) continue;
       // A socket can outlive a deployment that changes `TIMBERLINE_CLUSTER`. Its client must not keep writing
       // to the old cluster, which nobody else sees any more.
       if (socket.readyState === WebSocket.OPEN && !isInUse(env, saved.cluster))
         socket.close(closeCodes.moved, "the Worker now uses a different cluster");
       if (socket.readyState !== WebSocket.OPEN) this.#hold(socket, saved.tenant ?? "");
-      else this.#add(socket, saved);
+      else this.#add(socket, fromAttachment(saved));
     }
     node.followed(this.fanOut.hasReaders);
   }
@@ -117,8 +119,8 @@ export class Sockets implements SessionNode {
 
   readonly now = (): number => this.#deps.host.now();
 
-  get firstSlot(): number {
-    return this.#deps.node.replica?.slots.from ?? 0;
+  get slots(): Slots {
+    return this.#deps.node.replica?.slots ?? allSlots;
   }
 
   log(line: object): void {
@@ -270,6 +272,6 @@ function wireOf(socket: WebSocket, unread: Unread<WebSocket>, tenant: string): W
   return {
     send: (message) => isOpen() && unread.send(socket, tenant, message),
     close: (code, reason) => isOpen() && socket.close(code, reason),
-    save: (state) => isOpen() && socket.serializeAttachment(state),
+    save: (state) => isOpen() && socket.serializeAttachment(toAttachment(state)),
   };
 }

@@ -21,7 +21,7 @@ const utf8 = new TextEncoder();
 
 const natural = z.int().min(0);
 const log = logName.meta({ description: "The log's name." });
-const readerId = natural.describe("The client's number for the reader.");
+const readerId = natural.max(0xffff_ffff).describe("The client's number for the reader.");
 
 const start = z
   .union([
@@ -103,7 +103,7 @@ type Subject = { readonly id: number } | { readonly reader: number };
 /** An invalid request whose `id` or `reader` is valid. */
 type InvalidMessage = Subject & { readonly kind: "invalid"; readonly problem: ProblemError };
 
-/** The messages that get an answer. They are answered in order. */
+/** The messages that get an answer. */
 export type RequestMessage = AppendMessage | FollowMessage | z.output<typeof unfollow> | InvalidMessage;
 
 /** The subject of an answer or an error. */

@@ -2,28 +2,27 @@
 // client, server-sent events that the Worker relays, or a single word for a watch.
 
 import { ByteWriter } from "../../core/log/bytes.ts";
+import type { Slots } from "../../core/log/slot.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
 import { type ReaderEnd, type ReaderPosition, type SocketKind, sessionLimits } from "./protocol.ts";
 
-/** The first message of a session: the limits for its client. */
-export const WELCOME_TEXT = encodeServerMessage({
-  kind: "welcome",
-  requests_max: sessionLimits.requests,
-  characters_max: sessionLimits.characters,
-  message_characters_max: sessionLimits.messageCharacters,
-  readers_max: sessionLimits.readers,
-  credit_max: sessionLimits.credit,
-});
+/** The first message of a session: the slots of its shard, and the limits for its client. */
+export function welcomeText({ from, until }: Slots, messageLengthMax: number): string {
+  return encodeServerMessage({
+    kind: "welcome",
+    slots: { from, until },
+    requests_max: sessionLimits.requests,
+    characters_max: sessionLimits.characters,
+    message_characters_max: messageLengthMax,
+    readers_max: sessionLimits.readers,
+    credit_max: sessionLimits.credit,
+  });
+}
 
 export const PING_TEXT = JSON.stringify({ kind: "ping" });
 export const PONG_TEXT = encodeServerMessage({ kind: "pong" });
-
-/** The message that confirms a new live reader. */
-export function followingText(reader: number, { next, credit, catchUpTo = next }: ReaderPosition): string {
-  return encodeServerMessage({ kind: "following", reader, next, log_tail: catchUpTo, credit });
-}
 
 export function encodeServerMessage(message: ServerMessage): string {
   return JSON.stringify(message);
@@ -106,7 +105,6 @@ const watchFormat: ReaderFormat = {
 
 export const formats: Readonly<Record<SocketKind, ReaderFormat>> = {
   session: messageFormat,
-  follow: messageFormat,
   events: eventFormat,
   watch: watchFormat,
 };

@@ -17,6 +17,9 @@ export const serverMessage = z
   .discriminatedUnion("kind", [
     message("SessionWelcome", "The first message: the limits for the client.", {
       kind: z.literal("welcome"),
+      slots: z
+        .object({ from: natural, until: natural })
+        .describe("The hash slots of the session's shard. `until` is exclusive."),
       requests_max: max.describe("Unanswered requests."),
       characters_max: max.describe("The maximum total length of all unanswered requests, in characters."),
       message_characters_max: max.describe(
@@ -40,6 +43,7 @@ export const serverMessage = z
         "The log's next sequence number. The reader has caught up when it gets there.",
       ),
       credit: z.int().describe("The reader's initial credit, in bytes."),
+      ttl_s: natural.optional().describe("The log's time to live. An idle reader does not renew it."),
     }),
 
     message("SessionUnfollowed", "A live reader has ended, as its client asked.", {

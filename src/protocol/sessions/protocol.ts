@@ -26,7 +26,13 @@ export const sessionLimits = {
   messageCharacters: 2_097_152,
   /** The maximum length of any other message. */
   shortCharacters: 4_096,
-  readers: 32,
+  readers: 256,
+  /**
+   * The room for live readers in the socket's attachment. Each takes `bytesPerReader`, plus the length of its
+   * log's name after the token's prefix.
+   */
+  readerBytes: 14_336,
+  bytesPerReader: 50,
   /** The maximum total credit of all live readers, in bytes. */
   credit: 2_097_152,
 } as const;
@@ -37,31 +43,26 @@ export const sessionLimits = {
  */
 export const READER_CREDIT = 65_536;
 
-/** The close codes of RFC 6455 §7.4.1. The codes from 4000 on are our own. */
+/** The close codes of RFC 6455 §7.4.1. */
 export const closeCodes = {
-  /** The log is closed, and all of it was sent. */
-  closed: 1000,
+  normal: 1000,
   unsupported: 1003,
   malformed: 1007,
   /** The token expired, or the client exceeded a limit. */
   policy: 1008,
   tooBig: 1009,
-  unreadable: 1011,
-  /** The node was removed from its shard, or a split has moved the only live reader's log. */
+  /** The node was removed from its shard. */
   moved: 1012,
   /** The tenant sends far more than its quota of the node's time allows, or leaves too much unread. */
   overloaded: 1013,
-  dropped: 4000,
-  trimmed: 4001,
-  deleted: 4002,
 } as const;
 
 /**
  * The purpose of a socket. A `session` carries appends and many live readers. The other kinds have one live
- * reader each: `follow` serves a client directly, `events` feeds server-sent events through the Worker, and
- * `watch` only notifies the Worker that the log has changed.
+ * reader each, and end at the Worker: `events` feeds server-sent events, and `watch` only says that the log
+ * has changed.
  */
-export type SocketKind = "session" | "follow" | "events" | "watch";
+export type SocketKind = "session" | "events" | "watch";
 
 /**
  * What never changes about a socket. Its requests carry the tenant, limits and trace of the request that

@@ -4,7 +4,7 @@ import { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { AppEnv } from "../http/request-context.ts";
 import { authorize } from "./auth.ts";
-import { type Credential, isUpgrade } from "./credential.ts";
+import type { Credential } from "./credential.ts";
 
 /**
  * The tenant of all anonymous readers, who may read only public logs. No log's name can begin with a
@@ -21,8 +21,7 @@ export const hasPublicLogs = (env: Env): boolean => env.TIMBERLINE_PUBLIC_LOGS =
  * know yet whether the log is public, so the error is saved in the context variable `refusal`, and thrown
  * later if it is not.
  *
- * Two cases are refused immediately. An invalid token is, so that its client knows to fetch a new one. A
- * WebSocket is too, because a node would keep serving it after the log stopped being public.
+ * An invalid token is refused immediately, so that its client knows to fetch a new one.
  */
 export async function authorizeReader(
   c: Context<AppEnv>,
@@ -32,7 +31,7 @@ export async function authorizeReader(
   try {
     return await authorize(c, "read", log, credential);
   } catch (error) {
-    if (!(error instanceof ProblemError) || !hasPublicLogs(c.env) || isUpgrade(c)) throw error;
+    if (!(error instanceof ProblemError) || !hasPublicLogs(c.env)) throw error;
     const isUnknown = error.kind === "unauthorized" && credential === null;
     if (!isUnknown && error.kind !== "forbidden") throw error;
     if (c.get("tenant") === undefined) await c.get("admit")?.(c, ANONYMOUS);

@@ -1,38 +1,15 @@
 // Opens WebSockets from the Worker to a node, either to hand to a client or to wait for changes itself.
 
-import type { Context } from "hono";
 import { clusterNameOf } from "../../core/log/slot.ts";
-import { nullIfProblem, ProblemError } from "../../protocol/http/problem.ts";
+import { nullIfProblem } from "../../protocol/http/problem.ts";
 import { prefixOf } from "../../protocol/platform/env.ts";
 import { PING_TEXT, PONG_TEXT } from "../../protocol/sessions/messages.ts";
-import {
-  encodeOpening,
-  positionAt,
-  SESSION_PROTOCOL,
-  type SocketOpening,
-} from "../../protocol/sessions/protocol.ts";
+import { encodeOpening, positionAt, type SocketOpening } from "../../protocol/sessions/protocol.ts";
 import type { FoundPage } from "../../protocol/transport/answers.ts";
 import type { RequestHeader } from "../../protocol/transport/requests.ts";
 import type { RequestContext } from "../../routing/context.ts";
 import { keepAliveMsOf } from "../../routing/hedging.ts";
-import { offeredProtocols } from "../auth/credential.ts";
-import type { AppEnv } from "../http/request-context.ts";
 import type { Watch } from "./page-reader.ts";
-
-/** The sub-protocol to agree on, or null if the client names none. Throws the problem `upgrade-required`. */
-export function protocolOf(c: Context<AppEnv>): string | null {
-  const offered = offeredProtocols(c);
-  if (offered === null) return null;
-  if (offered.includes(SESSION_PROTOCOL)) return SESSION_PROTOCOL;
-  // An offered sub-protocol may be a token, so the problem does not list the offered ones.
-  throw upgradeRequired(`The client must offer the sub-protocol ${SESSION_PROTOCOL}.`);
-}
-
-/** The problem for a request that is not a WebSocket, or names another sub-protocol. */
-export function upgradeRequired(detail: string): ProblemError {
-  const headers = { Upgrade: "websocket", Connection: "Upgrade" };
-  return new ProblemError("upgrade-required", detail, { headers });
-}
 
 /**
  * A WebSocket to the nearest node of the context's shard that accepts it. Throws the problems `no-leader`,

@@ -67,7 +67,7 @@ export const readQuery = z
           "How long to wait if there is nothing to read yet, in ms (long polling). The wait is capped " +
           "at half of the log's `ttl_s`. There is no wait at the end of a closed log or with " +
           "`from=snapshot`. For server-sent events, this is the heartbeat interval: at least 1,000, " +
-          "and always 16,000 without a token. Not allowed for a WebSocket.",
+          "and always 16,000 without a token.",
         default: 0,
       }),
     allow_missing: z

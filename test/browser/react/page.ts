@@ -1,6 +1,6 @@
 import { createElement, StrictMode, useEffect } from "react";
 import { flushSync } from "react-dom";
-import { hydrateRoot, type Root } from "react-dom/client";
+import { createRoot, hydrateRoot, type Root } from "react-dom/client";
 import { renderToString } from "react-dom/server";
 import * as z from "zod/mini";
 import { defineLog, Timberline, type TimberlineOptions } from "../../../src/client/index.ts";
@@ -37,6 +37,15 @@ function Sum({ id, factor = 1, usesSnapshot }: Props): string {
   return useShown(`${id} ${status} ${error?.message ?? state.sum}`);
 }
 
+/** Shows every record that it has received, so a gap or a repeat would stay visible. */
+function Row({ id }: { readonly id: string }) {
+  const { state, status } = useLog(client, feed.of({ id }), {
+    initial: "",
+    reduce: (all, { json }) => all + json,
+  });
+  return createElement("li", null, `${status} ${state}`);
+}
+
 const elementOf = (props: Props) =>
   createElement(StrictMode, null, createElement(props.factor ? Sum : Newest, props));
 
@@ -50,6 +59,11 @@ const app = {
     container.innerHTML = renderToString(elementOf(props));
     root = hydrateRoot(container, elementOf(props));
     return container.innerHTML;
+  },
+  startRows(options: TimberlineOptions, ids: readonly string[]): void {
+    client = new Timberline(options);
+    const rows = ids.map((id) => createElement(Row, { id, key: id }));
+    createRoot(document.body.appendChild(document.createElement("ul"))).render(rows);
   },
   render: (props: Props) => flushSync(() => root.render(elementOf(props))),
 };

@@ -3,10 +3,12 @@ import { build } from "esbuild";
 import type { WebSocket } from "playwright-core";
 import { expect, it, onTestFinished } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { CuttingProxy } from "../../client/cutting-proxy.ts";
 import { useScene } from "../scene.ts";
 import type { Props } from "./page.ts";
 
-const scene = await useScene("react");
+// A tenant gets the quota that it has in production. A local cluster's default is a fifth of that.
+const scene = await useScene("react", { TIMBERLINE_TENANT_QUOTA: "0.25" });
 // React's development build, in which StrictMode runs each render and each effect twice.
 const { outputFiles } = await build({
   entryPoints: [join(import.meta.dirname, "page.ts")],
@@ -86,4 +88,51 @@ it("folds all records or a snapshot that it was told to use, and fails otherwise
   }
   await page.render({ id: "saved", factor: 1, usesSnapshot: true });
   await page.shows(/saved live 34$/);
+});
+
+it("200 hooks share one socket, and get each record once through a new token, a cut and a split", async () => {
+  const { url, token } = scene.admin.setting;
+  const admin = new Timberline({ url, token });
+  const ids = Array.from({ length: 200 }, (_, at) => `row-${at}`);
+  const producers = ids.map((id) => admin.log(`users/${id}/feed`).producer());
+  const appendToAll = (json: number) => Promise.all(producers.map((one) => one.append({ json })));
+  const proxy = new CuttingProxy(url, Infinity);
+  const { page } = await scene.browser.open(scene.allowed);
+  onTestFinished(() => page.close().then(() => proxy.stop()));
+  const sockets: WebSocket[] = [];
+  page.on("websocket", (socket) => sockets.push(socket));
+  const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 60_000 });
+  const allShow = async (text: string, socketCount: number): Promise<void> => {
+    await eventually(() => page.locator("li").allTextContents()).toEqual(ids.map(() => text));
+    await eventually(() => sockets.filter((socket) => !socket.isClosed())).toHaveLength(socketCount);
+  };
+  let validS = 1;
+  await page.exposeFunction("token", () => scene.token("users/", validS));
+  await page.addScriptTag({ content: outputFiles[0]?.text ?? "" });
+  await appendToAll(1);
+  await page.evaluate(`app.startRows({ url: "${await proxy.start()}", token }, ${JSON.stringify(ids)})`);
+  await allShow("live 1", 1);
+
+  const expiring = sockets.at(-1);
+  validS = 600;
+  // A node notices an expired token at its next event.
+  await eventually(() => append("other", 0).then(() => expiring?.isClosed())).toBe(true);
+  await appendToAll(2);
+  await allShow("live 12", 1);
+
+  proxy.isDown = true;
+  proxy.cutAll();
+  await appendToAll(3);
+  await allShow("connecting 12", 0);
+  proxy.isDown = false;
+  await allShow("live 123", 1);
+
+  const headers = { Authorization: `Bearer ${token}` };
+  const split = () => fetch(`${url}/v1/cluster/shards/0/splits`, { method: "POST", headers });
+  await eventually(split).toHaveProperty("status", 202);
+  await appendToAll(4);
+  await allShow("live 1234", 2);
+  await appendToAll(5);
+  await allShow("live 12345", 2);
+  await Promise.all(producers.map((one) => one.close()));
 });

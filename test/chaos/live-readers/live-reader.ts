@@ -4,6 +4,7 @@ import type { FinalLogs, Follow, Seen } from "../history.ts";
 import type { LiveReaderForm, LiveReaderPlan } from "../world/plan.ts";
 import { type Scene, WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
+import { followByClient } from "./client.ts";
 import type { Connect, Observer } from "./form.ts";
 import { followEvents, followPages } from "./native-http.ts";
 import { followSockets } from "./sockets.ts";
@@ -11,8 +12,10 @@ import { followStreamEvents, followStreamPolls } from "./streams.ts";
 
 const retryMs = 20;
 
-const forms: Readonly<Record<LiveReaderForm, (plan: LiveReaderPlan, observer: Observer) => Connect>> = {
-  socket: followSockets,
+const forms: Readonly<
+  Record<LiveReaderForm, (plan: LiveReaderPlan, observer: Observer, run: object) => Connect>
+> = {
+  client: followByClient,
   session: followSockets,
   events: followEvents,
   poll: followPages,
@@ -50,7 +53,7 @@ export class LiveReader implements Observer {
     const { over } = this.#scene;
     await until(() => this.#scene.settled >= this.#plan.joinsAt || over.aborted, WAIT_TIMEOUT_MS);
     const line = await this.#scene.lineOf(this.#plan.name);
-    const connect = forms[this.#plan.form](this.#plan, this);
+    const connect = forms[this.#plan.form](this.#plan, this, this.#scene);
     while (!this.follow.isEnded && !over.aborted) {
       this.#scene.coverage.count(`connection (${this.#plan.form})`);
       await this.#connect(connect, line.url);

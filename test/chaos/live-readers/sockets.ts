@@ -2,53 +2,22 @@ import type { Said } from "../../sockets/conversation.ts";
 import { sessionPath, Wire } from "../clients/wire.ts";
 import type { LiveReaderPlan } from "../world/plan.ts";
 import type { Connect, Observer } from "./form.ts";
-import { locationHeaders, recordsUrl, seenOf } from "./native-queries.ts";
+import { locationHeaders, seenOf } from "./native-queries.ts";
 
-/** The number of a session's live reader. A socket's only live reader has the number 0. */
-const sessionReader = 7;
+const reader = 7;
 
-/** How to ask for a live reader over a WebSocket. */
-interface Asking {
-  readonly reader: number;
-  open(url: string, from: number | "earliest" | "tail"): Wire;
-  /** The first message. */
-  ask(from: number | "earliest" | "tail"): unknown;
-}
-
-function socketOf(plan: LiveReaderPlan): Asking {
-  return {
-    reader: 0,
-    open: (url, from) =>
-      new Wire(url, pathOf(recordsUrl(plan, url, { from: String(from) })), locationHeaders(plan)),
-    ask: () => ({ kind: "ping" }),
-  };
-}
-
-function sessionOf(plan: LiveReaderPlan): Asking {
-  const { log, credit } = plan;
-  return {
-    reader: sessionReader,
-    open: (url) => new Wire(url, sessionPath(log.name), locationHeaders(plan)),
-    ask: (from) => ({ kind: "follow", reader: sessionReader, log: log.name, from, credit }),
-  };
-}
-
-const pathOf = ({ pathname, search }: URL): string => pathname + search;
-
-/** Follows over WebSockets. Gives credit back in portions, and continues from `next`. */
+/** Follows in a session of its own. Gives credit back in portions, and continues from `next`. */
 export function followSockets(plan: LiveReaderPlan, observer: Observer): Connect {
-  const asking = plan.form === "session" ? sessionOf(plan) : socketOf(plan);
   let next: number | null = null;
   return async (url, signal) => {
     const from = next ?? plan.from;
-    const wire = asking.open(url, from).closeOn(signal);
-    const credit = new Credit(wire, asking.reader, plan.credit);
-    let isFirst = true;
+    const wire = new Wire(url, sessionPath(plan.log.name), locationHeaders(plan)).closeOn(signal);
+    const credit = new Credit(wire, plan.credit);
     for await (const said of wire.messages()) {
       if (signal.aborted) break;
-      if (isFirst) wire.say(asking.ask(from));
-      isFirst = false;
-      if (said.reader !== asking.reader) continue;
+      if (said.kind === "welcome")
+        wire.say({ kind: "follow", reader, log: plan.log.name, from, credit: plan.credit });
+      if (said.reader !== reader) continue;
       next = take(said, next, observer, credit);
       if (["error", "unreadable", "moved"].includes(said.kind)) break;
     }
@@ -81,13 +50,11 @@ function take(said: Said, before: number | null, observer: Observer, credit: Cre
 class Credit {
   left = 0;
   readonly #wire: Wire;
-  readonly #reader: number;
   readonly #portion: number;
   #taken = 0;
 
-  constructor(wire: Wire, reader: number, portion: number) {
+  constructor(wire: Wire, portion: number) {
     this.#wire = wire;
-    this.#reader = reader;
     this.#portion = portion;
   }
 
@@ -99,7 +66,7 @@ class Credit {
     this.left -= bytes;
     this.#taken += bytes;
     if (this.#taken < this.#portion) return;
-    this.#wire.say({ kind: "credit", reader: this.#reader, bytes: this.#taken });
+    this.#wire.say({ kind: "credit", reader, bytes: this.#taken });
     this.left += this.#taken;
     this.#taken = 0;
   }

@@ -23,7 +23,7 @@ const nodes = 3;
 const kinds: readonly LogKind[] = ["text", "json", "plain"];
 const writerForms: readonly WriterForm[] = ["session", "session", "http", "stream"];
 export const liveReaderForms: readonly LiveReaderForm[] = [
-  "socket",
+  "client",
   "session",
   "events",
   "poll",
@@ -150,9 +150,9 @@ function drawLiveReaders(
   logs: readonly LogPlan[],
   batches: number,
 ): readonly LiveReaderPlan[] {
-  return draws(random.between(4, 8), (at) => {
-    const form = random.pick(liveReaderForms);
-    const isSocket = form === "socket" || form === "session";
+  return draws(random.between(6, 9), (at) => {
+    // Two readers always share the client's sessions.
+    const form = at < 2 ? "client" : random.pick(liveReaderForms);
     return {
       name: `reader${at} (${form})`,
       form,
@@ -160,7 +160,7 @@ function drawLiveReaders(
       joinsAt: random.chance(0.5) ? 0 : random.below(batches),
       near: random.pick([null, 1, 2, 3]),
       isLocal: random.chance(0.5),
-      from: isSocket && random.chance(0.2) ? "tail" : "earliest",
+      from: form === "session" && random.chance(0.2) ? "tail" : "earliest",
       credit: random.pick([1, 300, 5_000, 65_536]),
       leavesAfterMax: random.pick([null, 10, 100]),
     };

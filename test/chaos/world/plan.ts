@@ -36,8 +36,8 @@ export interface WriterPlan {
   readonly thinkMsMax: number;
 }
 
-/** Native: a WebSocket for one log, a session, events, pages. Durable Streams: events, and long polls. */
-export type LiveReaderForm = "socket" | "session" | "events" | "poll" | "stream-events" | "stream-poll";
+/** Native: the shared client, a session, events, pages. Durable Streams: events, and long polls. */
+export type LiveReaderForm = "client" | "session" | "events" | "poll" | "stream-events" | "stream-poll";
 
 export interface LiveReaderPlan {
   readonly name: string;
@@ -49,7 +49,7 @@ export interface LiveReaderPlan {
   readonly near: number | null;
   /** Whether it begins with `consistency=local`. */
   readonly isLocal: boolean;
-  /** Where a WebSocket's live reader begins. */
+  /** Where a session's live reader begins. */
   readonly from: "earliest" | "tail";
   /** Credit of a session's live reader, bytes. */
   readonly credit: number;

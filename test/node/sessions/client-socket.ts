@@ -1,3 +1,4 @@
+import { type Attachment, fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { Sockets } from "../../../src/node/sessions/sockets.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import type { SessionState } from "../../../src/protocol/sessions/protocol.ts";
@@ -92,7 +93,7 @@ function nodeEndOf(wire: FakeWire, saved: SessionState): WebSocket {
     bufferedAmount: 0,
     send: (message: string | Uint8Array) => wire.send(message),
     close: (code: number, reason: string) => wire.close(code, reason),
-    serializeAttachment: (state: SessionState) => wire.save(state),
-    deserializeAttachment: () => saved,
+    serializeAttachment: (attachment: Attachment) => wire.save(fromAttachment(attachment)),
+    deserializeAttachment: () => toAttachment(saved),
   }) as unknown as WebSocket;
 }

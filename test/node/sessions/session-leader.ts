@@ -1,8 +1,10 @@
 import { expect } from "vitest";
+import { allSlots } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { PermitPool } from "../../../src/isolate/rate-limiter.ts";
 import { FanOut } from "../../../src/node/reading/fan-out.ts";
+import { fromAttachment, toAttachment } from "../../../src/node/sessions/attachment.ts";
 import { LeaderWaits } from "../../../src/node/sessions/leader-waits.ts";
 import { Session, type SessionNode, type Wire } from "../../../src/node/sessions/session.ts";
 import { Unread } from "../../../src/node/sessions/unread.ts";
@@ -52,7 +54,7 @@ export class FakeWire implements Wire {
   }
 
   save(state: SessionState): void {
-    this.saved = structuredClone(state);
+    this.saved = fromAttachment(toAttachment(state));
   }
 }
 
@@ -65,11 +67,11 @@ export class SessionLeader implements SessionNode {
     roundBytes: 100_000,
     stallMs: 5_000,
   });
-  readonly readerPermits = new PermitPool(100);
+  readonly readerPermits = new PermitPool(1_000);
   readonly appendPermits = new PermitPool(8_388_608);
   readonly unread = new Unread<FakeBuffer>(this.leader.machine, ({ isReleased }) => isReleased);
   readonly leaderWaits = new LeaderWaits(this.leader.machine);
-  readonly firstSlot = 0;
+  readonly slots = allSlots;
   readonly lastCall = { ms: 0 };
   readonly logged: object[] = [];
   /** The requests that sessions have sent to the node. */

@@ -3,6 +3,7 @@ import { APP_SNAPSHOT_KEY } from "../../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
+import { toAttachment } from "../../../src/node/sessions/attachment.ts";
 import type { Session } from "../../../src/node/sessions/session.ts";
 import { everything } from "../../../src/protocol/auth/grant.ts";
 import {
@@ -64,7 +65,8 @@ test("a session begins with its limits", () => {
       requests_max: 256,
       characters_max: 8_388_608,
       message_characters_max: 2_097_152,
-      readers_max: 32,
+      readers_max: 256,
+      slots: { from: 0, until: 65_536 },
       credit_max: 2_097_152,
     },
   ]);
@@ -191,19 +193,17 @@ describe("an append", () => {
 });
 
 describe("answers", () => {
-  test("come in the order of the requests, whichever is ready first", async () => {
+  test("to appends come in order, whichever is ready first", async () => {
     const slow = Promise.withResolvers<Answer>();
     scene.instead = (request) =>
       request.kind === "commands" && request.commands[0]?.name === "slow" ? slow.promise : null;
-    await say(append(0, { log: "slow" }), append(1), follow(9), { kind: "unfollow", reader: 9 });
+    await say(append(0, { log: "slow" }), append(1));
     expect(kinds()).toEqual(["welcome"]);
     slow.resolve({ kind: "failure", reason: "outcome-unknown", leader: null });
     await settled();
-    expect(wire.said.slice(1).filter(({ kind }) => kind !== "records")).toMatchObject([
+    expect(wire.said.slice(1)).toMatchObject([
       { kind: "error", id: 0 },
       { kind: "appended", id: 1 },
-      { kind: "following", reader: 9 },
-      { kind: "unfollowed", reader: 9 },
     ]);
   });
 
@@ -285,7 +285,7 @@ describe("a live reader", () => {
       { problem: json },
       { problem: json },
     ]);
-    await say(...Array.from({ length: sessionLimits.readers }, (_, at) => follow(at + 2)));
+    await say(...Array.from({ length: sessionLimits.readers }, (_, at) => follow(at + 2, { credit: 1 })));
     expect(problems()).toHaveLength(3);
     await say({ kind: "unfollow", reader: 1 }, follow(1));
     expect(problems()).toHaveLength(4);
@@ -294,11 +294,32 @@ describe("a live reader", () => {
     expect(wire.said.at(-1)).toMatchObject({ kind: "following", reader: 1 });
   });
 
+  test("that is slow to begin delays no other answer", async () => {
+    scene.instead = ({ kind }) => (kind === "query" ? new Promise(() => {}) : null);
+    await say(follow(1), append(1));
+    expect(kinds()).toEqual(["welcome", "appended"]);
+  });
+
+  test("takes no more room in the attachment than it is charged", () => {
+    const most = toIndex(Number.MAX_SAFE_INTEGER);
+    const position = {
+      log: most,
+      next: toSeq(most),
+      minIndex: most,
+      stalledAt: most,
+      catchUpTo: toSeq(most),
+    };
+    const reader = { ...position, id: 0xffff_ffff, name: "x".repeat(255), credit: -(2 ** 31) };
+    const bytesOf = (...readers: SessionState["readers"]) =>
+      toAttachment({ kind: "session", cluster: "main", grant: everything, readers }).readers.length;
+    expect(bytesOf(reader) - bytesOf()).toBe(sessionLimits.bytesPerReader + 255);
+  });
+
   test("that was abandoned gives nothing more", async () => {
     await say(follow(1), { kind: "unfollow", reader: 1 }, { kind: "unfollow", reader: 5 });
     scene.run(appendTo("a"));
     scene.pass();
-    expect(kinds().slice(1)).toEqual(["following", "unfollowed", "unfollowed"]);
+    expect(kinds().slice(1)).toEqual(["unfollowed", "following", "unfollowed"]);
     expect(wire.saved?.readers).toEqual([]);
   });
 
@@ -402,7 +423,7 @@ describe("a token", () => {
   test("is looked at for each message", async () => {
     open({ grant: of(["append"], "a") });
     await say(append(0), append(1, { log: "b" }), follow(2));
-    expect(kinds().slice(1)).toEqual(["appended", "error", "error"]);
+    expect(kinds().slice(1).sort()).toEqual(["appended", "error", "error"]);
     open({ grant: of(["read"], "") });
     await say(append(0), follow(2));
     expect(kinds().slice(1)).toEqual(["error", "following"]);
@@ -420,17 +441,13 @@ describe("a token", () => {
       grant: { ...grant, actions: [] },
       readers: (wire.saved?.readers ?? []).map((saved) => ({ ...saved, id: 0 })),
     };
-    const [single, events] = [
-      scene.open({ kind: "follow", ...only }),
-      scene.open({ kind: "events", ...only }),
-    ];
+    const events = scene.open({ kind: "events", ...only });
     scene.pass(60_000);
     asks.session.message(JSON.stringify(append(0)));
     scene.run(appendTo("a"));
-    const wires = [asks, follows, single, events].map((opened) => opened.wire);
-    expect(wires.map(({ closed }) => closed)).toEqual(Array(4).fill(expired));
+    const wires = [asks, follows, events].map((opened) => opened.wire);
+    expect(wires.map(({ closed }) => closed)).toEqual(Array(3).fill(expired));
     expect(events.wire.said).toEqual([expect.stringMatching(/^event: caught-up/)]);
-    expect(single.wire.said.map(({ kind }) => kind)).toEqual(["following"]);
     expect(seqs(1)).toEqual([]);
   });
 });
@@ -522,11 +539,11 @@ test("a ping that the platform does not answer is answered", async () => {
 
 describe("the permits for live readers at a node", () => {
   test("bound live readers that open together", async () => {
-    scene.readerPermits.take("", 99);
+    scene.readerPermits.take("", 999);
     await say(follow(1), follow(2), follow(3));
-    expect(kinds()).toEqual(["welcome", "following", "error", "error"]);
+    expect(kinds()).toEqual(["welcome", "error", "error", "following"]);
     expect(problems()).toEqual(["/problems/too-many-requests", "/problems/too-many-requests"]);
-    expect(scene.readerPermits.total).toBe(100);
+    expect(scene.readerPermits.total).toBe(1_000);
   });
 
   test("come back if a live reader can't begin", async () => {
@@ -611,55 +628,7 @@ describe("a socket that is one live reader", () => {
   const only = (credit = 1_000) => [{ id: 0, ...position, credit }];
   const grant = { ...everything, actions: [], prefix: "a" };
 
-  test("is confirmed, delivers, and takes credit", async () => {
-    open({ kind: "follow", grant, readers: only(1) });
-    scene.run(appendTo("a"));
-    scene.run(appendTo("a"));
-    scene.pass();
-    expect(wire.said).toMatchObject([
-      { kind: "following", reader: 0, next: 0, credit: 1 },
-      { kind: "records", reader: 0, next: 1 },
-    ]);
-    await say({ kind: "credit", reader: 0, bytes: 1_000 });
-    expect(seqs(0)).toEqual([0, 1]);
-  });
-
-  test("does nothing else", async () => {
-    open({ kind: "follow", grant, readers: only() });
-    await say(append(0), follow(1));
-    expect(problems()).toEqual(["/problems/forbidden", "/problems/forbidden"]);
-  });
-
-  test("is closed where the live reader ends, with a code that says why", async () => {
-    const ends: [string, () => void][] = [
-      ["closed", () => scene.run({ kind: "close", name: "a", producer: null })],
-      ["deleted", () => scene.run({ kind: "delete", name: "a" })],
-    ];
-    for (const [kind, happens] of ends) {
-      open({ kind: "follow", grant, readers: only() });
-      happens();
-      expect(wire.said.at(-1)).toEqual({ kind, reader: 0, next: 0 });
-      expect(wire.closed).toEqual({ code: kind === "closed" ? 1000 : 4002, reason: kind });
-    }
-  });
-
-  test("says where to go on where it was slow", async () => {
-    open({ kind: "follow", grant, readers: only(1) });
-    for (const _ of [1, 2, 3]) {
-      scene.run(appendTo("a"));
-      scene.pass(6_000);
-    }
-    expect(wire.said.at(-1)).toEqual({ kind: "dropped", reader: 0, resume: 1 });
-    expect(wire.closed).toEqual({ code: 4000, reason: "dropped" });
-    open({ kind: "follow", grant, readers: only(0) });
-    scene.run(appendTo("a", { count: 3 }));
-    scene.run({ kind: "trim", name: "a", before: 2 });
-    await say({ kind: "credit", reader: 0, bytes: 1 });
-    expect(wire.said.at(-1)).toEqual({ kind: "trimmed", reader: 0, next: 0, earliest: 2 });
-    expect(wire.closed).toEqual({ code: 4001, reason: "trimmed" });
-  });
-
-  test("for events says it so", async () => {
+  test("sends events, and closes at the end", async () => {
     open({ kind: "events", grant, readers: only(1) });
     expect(wire.said.shift()).toBe('event: caught-up\ndata: {"next":0}\n\n');
     scene.run(appendTo("a", { count: 2 }));

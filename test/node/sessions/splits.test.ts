@@ -74,7 +74,8 @@ describe.each(["main/1", "main/2"])("a session at %s from before a split", (node
     fork(otherLow, high);
     const session = new ClientSocket(cluster, node);
     split();
-    expect(await session.request(append(otherHigh), follow(otherHigh))).toEqual(["appended", "following"]);
+    expect(await session.request(append(otherHigh))).toEqual(["appended"]);
+    expect(await session.request(follow(otherHigh))).toEqual(["following"]);
     expect(await session.request(append(otherLow), follow(otherLow, 1))).toEqual(["moved", "moved"]);
   });
 
@@ -171,7 +172,7 @@ test("a live reader that moves before its snapshot is sent finds the snapshot in
 
 describe("a socket that slept through a split", () => {
   /** The socket of a live reader of `high`, at a node that has lost its memory. */
-  async function woken(kind: "session" | "follow" | "events" | "watch"): Promise<ClientSocket> {
+  async function woken(kind: "session" | "events" | "watch"): Promise<ClientSocket> {
     const before = new ClientSocket(cluster, "main/3");
     await before.request(follow(high));
     before.hibernate();
@@ -189,14 +190,13 @@ describe("a socket that slept through a split", () => {
   });
 
   test.each([
-    ["follow", ['{"kind":"moved","reader":0,"next":0}']],
     ["events", []],
     ["watch", ["moved"]],
-  ] as const)("of the kind %s is closed with 1012", async (kind, last) => {
+  ] as const)("of the kind %s is closed", async (kind, last) => {
     const socket = await woken(kind);
     const sent: unknown[] = [];
     socket.wire.send = (message) => sent.push(message);
     await cluster.waitUntil(() => socket.wire.closed !== null);
-    expect([sent, socket.wire.closed]).toEqual([last, { code: 1012, reason: "moved" }]);
+    expect([sent, socket.wire.closed]).toEqual([last, { code: 1000, reason: "moved" }]);
   });
 });

@@ -115,7 +115,8 @@ describe("unread bytes", () => {
 
 describe("the sessions of a tenant", () => {
   test("have no more live readers together than its quota, until one ends, and leave permits for others", async () => {
-    const clients = Array.from({ length: 100 }, () => client("a"));
+    scene.readerPermits.take("a", 990);
+    const clients = Array.from({ length: 10 }, () => client("a"));
     for (const { follow } of clients) await follow();
     const [late, other] = [client("a"), client("b")];
     await late.follow();

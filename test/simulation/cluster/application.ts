@@ -40,12 +40,19 @@ export interface Turn extends Scene {
 
 export type Workload = (turn: Turn) => Promise<unknown>;
 
-/** Lets an application with a client of its own repeat a workload, until the faults are over. */
-export async function runApplication(scene: Scene, edge: Edge, workload: Workload): Promise<void> {
+/** Lets an application repeat a workload until the faults are over. Half of them share their sessions. */
+export async function runApplication(
+  scene: Scene,
+  edge: Edge,
+  shared: Timberline,
+  workload: Workload,
+): Promise<void> {
   const { world, oracle, names } = scene;
   const { random, plan, scheduler } = world;
   const options = { ...edge.clientOptions, retryForMs: random.pick([2_000, 60_000, 60_000]) };
-  const client = new Timberline(random.chance(0.15) ? { ...options, WebSocket: null } : options);
+  const client = random.chance(0.5)
+    ? shared
+    : new Timberline(random.chance(0.15) ? { ...options, WebSocket: null } : options);
   const connection = new Connection(options);
   for (;;) {
     const quietMs = Math.max(0, world.quietUntil - scheduler.now);

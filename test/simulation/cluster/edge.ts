@@ -120,8 +120,13 @@ export class Edge {
     const far = await upgrade.then(socketIn, () => null);
     if (far === null) return socket.receive(null);
     if (socket.readyState !== WebSocket.OPEN) return far.close();
-    this.#world.coverage.count("reached: a client opened a WebSocket");
-    socket.transmit = (frame) => (frame === null ? far.close() : far.send(frame));
+    const kinds = new Set<string>();
+    socket.transmit = (frame) => {
+      if (frame === null) return far.close();
+      kinds.add(JSON.parse(String(frame)).kind);
+      if (kinds.has("append") && kinds.has("follow")) this.#world.coverage.count("reached: a shared session");
+      far.send(frame);
+    };
     far.pipeTo((frame) => socket.receive(frame));
   }
 }

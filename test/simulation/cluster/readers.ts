@@ -1,3 +1,4 @@
+import type { TailOptions } from "../../../src/client/live-reader.ts";
 import type { Page } from "../../../src/client/reading.ts";
 import { require } from "../checks/finding.ts";
 import type { Version } from "../splits/ledger.ts";
@@ -26,7 +27,7 @@ async function loop({ world }: Turn, until: Promise<void>, run: (signal: AbortSi
 const catchUpMs = 90_000;
 
 /** Everything that a client can read. */
-export const readers: Readonly<Record<string, Workload>> = {
+export const readers = {
   pages({ log, checker, world, earliest, tail }) {
     const from = world.random.between(earliest, tail);
     const read = () => log.page({ from, limit: world.random.pick([2, 100]) });
@@ -46,10 +47,10 @@ export const readers: Readonly<Record<string, Workload>> = {
       require(local.tail >= seen.tail, "no stale read", () => `${log.name} went back to ${local.tail}`);
   },
 
-  async liveReaders(turn) {
+  async liveReaders(turn, options?: TailOptions) {
     const { log, checker, world, oracle, earliest, tail } = turn;
     const { random, scheduler } = world;
-    const via = random.pick([{}, {}, { via: "events" }, { via: "poll" }] as const);
+    const via = options ?? random.pick([{}, {}, { via: "events" }, { via: "poll" }] as const);
     let next = random.between(earliest, tail);
     let hasEnded = false;
     const lifetime = async (): Promise<void> => {
@@ -83,4 +84,4 @@ export const readers: Readonly<Record<string, Workload>> = {
       }
     });
   },
-};
+} satisfies Record<string, Workload>;

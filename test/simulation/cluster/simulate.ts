@@ -13,7 +13,7 @@ import { bootstrap, judged } from "../splits/simulate.ts";
 import { SplitWorld } from "../splits/world.ts";
 import type { Run } from "../summary.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
-import { runApplication, type Scene, sceneOf } from "./application.ts";
+import { runApplication, type Scene, sceneOf, type Workload } from "./application.ts";
 import { Edge } from "./edge.ts";
 import { simulateGlobals } from "./globals.ts";
 import { Pipeline } from "./handlers/pipeline.ts";
@@ -56,8 +56,10 @@ async function play(
   bootstrap(world, network);
   const scene = sceneOf(world, network);
   const workloads = [...drawWorkloads(world), ...(pipeline?.drawWorkloads() ?? [])];
+  const newClient = () => new Timberline(random.pick(edges).clientOptions);
+  const shared = newClient();
   const applications = Promise.all(
-    workloads.map((workload) => runApplication(scene, random.pick(edges), workload)),
+    workloads.map((workload) => runApplication(scene, random.pick(edges), shared, workload)),
   );
   world.spawn(applications);
   const operator = new Operator(world, network);
@@ -70,7 +72,6 @@ async function play(
   });
   await world.runUntil(() => scheduler.events >= events);
 
-  const newClient = () => new Timberline(random.pick(edges).clientOptions);
   let isOver = false;
   const end = async (): Promise<void> => {
     endFaults(world, network);
@@ -89,9 +90,17 @@ async function play(
   require(isOver, "the run ends", () => "a call of the client never returns");
 }
 
+/** Two live readers stay on a session, while producers come and go. */
+const sharedSession: Workload = async (turn) => {
+  const read = () => readers.liveReaders(turn, {});
+  const write = () => writers.sessions(turn);
+  if (turn.tail === 0) await write();
+  await Promise.all([read(), read(), write().then(write)]);
+};
+
 /** A random subset of the workloads, some twice. Plain appends are always on: they create the logs. */
 function drawWorkloads({ random }: SplitWorld) {
-  return Object.entries({ ...writers, ...readers })
+  return Object.entries({ ...writers, ...readers, sharedSession })
     .filter(([name]) => name === "appends" || random.chance(0.4))
     .flatMap(([, workload]) => (random.chance(0.4) ? [workload, workload] : [workload]));
 }

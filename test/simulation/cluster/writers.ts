@@ -70,7 +70,7 @@ function change<T>(
 }
 
 /** Everything that a client can write. */
-export const writers: Readonly<Record<string, Workload>> = {
+export const writers = {
   appends: (turn) => append(turn),
 
   conditions: (turn) => append(turn, turn.world.random.chance(0.7) ? { expectedSeq: nearTail(turn) } : {}),
@@ -239,4 +239,4 @@ export const writers: Readonly<Record<string, Workload>> = {
       (before) => expected === undefined || expected === (consumerOf(before, CURSOR)?.version ?? 0),
     );
   },
-};
+} satisfies Record<string, Workload>;

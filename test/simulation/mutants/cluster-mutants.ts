@@ -74,8 +74,8 @@ export const clusterMutants: readonly Mutant[] = [
   {
     name: "whole path: a live reader goes on at its last record",
     file: "src/client/live-reader.ts",
-    original: "(update.at(-1)?.seq ?? this.#next - 1) + 1",
-    fault: "update.at(-1)?.seq ?? this.#next",
+    original: "(records.at(-1)?.seq ?? this.#next - 1) + 1",
+    fault: "records.at(-1)?.seq ?? this.#next",
   },
   {
     name: "whole path: the Worker drops the fencing token of an append",

@@ -59,10 +59,10 @@ describe("a local cluster without a secret", () => {
     expect(api.nodes.aborted).toEqual([]);
   });
 
-  test.each(["/v1/sessions", "/v1/logs/a/records"])("nor over a WebSocket: %s", async (path) => {
+  test("nor over a WebSocket", async () => {
     const api = await local();
     const headers = { Origin: foreign, Upgrade: "websocket", Connection: "Upgrade" };
-    expect(await api.send("GET", path, { headers })).toMatchObject(problem(403, "forbidden"));
+    expect(await api.send("GET", "/v1/sessions", { headers })).toMatchObject(problem(403, "forbidden"));
     expect(api.nodes.sockets).toEqual([]);
   });
 

@@ -25,7 +25,7 @@ const signed = (claims: Record<string, unknown> = {}) =>
   );
 
 /** What follows: its address, and what makes it follow. */
-const sockets = ["/v1/sessions?", "/v1/logs/a/records?"].map((path) => [path, upgrade] as const);
+const sockets = [["/v1/sessions?", upgrade] as const];
 const streams = [
   ["/v1/logs/a/records?", events],
   ["/v1/stream/a?offset=-1&live=sse&", {}],
@@ -83,8 +83,8 @@ describe("a token in a sub-protocol", () => {
     expect(await refused("/v1/sessions", offering("timberline.v1", sealed("x")))).toMatchObject(
       problem(401, "unauthorized"),
     );
-    const other = sealed(await signed({ prefix: "b" }));
-    expect(await refused("/v1/logs/a/records", offering("timberline.v1", other))).toMatchObject(
+    const other = sealed(await signed({ actions: ["admin"] }));
+    expect(await refused("/v1/sessions", offering("timberline.v1", other))).toMatchObject(
       problem(403, "forbidden"),
     );
   });

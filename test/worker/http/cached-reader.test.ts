@@ -475,7 +475,7 @@ describe.each(["with", "without"])("a public log, %s the cache,", (how) => {
     const paths = [...reads.map((query) => `/records?${query}`), "", "/export", "/consumers", "/snapshot"];
     const asked = await readsDuring(async () => {
       for (const path of paths) expect((await get(`logs/a${path}`)).status).toBe(401);
-      expect((await get("logs/a/records", { Upgrade: "websocket" })).status).toBe(401);
+      expect((await get("sessions", { Upgrade: "websocket" })).status).toBe(401);
       expect((await get("logs/a/records", bearer("expired"))).status).toBe(401);
       expect((await api.appendRecords("a", { data: "3" })).status).toBe(401);
     });

@@ -1,5 +1,5 @@
-// Live reads of one log in the native API. A WebSocket goes straight to a node. Server-sent events are
-// relayed from a node's socket, or built from long polls through the cache.
+// Live reads of one log by server-sent events. They are relayed from a node's socket, or built from long
+// polls through the cache.
 //
 // An event stream may end at any time. Every event id is the position to resume from, so a client that
 // reconnects with `Last-Event-ID` neither skips nor repeats a record.
@@ -11,12 +11,7 @@ import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { nullIfProblem, ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidParameter } from "../../../protocol/http/validation.ts";
 import { caughtUpAfter, formats, PONG_TEXT } from "../../../protocol/sessions/messages.ts";
-import {
-  ONLY_READER,
-  positionAt,
-  READER_CREDIT,
-  type SocketKind,
-} from "../../../protocol/sessions/protocol.ts";
+import { ONLY_READER, positionAt, READER_CREDIT } from "../../../protocol/sessions/protocol.ts";
 import { type FoundPage, isEmptyPage, isEnd, MISSING_LOG } from "../../../protocol/transport/answers.ts";
 import type { PageResult, PageStart } from "../../../protocol/transport/requests.ts";
 import { lastsWithin, type RequestContext, renew, waitWithin } from "../../../routing/context.ts";
@@ -24,7 +19,7 @@ import { keepAliveMsOf } from "../../../routing/hedging.ts";
 import type { World } from "../../../routing/world.ts";
 import { accounts, type MemoryAccount, paidPages, readTooLate, UnreadBytes } from "../../http/account.ts";
 import { type AppEnv, callOf } from "../../http/request-context.ts";
-import { keepAlive, openNearestSocket, protocolOf } from "../../reading/open-socket.ts";
+import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
 import { pageHeaders, streamOf } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
@@ -49,20 +44,13 @@ interface Followed {
   readonly expiresAt: number | null;
 }
 
-/** Follows a log over a WebSocket, from `from` on. Throws the problems of a read. */
-export async function followBySocket(followed: Followed): Promise<Response> {
-  const protocol = protocolOf(followed.c);
-  const first = await followed.reader.page(followed.query.from, 0);
-  return open(followed, first, "follow", protocol);
-}
-
 /**
  * Follows a log by server-sent events. A reader that reconnects at the end of a closed log gets 204, which
  * ends the reconnects (HTML Standard §9.2.3). Throws the problems of a read.
  */
 export function followByEvents(followed: Followed): Promise<Response> {
   return eventsResponse(followed, async (first, idleMs, firstId) => {
-    const { webSocket } = await open(followed, first, "events", null);
+    const { webSocket } = await open(followed, first);
     if (webSocket === null) throw new Error("a node took a socket and gave none");
     const { state } = first.page;
     return eventStream(webSocket, {
@@ -186,19 +174,15 @@ function renewalOf({ c, ctx, log, query }: Followed, state: Settings): EventOpti
   return { everyMs: waitWithin(state, TIMER_MS_MAX), run };
 }
 
-async function open(
-  { ctx, log, reader, expiresAt }: Followed,
-  first: FoundPage,
-  kind: SocketKind,
-  protocol: string | null,
-): Promise<Response> {
+async function open({ ctx, log, reader, expiresAt }: Followed, first: FoundPage): Promise<Response> {
   // The socket may only read this log.
   const grant = { actions: [], prefix: log, expiresAt };
   const position = positionAt(log, first, READER_CREDIT);
+  const opening = { kind: "events", grant, protocol: null, position } as const;
   // If the client's location is unknown, the leader has served the page. Live readers should spread over the
   // other nodes.
   const call = ctx.call.location === null ? ctx.call : reader.atSameNode(ctx.call);
-  return openNearestSocket({ ...ctx, call, shard: reader.shard }, { kind, grant, protocol, position });
+  return openNearestSocket({ ...ctx, call, shard: reader.shard }, opening);
 }
 
 /** Where a broken event stream continues (HTML Standard §9.2.4). */
@@ -340,8 +324,3 @@ class EventRelay implements UnderlyingSource<Uint8Array> {
     this.#wake();
   }
 }
-
-/** The messages of a WebSocket, described in the operations that open one: OpenAPI has no place for them. */
-export const socketMessageDocs =
-  "Each message is a JSON text: a `#/components/schemas/SessionClientMessage` from the client, a " +
-  "`#/components/schemas/SessionServerMessage` from the node.";

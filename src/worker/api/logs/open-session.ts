@@ -6,15 +6,15 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { clientMessage } from "../../../protocol/sessions/input.ts";
 import { serverMessage } from "../../../protocol/sessions/output.ts";
+import { SESSION_PROTOCOL } from "../../../protocol/sessions/protocol.ts";
 import { ask, askShard, newest, notOlderThan, type RequestContext } from "../../../routing/context.ts";
 import type { LogLocation } from "../../../routing/shards.ts";
 import { authenticate } from "../../auth/auth.ts";
-import { credentialOfReader, isUpgrade } from "../../auth/credential.ts";
+import { credentialOfReader, isUpgrade, offeredProtocols } from "../../auth/credential.ts";
 import { route } from "../../http/api-route.ts";
 import { accessTokenQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
-import { openNearestSocket, protocolOf, upgradeRequired } from "../../reading/open-socket.ts";
-import { socketMessageDocs } from "./follow.ts";
+import { openNearestSocket } from "../../reading/open-socket.ts";
 
 const sessionLog = logName.optional().meta({
   description:
@@ -28,7 +28,9 @@ export const openSession = route({
   description:
     "Appends are pipelined and acknowledged in order. Live readers use credit for flow control. The " +
     "sub-protocol is `timberline.v1`. A second sub-protocol, `timberline.bearer.` followed by a token " +
-    `in base64url, can replace \`Authorization\`. ${socketMessageDocs}`,
+    "in base64url, can replace `Authorization`. Each message is a JSON text: a " +
+    "`#/components/schemas/SessionClientMessage` from the client, a " +
+    "`#/components/schemas/SessionServerMessage` from the node.",
   allows: grantOf,
   security: [{ bearer: ["read", "append"] }],
   problems: ["upgrade-required"],
@@ -76,4 +78,19 @@ async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new ProblemError("forbidden", "No log's name begins with the token's prefix.");
+}
+
+/** The sub-protocol to agree on, or null if the client names none. Throws the problem `upgrade-required`. */
+function protocolOf(c: Context<AppEnv>): string | null {
+  const offered = offeredProtocols(c);
+  if (offered === null) return null;
+  if (offered.includes(SESSION_PROTOCOL)) return SESSION_PROTOCOL;
+  // An offered sub-protocol may be a token, so the problem does not list the offered ones.
+  throw upgradeRequired(`The client must offer the sub-protocol ${SESSION_PROTOCOL}.`);
+}
+
+/** The problem for a request that is not a WebSocket, or names another sub-protocol. */
+function upgradeRequired(detail: string): ProblemError {
+  const headers = { Upgrade: "websocket", Connection: "Upgrade" };
+  return new ProblemError("upgrade-required", detail, { headers });
 }

@@ -43,7 +43,7 @@ import {
   readQuery,
   readRequestHeaders,
 } from "../../reading/read-parameters.ts";
-import { followByEvents, followBySocket, followThroughCache, socketMessageDocs } from "./follow.ts";
+import { followByEvents, followThroughCache } from "./follow.ts";
 
 /** The default number of records in a page. */
 const LIMIT_DEFAULT = 1_000;
@@ -78,19 +78,15 @@ export const readRecords = route({
   summary: "Read records",
   description:
     "A page never changes if it begins at a sequence number, and a limit or `until` ends it before " +
-    "the tail. Such a page has an `ETag`. A public log needs no token, except for a WebSocket and a " +
-    "long read.",
-  // A request that follows the log may carry its token as browsers do: in the query or in a sub-protocol.
+    "the tail. Such a page has an `ETag`. A public log needs no token, except for a long read.",
+  // A request that follows the log may carry its token as browsers do: in the query.
   allows: (c) => authorizeReader(c, c.req.param("log") ?? "", credentialOfReader(c, prefersEvents(c))),
   security: [{ bearer: ["read"] }],
-  problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable", "upgrade-required"],
+  problems: [...noLog, "trimmed", "beyond-tail", "not-acceptable"],
   params: logParams,
   query: readQuery,
   headers: readRequestHeaders,
   responses: {
-    101: {
-      description: `With \`Upgrade: websocket\`: the log is followed, as reader 0. ${socketMessageDocs}`,
-    },
     200: {
       description: "Records, in the format that `Accept` asks for.",
       headers: { ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs },
@@ -133,7 +129,7 @@ export const readRecords = route({
     const allowMissing = (query.allow_missing === "true" && c.get("refusal") === undefined) || undefined;
     const range = { ...query, limit: Math.min(limit, PAGE_RECORDS_MAX), max_bytes, allowMissing };
     const waitMs = (): number => Math.max(0, Math.min(query.wait, (expiresAt ?? Infinity) - api.world.now()));
-    if (consistency === "cached" && format !== "socket") {
+    if (consistency === "cached") {
       const reader = new CachedReader(c, api, log, range);
       if (format === "events") return followThroughCache({ c, reader, query, expiresAt }, api.world);
       return onePage(c, { ...range, format }, await reader.page(query.from, waitMs()));
@@ -141,10 +137,7 @@ export const readRecords = route({
     const ctx = await context();
     const options = { ...range, consistency: consistency === "local" ? consistency : newest.consistency };
     const reader = new PageReader(c, ctx, log, options, openWatch);
-    if (format === "socket" || format === "events") {
-      const followed = { c, ctx, log, reader, query, expiresAt };
-      return format === "socket" ? followBySocket(followed) : followByEvents(followed);
-    }
+    if (format === "events") return followByEvents({ c, ctx, log, reader, query, expiresAt });
     const wanted = { ...query, limit, max_bytes, format };
     const kept = await revalidated(ctx, log, wanted, options, c.req.header("If-None-Match") ?? "");
     if (kept !== null) return kept;
@@ -185,21 +178,16 @@ function onePage(c: Context<AppEnv>, asked: AskedPage, { page, index }: FoundPag
 const unsupported = {
   page: { called: "a page", query: ["lastEventId"], header: ["Last-Event-ID"] },
   events: { called: "an event stream", query: ["until", "limit", "max_bytes"], header: [] },
-  socket: {
-    called: "a WebSocket",
-    query: ["until", "limit", "max_bytes", "wait", "lastEventId"],
-    header: ["Last-Event-ID"],
-  },
 };
 
 /**
  * The form in which a request asks for records. Throws the problem `invalid-request` for parameters that this
  * form does not use.
  */
-function readingForm(c: Context<AppEnv>): ReadFormat | "socket" {
-  const format = negotiate(c);
-  const form = isUpgrade(c) ? "socket" : format;
-  const { called, query, header } = unsupported[form === "socket" || form === "events" ? form : "page"];
+function readingForm(c: Context<AppEnv>): ReadFormat {
+  if (isUpgrade(c)) throw invalidParameter("header", "Upgrade", "is only allowed at /v1/sessions");
+  const form = negotiate(c);
+  const { called, query, header } = unsupported[form === "events" ? form : "page"];
   if ((form === "raw" || form === "framed") && c.req.query("from") === "snapshot")
     throw invalidParameter(
       "query",

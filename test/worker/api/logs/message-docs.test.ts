@@ -29,8 +29,6 @@ test.each([
 
 test("refers to the messages where a WebSocket is opened", () => {
   const { get: session } = document.paths["/v1/sessions"];
-  const { get: reader } = document.paths["/v1/logs/{log}/records"];
-  for (const text of [session.description, reader.responses[101].description])
-    for (const name of ["SessionClientMessage", "SessionServerMessage"])
-      expect(text).toContain(`#/components/schemas/${name}`);
+  for (const name of ["SessionClientMessage", "SessionServerMessage"])
+    expect(session.description).toContain(`#/components/schemas/${name}`);
 });

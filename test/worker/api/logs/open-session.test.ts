@@ -1,6 +1,5 @@
 import { sign } from "hono/jwt";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { READER_CREDIT } from "../../../../src/protocol/sessions/protocol.ts";
 import { CLOCK_TOLERANCE_S } from "../../../../src/worker/auth/signed-token.ts";
 import { Harness, problem, withLog } from "../harness.ts";
 
@@ -113,13 +112,6 @@ describe("a socket is opened", () => {
       expect(await refused("/v1/sessions", await bearer(claims))).toMatchObject(problem(403, "forbidden"));
     expect(api.nodes.sockets).toEqual([]);
   });
-
-  test("for a live reader, if the token allows to read the log; and it allows nothing else", async () => {
-    await open("/v1/logs/a/records", await bearer({ actions: ["read", "append"], prefix: "" }));
-    expect(api.nodes.sockets).toMatchObject([{ opening: { grant: { actions: [], prefix: "a" } } }]);
-    const other = await bearer({ actions: ["read"], prefix: "b" });
-    expect(await refused("/v1/logs/a/records", other)).toMatchObject(problem(403, "forbidden"));
-  });
 });
 
 describe("an event stream", () => {
@@ -158,44 +150,8 @@ describe("an event stream", () => {
   });
 });
 
-describe("a live reader over a WebSocket", () => {
-  test("begins where a read would", async () => {
-    await api.appendRecords("a", { data: "0" }, { data: "1" }, { data: "2" });
-    for (const from of ["earliest", "1", "-1", "tail"]) await open(`/v1/logs/a/records?from=${from}`);
-    const positions = api.nodes.sockets.map(({ opening }) => opening.position);
-    expect(positions.map((position) => position?.next)).toEqual([0, 1, 2, 3]);
-    expect(positions[0]).toMatchObject({
-      name: "a",
-      log: 2,
-      credit: READER_CREDIT,
-      minIndex: 3,
-      stalledAt: null,
-    });
-    expect(api.nodes.sockets[0]?.opening).toMatchObject({ kind: "follow", cluster: "main" });
-  });
-
-  test("that can't begin is refused before it is a WebSocket", async () => {
-    await api.appendRecords("a", { data: "0" }, { data: "1" });
-    await api.send("POST", "/v1/logs/a/trim", {
-      headers: { "Content-Type": "application/json" },
-      body: JSON.stringify({ before: 1 }),
-    });
-    for (const [path, status, name] of [
-      ["/v1/logs/b/records", 404, "log-not-found"],
-      ["/v1/logs/a/records?from=3", 416, "beyond-tail"],
-      ["/v1/logs/a/records?from=0", 410, "trimmed"],
-      ["/v1/logs/a/records?until=9", 400, "invalid-request"],
-      ["/v1/logs/a/records?limit=9", 400, "invalid-request"],
-      ["/v1/logs/a/records?max_bytes=9", 400, "invalid-request"],
-      ["/v1/logs/a/records?wait=9", 400, "invalid-request"],
-      ["/v1/logs/a/records?from=x", 400, "invalid-request"],
-    ] as const)
-      expect(await refused(path)).toMatchObject(problem(status, name));
-    expect(await refused("/v1/logs/a/records?from=1", { "Last-Event-ID": "1" })).toMatchObject(
-      problem(400, "invalid-request", { errors: [{ in: "header", name: "Last-Event-ID" }] }),
-    );
-    expect(api.nodes.sockets).toEqual([]);
-  });
+test("a log's records are no WebSocket", async () => {
+  expect(await refused("/v1/logs/a/records")).toMatchObject(problem(400, "invalid-request"));
 });
 
 describe("events", () => {

@@ -1,9 +1,9 @@
-// The WebSocket under producers and live readers. It queues incoming messages, and detects a dead connection
+// The WebSocket under a session. It queues incoming messages, and detects a dead connection
 // with pings. It never reconnects: every kind of failure just ends the messages.
 
-import { parseWithRecords, toBase64Url } from "./codec.ts";
-import type { Connection, QueryParameters } from "./connection.ts";
-import type { TimberlineOptions } from "./options.ts";
+import { toBase64Url } from "../codec.ts";
+import type { Connection } from "../connection.ts";
+import type { TimberlineOptions } from "../options.ts";
 
 /**
  * The WebSocket sub-protocol. A browser can't set headers on a WebSocket, so the token travels in a second
@@ -17,6 +17,21 @@ const OPENING_MS_MAX = 20_000;
 const SILENCE_MS_MAX = 40_000;
 /** How long a past silence keeps the timeout raised. */
 const MEMORY_MS = 600_000;
+/** The ping interval while anybody waits for the node. The runtime answers pings without waking it. */
+const BEAT_MS = 1_000;
+/** The ping interval otherwise. Proxies close silent connections, often after a minute. */
+const IDLE_BEATS = 20;
+/** How long a request may go unanswered. A healthy node reports a failure before that. */
+const REQUEST_BEATS_MAX = 30;
+/** The slowest expected upload. A ping queues behind the requests, so its timeout must allow for them. */
+const CHARACTERS_PER_BEAT = 20_000;
+
+/** What a session is waiting for. */
+interface Load {
+  readonly hasReaders: boolean;
+  readonly oldestRequest?: object | undefined;
+  readonly lengthInFlight: number;
+}
 
 export const PING = '{"kind":"ping"}';
 const PONG = '{"kind":"pong"}';
@@ -36,16 +51,11 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
  * timeout is twice the longest recent silence, including those of earlier sockets.
  */
 export class Heartbeat {
-  readonly intervalMs: number;
   #longestBeats = 1;
   #longestAt = 0;
 
-  constructor(intervalMs: number) {
-    this.intervalMs = intervalMs;
-  }
-
   isLost(silentBeats: number): boolean {
-    return silentBeats > 2 * this.#longestBeats || silentBeats * this.intervalMs >= SILENCE_MS_MAX;
+    return silentBeats > 2 * this.#longestBeats || silentBeats * BEAT_MS >= SILENCE_MS_MAX;
   }
 
   /** Records the length of a silence, whether a message or a timeout has ended it. */
@@ -57,15 +67,18 @@ export class Heartbeat {
   }
 }
 
-/** A WebSocket that carries JSON messages. Incoming messages are queued until `next` takes them. */
-export class Socket<Message> {
+/** A WebSocket that carries text. Incoming messages are queued until `next` takes them. */
+export class Socket {
   readonly #socket: WebSocket;
   readonly #signal: AbortSignal;
   readonly #heartbeat: Heartbeat;
   readonly #timer: ReturnType<typeof setInterval>;
   #waiting: string[] = [];
-  /** How many messages have arrived, pongs included. */
-  received = 0;
+  load: () => Load = () => ({ hasReaders: false, lengthInFlight: 0 });
+  #isOpen = false;
+  #beats = 0;
+  /** The oldest unanswered request, and the beat at which it became the oldest. */
+  #oldest: { readonly request?: object | undefined; readonly since: number } = { since: 0 };
   #silentBeats = 0;
   #isOver = false;
   #releaseLogin: () => void = () => {};
@@ -75,7 +88,7 @@ export class Socket<Message> {
     this.#socket = socket;
     this.#signal = signal;
     this.#heartbeat = heartbeat;
-    this.#timer = setInterval(() => this.#beat(), heartbeat.intervalMs);
+    this.#timer = setInterval(() => this.#beat(), BEAT_MS);
     socket.addEventListener("message", ({ data }) => this.#receive(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
     signal.addEventListener("abort", this.close);
@@ -85,20 +98,19 @@ export class Socket<Message> {
    * Begins to connect. A connection that can't be opened acts like a lost one. The signal closes the socket.
    * Throws the signal's reason if it is aborted already.
    */
-  static async to<Message>(
+  static async to(
     connection: Connection,
-    path: string,
-    query: QueryParameters,
+    log: string,
     heartbeat: Heartbeat,
     signal: AbortSignal,
-  ): Promise<Socket<Message>> {
+  ): Promise<Socket> {
     const Given = webSocketOf(connection.options);
     if (Given === null) throw new TypeError("This runtime has no WebSocket.");
     const token = await connection.token(signal);
     signal.throwIfAborted();
-    const url = connection.url(path, query).replace(/^http/, "ws");
+    const url = connection.url("sessions", { log }).replace(/^http/, "ws");
     const bearer = token === undefined ? [] : [TOKEN_PROTOCOL + toBase64Url(new TextEncoder().encode(token))];
-    const socket = new Socket<Message>(new Given(url, [PROTOCOL, ...bearer]), heartbeat, signal);
+    const socket = new Socket(new Given(url, [PROTOCOL, ...bearer]), heartbeat, signal);
     socket.#releaseLogin = connection.login.whenEnded(socket.close);
     return socket;
   }
@@ -109,13 +121,12 @@ export class Socket<Message> {
   }
 
   /** Returns the next message, or null once the connection has ended and the queue is empty. */
-  async next(): Promise<Message | null> {
+  async next(): Promise<string | null> {
     while (this.#waiting.length === 0 && !this.#isOver)
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
-    const text = this.#waiting.shift();
-    return text === undefined ? null : parseWithRecords<Message>(text);
+    return this.#waiting.shift() ?? null;
   }
 
   /** Closes the socket, even if it is still connecting, and drops any queued messages. */
@@ -127,24 +138,37 @@ export class Socket<Message> {
 
   #receive(data: string): void {
     if (this.#isOver) return;
-    if (this.received > 0) this.#heartbeat.note(this.#silentBeats);
+    if (this.#isOpen) this.#heartbeat.note(this.#overdueBeats);
     this.#silentBeats = 0;
-    this.received += 1;
+    this.#isOpen = true;
     if (data !== PONG) this.#waiting.push(data);
     this.#wake();
   }
 
+  /** The part of the silence that an upload can't explain. */
+  get #overdueBeats(): number {
+    return this.#silentBeats - Math.floor(this.load().lengthInFlight / CHARACTERS_PER_BEAT);
+  }
+
   #beat(): void {
-    this.#silentBeats += 1;
-    if (this.received === 0) {
-      if (this.#silentBeats * this.#heartbeat.intervalMs >= OPENING_MS_MAX) this.close();
-    } else if (this.#silentBeats === 1) {
-      this.send(PING);
-    } else if (this.#heartbeat.isLost(this.#silentBeats)) {
-      this.#heartbeat.note(this.#silentBeats);
-      this.#end();
-      this.#socket.close();
+    const { hasReaders, oldestRequest: request } = this.load();
+    this.#beats += 1;
+    if (!request || request !== this.#oldest.request) this.#oldest = { request, since: this.#beats };
+    if (!this.#isOpen) {
+      if (this.#beats * BEAT_MS >= OPENING_MS_MAX) this.close();
+    } else if (this.#beats - this.#oldest.since >= REQUEST_BEATS_MAX) {
+      this.close();
+    } else if (hasReaders || request || this.#silentBeats > 0 || this.#beats % IDLE_BEATS === 0) {
+      this.#checkSilence();
     }
+  }
+
+  #checkSilence(): void {
+    this.#silentBeats += 1;
+    if (this.#silentBeats === 1) this.send(PING);
+    if (!this.#heartbeat.isLost(this.#overdueBeats)) return;
+    this.#heartbeat.note(this.#overdueBeats);
+    this.close();
   }
 
   readonly #end = (): void => {

@@ -1,0 +1,95 @@
+// What a live reader needs without a session: event streams, and a limit on the requests that stay open.
+
+import { parseRecord, type WireRecord } from "./codec.ts";
+import type { Connection, QueryParameters } from "./connection.ts";
+import { piecesOf } from "./failure.ts";
+import { pause, whenAborted } from "./pause.ts";
+import type { LiveEnd, Update, Updates } from "./reading.ts";
+
+/** Over HTTP/1.1 a browser opens six connections to a host, and the page needs some for its own requests. */
+const HELD_MAX = 3;
+/** The time between two short polls of one reader, and between those of any two readers. */
+const shortPollMs = { reader: 1_000, page: 100 };
+
+/** The event streams and long polls of all clients in this page, which share the browser's connections. */
+const held = new Set<object>();
+let lastShortPollAt = 0;
+
+/** Tries to take a permit for an event stream or a long poll. It lasts until the signal aborts. */
+export function holdConnection(connection: Connection, signal: AbortSignal): boolean {
+  if (Reflect.get(globalThis, "location") === undefined) return true;
+  if (held.size >= HELD_MAX && !isMultiplexed(connection)) return false;
+  held.add(signal);
+  whenAborted(signal, () => held.delete(signal));
+  return true;
+}
+
+/** Whether the browser reports HTTP/2 or later, where requests share a connection (W3C Resource Timing). */
+function isMultiplexed(connection: Connection): boolean {
+  const root = connection.url("");
+  const last = performance.getEntriesByType("resource").findLast(({ name }) => name.startsWith(root));
+  return /^h[23]/.test(Object(last).nextHopProtocol);
+}
+
+/** Waits until a reader without a permit may ask for new records. */
+export function shortPollTurn(signal: AbortSignal): Promise<void> {
+  const now = performance.now();
+  lastShortPollAt = Math.max(now + shortPollMs.reader, lastShortPollAt + shortPollMs.page);
+  return pause(lastShortPollAt - now, signal);
+}
+
+/** The keep-alive interval that we request for an idle event stream. The server may take twice as long. */
+const BEAT_MS = 10_000;
+/** An event stream that is silent for this long has been lost, or is being buffered by a proxy. */
+const SILENCE_MS = 25_000;
+
+/** Follows a log by server-sent events (HTML Standard §9.2). The events are read at the caller's pace. */
+export async function* followEvents(
+  connection: Connection,
+  path: string,
+  query: QueryParameters,
+  signal: AbortSignal,
+): Updates {
+  const lost = new AbortController();
+  const lose = (): void => lost.abort();
+  const release = whenAborted(signal, lose);
+  const releaseLogin = connection.login.whenEnded(lose);
+  const call = { path, query: { ...query, wait: BEAT_MS }, headers: { Accept: "text/event-stream" } };
+  // The server sends its first bytes immediately, so the first timeout can be shorter.
+  let timer = setTimeout(lose, BEAT_MS);
+  try {
+    const request = connection.requestOf(call, await connection.token(lost.signal));
+    const { ok, body } = await connection.send(call, request, lost.signal);
+    let rest = "";
+    for await (const piece of piecesOf(ok ? body : null, lost.signal)) {
+      clearTimeout(timer);
+      const text = rest + piece;
+      // Only whole events are used. If the connection breaks within an event, that event is read again later.
+      const end = text.lastIndexOf("\n\n") + 1;
+      rest = text.slice(end);
+      yield* updatesOf(text.slice(0, end));
+      timer = setTimeout(lose, SILENCE_MS);
+    }
+  } catch {
+    // The connection is lost.
+  } finally {
+    clearTimeout(timer);
+    release();
+    releaseLogin();
+    lose();
+  }
+}
+
+/**
+ * Parses complete events into records, followed by the end of the log if it has come. This relies on our
+ * server giving each event a name and a single data line.
+ */
+function updatesOf(events: string): readonly (Update | LiveEnd)[] {
+  const records: WireRecord[] = [];
+  let name = "";
+  for (const line of events.split("\n")) {
+    if (line.startsWith("event: ")) name = line.slice(7);
+    else if (line.startsWith("data: ") && name === "record") records.push(parseRecord(line.slice(6)));
+  }
+  return name === "closed" || name === "deleted" ? [{ records }, name] : [{ records }];
+}

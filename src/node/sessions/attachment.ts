@@ -1,0 +1,38 @@
+// How a session's state fits into its socket's attachment, which holds at most 16,384 bytes. As objects, its
+// readers would spend most of that on field names, so they are packed as lists.
+
+import { pack, toList, toNatural, toPosition, toRaftIndex, toText, unpack } from "../../core/log/packed.ts";
+import type { SavedReader, SessionState, SocketContext } from "../../protocol/sessions/protocol.ts";
+
+export interface Attachment extends SocketContext {
+  readonly readers: Uint8Array;
+}
+
+export function toAttachment(state: SessionState): Attachment {
+  const readers = state.readers.map((reader) => {
+    const { id, name, log, next, credit, minIndex, stalledAt, awaitsSnapshot = false, catchUpTo } = reader;
+    const suffix = name.slice(state.grant.prefix.length);
+    const fields = [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot];
+    // Only an event stream announces that it has caught up.
+    return state.kind === "events" && catchUpTo !== undefined ? [...fields, catchUpTo] : fields;
+  });
+  return { ...state, readers: pack(readers) };
+}
+
+export function fromAttachment(attachment: Attachment): SessionState {
+  const readers = unpack(attachment.readers).map((fields): SavedReader => {
+    const [id, suffix, log, next, credit, minIndex, stalledAt, awaitsSnapshot, catchUpTo] = toList(fields);
+    return {
+      id: toNatural(id),
+      name: attachment.grant.prefix + toText(suffix),
+      log: toRaftIndex(log),
+      next: toPosition(next),
+      credit: Number(credit),
+      minIndex: toRaftIndex(minIndex),
+      stalledAt: stalledAt === null ? null : Number(stalledAt),
+      ...(awaitsSnapshot === true && { awaitsSnapshot }),
+      ...(catchUpTo !== undefined && { catchUpTo: toPosition(catchUpTo) }),
+    };
+  });
+  return { ...attachment, readers };
+}
