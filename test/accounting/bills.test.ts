@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import { get } from "node:http";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { useCluster } from "../cluster/local-cluster.ts";
 import {
   admin,
@@ -21,16 +21,13 @@ import {
   vars,
 } from "./walk.ts";
 
-// Rare heartbeats keep the bill of a request the same on a busy machine.
-const cluster = useCluster({
-  vars: { ...vars, TIMBERLINE_HEARTBEAT_MS: "2000", TIMBERLINE_ELECTION_TIMEOUT_MS: "8000" },
-});
+// Background tasks run by the heartbeat, and would land in the bill of whichever request meets them. A single
+// check of the scrubber can read hundreds of rows. So no heartbeat is due while bills are counted.
+const timing = { ...vars, TIMBERLINE_HEARTBEAT_MS: "600000", TIMBERLINE_ELECTION_TIMEOUT_MS: "2400000" };
+const cluster = useCluster({ vars: timing });
 const send: Send = ({ path, ...init }) => fetch(cluster.url + path, init);
 
-/**
- * The most that one request may be billed, with room for background tasks. docs/guides/browsers.md states the
- * figures of an anonymous one.
- */
+/** The most that one request may be billed. docs/guides/browsers.md states those of an anonymous one. */
 const bounds = {
   anonymous: { workerRequests: 9, requests: 60, rowsWritten: 40, rowsRead: 1_000 },
   tenant: { workerRequests: 31, requests: 80, rowsWritten: 80, rowsRead: 2_000 },
@@ -93,22 +90,34 @@ const [rounds, quotaBytes] = [12, 2_000_000];
 /** Obsolete rows that a node may keep until it collects them, bytes. */
 const garbageBytes = 4_194_304;
 
-test.each(operations.filter(({ requestBody }) => requestBody))(
-  "$operationId, again and again, leaves no more in a node than the tenant's quota",
-  async (operation) => {
-    const log = `quota-${operation.operationId}`;
-    await makeLog(send, log, ["x"]);
-    await arrange(send, "POST", `logs/${log}/records`, { records: Array(rounds).fill({ data: "x" }) });
-    const before = await nodeBytes();
-    for (const [caller, times] of [
-      [anonymous, 1],
-      [await tenant(log, { bytes: quotaBytes }), rounds],
-    ] as const)
-      for (let position = 1; position <= times; position += 1) {
-        const probes = probesOf(operation, { log, caller, position, text: "x".repeat(900_000) });
-        // The last type of body is the most general one, and so the largest.
-        await statusOf(probes.findLast(({ path }) => path === probes[0]?.path) as Probe);
-      }
-    await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + garbageBytes);
-  },
-);
+describe("with heartbeats, which let the nodes collect garbage,", () => {
+  beforeAll(async () => {
+    await cluster.stop();
+    Object.assign(timing, {
+      TIMBERLINE_HEARTBEAT_MS: "2000",
+      TIMBERLINE_ELECTION_TIMEOUT_MS: "8000",
+      TIMBERLINE_CLUSTER: "quotas",
+    });
+    await cluster.start();
+  });
+
+  test.each(operations.filter(({ requestBody }) => requestBody))(
+    "$operationId, again and again, leaves no more in a node than the tenant's quota",
+    async (operation) => {
+      const log = `quota-${operation.operationId}`;
+      await makeLog(send, log, ["x"]);
+      await arrange(send, "POST", `logs/${log}/records`, { records: Array(rounds).fill({ data: "x" }) });
+      const before = await nodeBytes();
+      for (const [caller, times] of [
+        [anonymous, 1],
+        [await tenant(log, { bytes: quotaBytes }), rounds],
+      ] as const)
+        for (let position = 1; position <= times; position += 1) {
+          const probes = probesOf(operation, { log, caller, position, text: "x".repeat(900_000) });
+          // The last type of body is the most general one, and so the largest.
+          await statusOf(probes.findLast(({ path }) => path === probes[0]?.path) as Probe);
+        }
+      await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + garbageBytes);
+    },
+  );
+});
