@@ -28,6 +28,7 @@ const maxWorkers = 4;
 const core = [
   "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**/*.test.ts",
   "test/{explore,site}/*.test.ts",
+  "test/client/ai/clearing.test.ts",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
   "test/simulation/{short,splits/*}.test.ts",
 ];

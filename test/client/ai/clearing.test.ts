@@ -4,9 +4,25 @@ import { readUIMessageStream } from "ai";
 import { describe, expect, test } from "vitest";
 import { Answers, chatRoute } from "../../../src/client/ai/index.ts";
 import { Timberline } from "../../../src/client/index.ts";
-import { useCluster } from "../../cluster/local-cluster.ts";
 
-const cluster = useCluster({ nodes: 1 });
+// The path is computed, because the types of the Worker and those of the AI SDK don't fit into one program.
+const { Harness, oneRegion } = await import(`${import.meta.dirname}/../../worker/api/harness.ts`);
+const api = new Harness(oneRegion);
+// Simulated time passes by itself only for readers that wait in a call.
+api.nodes.refuseSockets();
+
+/** A client of the simulated cluster, which waits for `hold` before each request. */
+function connect(hold?: () => unknown): Timberline {
+  const url = "http://log.test";
+  return new Timberline({
+    url,
+    WebSocket: null,
+    async fetch(address, init) {
+      await hold?.();
+      return api.request(init.method ?? "GET", address.slice(url.length), init);
+    },
+  });
+}
 
 /** Both kinds of chat. Their model answers with its question. */
 const servers = {
@@ -54,7 +70,7 @@ describe.each(Object.entries(servers))("%s", (_, serve) => {
   /** Returns false if the held call made too few requests to be held at `step`. */
   async function overlap(held: "ask" | "clear", step: number, isUsed: boolean): Promise<boolean> {
     const chat = crypto.randomUUID();
-    const client = new Timberline({ url: cluster.url });
+    const client = connect();
     const other = serve(client, chat);
     if (isUsed) await (await other.ask("earlier")).text();
     async function finish(response: Response): Promise<void> {
@@ -63,14 +79,9 @@ describe.each(Object.entries(servers))("%s", (_, serve) => {
     }
     let requests = 0;
     let overlapping: Promise<unknown> | undefined;
-    const slow = new Timberline({
-      url: cluster.url,
-      async fetch(url, init) {
-        if (requests++ === step)
-          overlapping = held === "ask" ? other.clear() : other.ask("later").then(finish);
-        await overlapping;
-        return fetch(url, init);
-      },
+    const slow = connect(() => {
+      if (requests++ === step) overlapping = held === "ask" ? other.clear() : other.ask("later").then(finish);
+      return overlapping;
     });
     const response = await serve(slow, chat)[held]("later");
     // The writer's requests come after this, and other tests clear a chat while it writes.
