@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
-import { scenariosFor } from "../client/runtimes/chosen.ts";
+import { scenarios } from "../client/scenarios/scenarios.ts";
 import { useScene } from "./scene.ts";
 
 const scene = await useScene("client");
@@ -9,7 +9,7 @@ const script = await bundleWorker(
   fileURLToPath(new URL("../client/runtimes/page-entry.ts", import.meta.url)),
 );
 
-it.each(scenariosFor("Chromium"))("in a page of another origin: %s", async (name) => {
+it.each(Object.keys(scenarios))("in a page of another origin: %s", async (name) => {
   const { page } = await scene.browser.open(scene.allowed);
   await page.addScriptTag({ content: script, type: "module" });
   await page.waitForFunction("globalThis.runScenario !== undefined");

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, it } from "vitest";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
-import { scenariosFor } from "./chosen.ts";
+import { scenarios } from "../scenarios/scenarios.ts";
 import { useRuntime } from "./in-process.ts";
 
 /** Less than that of a test, so that the output of a scenario that hangs is shown. */
@@ -18,9 +18,9 @@ describe.each([
   { runtime: "Node", command: ["node"] },
   { runtime: "Deno", command: [tool("deno"), "run", "--allow-net"] },
   { runtime: "Bun", command: [tool("bun"), "run"] },
-])("in $runtime", ({ runtime, command }) => {
+])("in $runtime", ({ command }) => {
   const run = useRuntime(...command);
-  it.each(scenariosFor(runtime))("%s", (name) => run(name, timeoutMs));
+  it.each(Object.keys(scenarios))("%s", (name) => run(name, timeoutMs));
 });
 
 describe("in workerd", () => {
@@ -37,7 +37,7 @@ describe("in workerd", () => {
     rmSync(directory, { recursive: true });
   });
 
-  it.each(scenariosFor("workerd"))("%s", async (name) => {
+  it.each(Object.keys(scenarios))("%s", async (name) => {
     const body = JSON.stringify({ name, setting: { url: cluster.url } });
     const outcome = await (await fetch(worker.url, { method: "POST", body })).text();
     if (outcome !== "passed") throw new Error(outcome);

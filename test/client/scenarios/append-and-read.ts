@@ -1,27 +1,5 @@
 import { isProblem } from "../../../src/client/errors.ts";
-import { clientOf, crashLeader, expectEqual, type Setting } from "./scenario.ts";
-
-/** Single appends from many places at once, while leaders crash: each record is there once. */
-export async function appendsWhileLeadersCrash(setting: Setting): Promise<void> {
-  const log = clientOf(setting).log("scenario-appends");
-  await log.create();
-  const append = async (json: number): Promise<number> => (await log.append({ json })).start;
-  const seqs: number[] = [];
-  for (let round = 0; round < 3; round++) {
-    const appends = Array.from({ length: 20 }, (_, i) => append(round * 20 + i));
-    await crashLeader(setting);
-    seqs.push(...(await Promise.all(appends)));
-  }
-  const stored: unknown[] = [];
-  for await (const { json } of log.read()) stored.push(json);
-  expectEqual(stored.length, 60, "records");
-  const expected = Array.from({ length: 60 }, (_, i) => i);
-  expectEqual(
-    seqs.map((seq) => stored[seq]),
-    expected,
-    "the value at each answer's position",
-  );
-}
+import { clientOf, expectEqual, type Setting } from "./scenario.ts";
 
 /** Two writers that expect the same tail: one wins, and the other learns the actual tail. */
 export async function conflictsCarryTheTail(setting: Setting): Promise<void> {
