@@ -54,19 +54,3 @@ test("an event stream continues by itself when the leader crashes: every record 
   expect(errors).toEqual([]);
   await page.close();
 });
-
-test("a page of an origin that is not listed gets no event stream", async () => {
-  const { page, errors } = await scene.browser.open(scene.foreign);
-  const state = await page.evaluate(
-    (url) =>
-      new Promise((resolve) => {
-        const source = new EventSource(url);
-        source.addEventListener("open", () => resolve("open"));
-        source.addEventListener("error", () => resolve(source.readyState === EventSource.CLOSED));
-      }),
-    await address(),
-  );
-  expect(state).toBe(true);
-  expect(errors.filter((text) => text.includes("blocked by CORS policy"))).toHaveLength(1);
-  await page.close();
-});

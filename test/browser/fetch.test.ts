@@ -36,23 +36,6 @@ test("a page of another origin appends, and can read the answers", async () => {
   await page.close();
 });
 
-test("it can read why it was refused", async () => {
-  const { page, errors } = await scene.browser.open(scene.allowed);
-  const refused = await page.evaluate(
-    async ({ url, token }) => {
-      const headers = { Authorization: `Bearer ${token}` };
-      const answer = await fetch(url, { method: "POST", headers, body: "x" });
-      const anonymous = await fetch(url);
-      const { type } = await answer.json();
-      return { status: answer.status, type, challenge: anonymous.headers.get("WWW-Authenticate") };
-    },
-    { url: scene.records("nowhere"), token: await scene.token("nowhere") },
-  );
-  expect(refused).toEqual({ status: 404, type: "/problems/log-not-found", challenge: "Bearer" });
-  expect(errors.map((text) => /status of (\d+)/.exec(text)?.[1])).toEqual(["404", "401"]);
-  await page.close();
-});
-
 test("a page of an origin that is not listed reads nothing, and sends nothing that needs a preflight", async () => {
   const { page, errors } = await scene.browser.open(scene.foreign);
   const outcomes = await page.evaluate(

@@ -46,6 +46,7 @@ function expectShared(answer: Answered): void {
   expect(answer.headers.get("Access-Control-Allow-Origin")).toBe(ours);
   expect(listed(answer, "Vary").filter((name) => name === "origin")).toHaveLength(1);
   expect(listed(answer, "Access-Control-Expose-Headers")).toContain("retry-after");
+  expect(listed(answer, "Access-Control-Expose-Headers")).toContain("www-authenticate");
   expect(answer.headers.has("Access-Control-Allow-Credentials")).toBe(false);
 }
 
