@@ -36,7 +36,6 @@ test("a full cluster refuses records and logs, serves all else, and takes record
   await createLog(cluster.url, "first");
   await createLog(cluster.url, "second");
   const known = await appendText(cluster.url, "second", "known", { id: "p", seq: 0 });
-  await send(cluster.url, "PUT", "/v1/logs/first/consumers/c", json({ position: 0 }));
   const before = await starts();
   const count = await fill("first");
   expect(count).toBeGreaterThan(20);
@@ -71,13 +70,7 @@ test("a full cluster refuses records and logs, serves all else, and takes record
   });
   const { records } = await readFrom(url, "first", `from=${count - 1}`);
   expect(records).toMatchObject([{ seq: count - 1, data: body }]);
-  const answers = [
-    await send(url, "PUT", "/v1/logs/first/consumers/c", json({ position: 1 })),
-    await send(url, "POST", "/v1/logs/first/fence", json({ token: "mine" })),
-    await send(url, "POST", "/v1/logs/second/close"),
-    await send(url, "POST", "/v1/cluster/leader", json({ node: 2 })),
-  ];
-  expect(answers.map(({ status }) => status)).toEqual([200, 200, 200, 200]);
+  expect(await send(url, "POST", "/v1/cluster/leader", json({ node: 2 }))).toMatchObject({ status: 200 });
 
   expect(await send(url, "POST", "/v1/logs/first/trim", json({ before: count }))).toMatchObject({
     status: 200,

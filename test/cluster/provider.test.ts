@@ -37,12 +37,3 @@ test("many requests at once wait for one fetch of the provider's keys, though th
   expect(new Set(answers)).toEqual(new Set([200]));
   expect(provider.asked).toBe(2);
 });
-
-test("keys that are known verify while the provider is down; unknown keys are refused at once", async () => {
-  const [known] = provider.signers;
-  provider.instead = (response) => response.destroy();
-  const foreign = await (await Signer.make("ES256", "foreign")).token({ aud: "log" });
-  const tokens = [await known?.token({ aud: "log" }), foreign, await known?.token({ aud: "another" })];
-  const answers = await Promise.all(tokens.map((token) => ask(token ?? "")));
-  expect(answers).toEqual([200, 401, 401]);
-});

@@ -30,7 +30,6 @@ interface Status {
     readonly id: number;
     readonly region: string;
     readonly state: string;
-    readonly append_share?: number;
   }[];
   readonly shards?: readonly { readonly id: string }[];
 }

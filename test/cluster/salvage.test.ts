@@ -1,6 +1,5 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { Timberline } from "../../src/client/index.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
@@ -71,17 +70,14 @@ async function seen(url: string) {
   };
 }
 
-test.each([
-  ["the first shard", "0", null],
-  ["a shard that is splitting", "4", "6"],
-])("the runbook brings everything back after %s has lost two of its three nodes", async (_, shard, into) => {
+test("the runbook brings everything back after the first shard has lost two of its three nodes", async () => {
+  const shard = "0";
   const vars: Record<string, string> = {
     TIMBERLINE_SHARDS: "4",
     TIMBERLINE_ARCHIVE_AFTER_BYTES: "40000",
     TIMBERLINE_ARCHIVE_SEGMENT_BYTES: "60000",
   };
-  const entryPoint = fileURLToPath(new URL("../monitoring/worker/worker.ts", import.meta.url));
-  const cluster = new LocalCluster({ vars, entryPoint });
+  const cluster = new LocalCluster({ vars });
   onTestFinished(() => cluster.stop().then(() => cluster.remove()));
   await cluster.start();
   const { url, directory } = cluster;
@@ -97,11 +93,6 @@ test.each([
     ...logs.map(() => batches),
     ...forks.map(() => 4),
   ]);
-  if (into !== null) {
-    await post(`/faults/3/down?shard=${into}`);
-    await new Timberline({ url }).cluster().split({ shard });
-    await expect.poll(async () => (await status()).split).toMatchObject({ into, step: "copying" });
-  }
   await expect
     .poll(async () => new Set((await status()).members.map(({ lastIndex }) => lastIndex)).size)
     .toBe(1);

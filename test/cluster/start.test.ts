@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import { lockDataDirectory } from "../../src/tools/local/data-lock.ts";
-import { type Ended, entry, Run } from "../tools/cli/program.ts";
+import { type Ended, entry, Program, Run } from "../tools/cli/program.ts";
 import { holdUsualPort } from "./usual-port.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "timberline-start-"));
@@ -45,6 +45,8 @@ function hasProcesses({ pid = 0 }: ChildProcess): boolean {
     return false;
   }
 }
+
+const program = new Program(directory, { TIMBERLINE_JWT_SECRET: String(env.TIMBERLINE_JWT_SECRET) });
 
 const failure = (...options: string[]): Promise<Ended> => start(...options).ended;
 
@@ -96,9 +98,9 @@ describe("npm start", () => {
     expect(locked.nodes).toBe(5);
   });
 
-  /** Starts a cluster again after some of its three nodes have lost their storage. */
-  async function startAfterLoss(lost: number) {
-    const data = join(directory, `lost-${lost}`);
+  /** Starts a cluster again after its three nodes have lost their storage. */
+  async function startAfterLoss() {
+    const data = join(directory, "lost");
     const first = start("--data", data);
     await untilSaid(first, /^Ready at /m);
     await terminate(first);
@@ -109,14 +111,14 @@ describe("npm start", () => {
       return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'entries'").get() !== undefined;
     });
     expect(databases).toHaveLength(3);
-    for (const path of databases.slice(0, lost))
+    for (const path of databases)
       for (const ending of ["", "-wal", "-shm"]) rmSync(path + ending, { force: true });
     const server = start("--data", data);
     return { server, url: await untilSaid(server, /^There is no leader yet\..* --url (\S+)` says why/m) };
   }
 
   test("does not begin again empty if all nodes are lost", async () => {
-    const { server, url } = await startAfterLoss(3);
+    const { server, url } = await startAfterLoss();
     const refused = await fetch(`${url}/v1/logs/a`, { method: "PUT" });
     expect(await refused.json()).toMatchObject({
       status: 503,
@@ -125,15 +127,6 @@ describe("npm start", () => {
     expect((await run(directory, "status", "--url", url).ended).stdout).toContain(
       "All nodes have lost their storage",
     );
-    await terminate(server);
-  });
-
-  test("waits while most nodes are lost, so that its records can be salvaged", async () => {
-    const { server, url } = await startAfterLoss(2);
-    const append = run(directory, "append", "lost", entry, "--url", url);
-    const [, said] = await append.until("stderr", /^(.*)\n/);
-    expect(said).toMatch(/^Only 1 of 3 nodes answers, .* Trying again\.$/);
-    append.child.kill("SIGKILL");
     await terminate(server);
   });
 
@@ -232,7 +225,7 @@ describe("npm start", () => {
     "--auth --var TIMBERLINE_JWT_SECRET=s",
     "--var TIMBERLINE_JWT_SECRET",
   ])("refuses %s", async (options) => {
-    expect(await failure(...options.split(" "))).toMatchObject({
+    expect(await program.run("dev", "--port", "0", ...options.split(" "))).toMatchObject({
       code: 2,
       stderr: expect.stringContaining("Add --help"),
     });

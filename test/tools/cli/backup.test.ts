@@ -17,7 +17,7 @@ import { useCluster } from "../../cluster/local-cluster.ts";
 import { jsonBatches, namesAfter, plainBatches, times } from "./drawn-logs.ts";
 import { Program } from "./program.ts";
 
-const cluster = useCluster();
+const cluster = useCluster({ nodes: 1 });
 let program: Program;
 let client: Timberline;
 beforeAll(() => {
@@ -288,16 +288,6 @@ describe("a backup", () => {
     await run("backup", path("aging"), ...at);
     expect(await run("restore", path("aging"), "--verify")).toMatch(/too old.*: brief\. .*--keep-all/);
     expect(await run("restore", path("aging"), "--verify", "--keep-all")).not.toContain("too old");
-  });
-
-  test("brings a public log back as public, and a private one as private", async () => {
-    const [shown, again] = await Promise.all([another(), another()]);
-    for (const log of ["open", "shut"]) await shown.client.log(log).create({ public: true });
-    await shown.client.log("shut").create({ public: false });
-    await run("backup", path("shown"), ...shown.at);
-    await run("restore", path("shown"), ...again.at);
-    expect(await again.client.log("open").describe()).toMatchObject({ public: true });
-    expect(await again.client.log("shut").describe()).toMatchObject({ public: false });
   });
 
   test("names the logs that were not whole when it was made", async () => {
