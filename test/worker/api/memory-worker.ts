@@ -12,6 +12,7 @@ import { RESTORE_BODY_BYTES_MAX } from "../../../src/worker/api/cluster/restore.
 import { createWholeApp } from "../../../src/worker/timberline.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
+import { searchSize } from "../../suite/nightly.ts";
 
 /**
  * Does what a client may do, within the memory of this thread. It announces each step, and null at the end.
@@ -94,13 +95,19 @@ const list = (count: number, thing: (at: number) => string): string =>
   Array.from({ length: count }, (_, at) => thing(at)).join(",");
 
 /** Texts of JSON whose values take far more memory than they. */
-const shapes: Readonly<Record<string, (bytes: number) => string>> = {
+type Shapes = Readonly<Record<string, (bytes: number) => string>>;
+
+/** The deepest value, and the one with the most names. */
+const extremeShapes: Shapes = {
   "nested arrays": (bytes) => "[".repeat(bytes / 2) + "]".repeat(bytes / 2),
+  "an object of many names": (bytes) => `{${list(bytes / 11, (at) => `"${at.toString(36)}":0`)}}`,
+};
+const otherShapes: Shapes = {
   "nested objects": (bytes) => `${'{"a":'.repeat(bytes / 6)}0${"}".repeat(bytes / 6)}`,
   "empty arrays": (bytes) => `[${list(bytes / 3, () => "[]")}]`,
   "objects of many shapes": (bytes) => `[${list(bytes / 12, (at) => `{"${at.toString(36)}":0}`)}]`,
-  "an object of many names": (bytes) => `{${list(bytes / 11, (at) => `"${at.toString(36)}":0`)}}`,
 };
+const shapes = searchSize({ usual: extremeShapes, nightly: { ...extremeShapes, ...otherShapes } });
 
 /** The same in MessagePack: each piece is repeated, and is the beginning of a value or a whole one. */
 const packedShapes: Readonly<Record<string, readonly number[]>> = {
