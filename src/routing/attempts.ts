@@ -17,9 +17,9 @@ import type { Call, World } from "./world.ts";
 /** The shortest time limit of an attempt, unless the deadline is even closer. */
 const ATTEMPT_MS_MIN = 500;
 
-function outcomeUnknown(cause?: unknown): ProblemError {
+function outcomeUnknown(): ProblemError {
   const detail = "The answer was lost: this may have happened, or may still happen.";
-  return new ProblemError("outcome-unknown", detail, { cause });
+  return new ProblemError("outcome-unknown", detail);
 }
 
 /**

@@ -1,3 +1,4 @@
+import { bytesToHex, randomBytes } from "@noble/hashes/utils.js";
 import type { Context, MiddlewareHandler, Next } from "hono";
 import { ProblemError } from "../../protocol/http/problem.ts";
 import { loggedShare } from "../../protocol/platform/variables.ts";
@@ -60,8 +61,4 @@ export function isSampled({ traceId }: TraceContext, share: number): boolean {
   return Number.parseInt(traceId.slice(-13), 16) < share * 2 ** 52;
 }
 
-function randomHex(bytes: number): string {
-  return Array.from(crypto.getRandomValues(new Uint8Array(bytes)), (byte) =>
-    byte.toString(16).padStart(2, "0"),
-  ).join("");
-}
+const randomHex = (bytes: number): string => bytesToHex(randomBytes(bytes));
