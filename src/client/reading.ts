@@ -11,6 +11,7 @@ import {
 import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
 import { pause } from "./pause.ts";
+import { streamOf } from "./stream-of.ts";
 
 /**
  * A position in a log: a sequence number, either end of the log, the last N records, or a time (a `Date`, or
@@ -280,20 +281,7 @@ export class Records<Json, Item = LogRecord<Json>> implements AsyncIterable<Item
    * @example const reader = log.tail().stream().getReader();
    */
   stream(): ReadableStream<Item> {
-    const records = this.#iterate();
-    return new ReadableStream(
-      {
-        async pull(controller) {
-          const { done, value } = await records.next();
-          if (done === true) controller.close();
-          else controller.enqueue(value);
-        },
-        async cancel() {
-          await records.return();
-        },
-      },
-      { highWaterMark: 0 },
-    );
+    return streamOf(this.#iterate(), 0);
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { ByteWriter } from "../../core/log/bytes.ts";
 import type { Slots } from "../../core/log/slot.ts";
+import { memoize } from "../../isolate/memoize.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
@@ -66,7 +67,8 @@ export function caughtUpAfter(
 /** The format of a session. The credit counts the bytes of the records as they are sent. */
 export const messageFormat: ReaderFormat = {
   records(reader, page) {
-    const kept = oncePerPage(messages, page, () => ({ reader, output: recordsOutput(reader, page) }));
+    const kept = messages.get(page) ?? { reader, output: recordsOutput(reader, page) };
+    messages.set(page, kept);
     return kept.reader === reader ? kept.output : recordsOutput(reader, page);
   },
   end(reader, why, { next }) {
@@ -79,7 +81,7 @@ export const messageFormat: ReaderFormat = {
 /** Server-sent events; the credit counts their bytes. */
 const eventFormat: ReaderFormat = {
   records(_reader, page) {
-    const message = oncePerPage(chunks, page, pageEvents);
+    const message = sharedEvents(page);
     return { message, bytes: message.length };
   },
   caughtUp: (next) => utf8.encode(`event: caught-up\ndata: {"next":${next}}\n\n`),
@@ -116,20 +118,13 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * most sessions. Only the first number is cached, because a copy for each could mean thousands of copies.
  */
 const messages = new WeakMap<PageResult, { readonly reader: number; readonly output: ReaderOutput }>();
-const texts = new WeakMap<PageResult, { readonly text: string; readonly bytes: number }>();
-const chunks = new WeakMap<PageResult, Uint8Array>();
 
 /** A page goes to all live readers at the same position, and is formatted only once. */
-function oncePerPage<T>(made: WeakMap<PageResult, T>, page: PageResult, make: (page: PageResult) => T): T {
-  const before = made.get(page);
-  if (before !== undefined) return before;
-  const value = make(page);
-  made.set(page, value);
-  return value;
-}
+const sharedText = memoize(pageText);
+const sharedEvents = memoize(pageEvents);
 
 function recordsOutput(reader: number, page: PageResult): ReaderOutput {
-  const { text, bytes } = oncePerPage(texts, page, pageText);
+  const { text, bytes } = sharedText(page);
   return { message: `{"kind":"records","reader":${reader},${text}`, bytes };
 }
 

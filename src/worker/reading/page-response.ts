@@ -1,6 +1,7 @@
 // Turns pages into HTTP responses, with their caching headers. A long read streams many pages as one
 // response.
 
+import { streamOf } from "../../client/stream-of.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { mediaTypes, type PageFormat } from "../../protocol/http/media-type.ts";
 import {
@@ -160,29 +161,6 @@ function tagOf(asked: AskedPage, log: LogId): string {
 function parametersKey({ from, limit, max_bytes, until, format }: AskedPage): string {
   const seq = from.at === "seq" ? from.seq : from.at;
   return [seq, until ?? "", limit, max_bytes, format].join(".");
-}
-
-/**
- * A body that stays at most `ahead` chunks ahead of its reader, so that a slow reader costs little memory. If
- * `chunks` throws, the body is aborted.
- */
-export function streamOf(
-  chunks: AsyncGenerator<Uint8Array, void, undefined>,
-  ahead = 1,
-): ReadableStream<Uint8Array> {
-  return new ReadableStream<Uint8Array>(
-    {
-      async pull(controller) {
-        const { done, value } = await chunks.next();
-        if (done === true) controller.close();
-        else controller.enqueue(value);
-      },
-      async cancel() {
-        await chunks.return();
-      },
-    },
-    { highWaterMark: ahead },
-  );
 }
 
 /**

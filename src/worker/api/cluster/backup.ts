@@ -1,3 +1,4 @@
+import { streamOf } from "../../../client/stream-of.ts";
 import { BACKUPS_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
@@ -10,7 +11,6 @@ import * as z from "../../../protocol/http/zod.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { binary, queryWith, route } from "../../http/api-route.ts";
 import { callOf } from "../../http/request-context.ts";
-import { streamOf } from "../../reading/page-response.ts";
 import { BackupSource } from "./backup-source.ts";
 import { reachShard } from "./cluster-status.ts";
 import { SalvageSource } from "./salvage-source.ts";
@@ -69,7 +69,7 @@ export const backupCluster = route({
       source instanceof SalvageSource
         ? { since: 0, salvagedFrom: source.from }
         : { since: await firstBackupAt(inShard()) };
-    return c.body(streamOf(source.sectionsAfter(after, first, head)), 200, {
+    return c.body(streamOf(source.sectionsAfter(after, first, head), 1), 200, {
       "Content-Type": BACKUP_TYPE,
       "Cache-Control": "no-store",
       "Timberline-Index": String(first.index),

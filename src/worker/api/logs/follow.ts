@@ -5,6 +5,7 @@
 // reconnects with `Last-Event-ID` neither skips nor repeats a record.
 
 import type { Context } from "hono";
+import { streamOf } from "../../../client/stream-of.ts";
 import { concat } from "../../../core/log/bytes.ts";
 import type { Settings } from "../../../core/log/settings.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
@@ -21,7 +22,7 @@ import { accounts, type MemoryAccount, paidPages, readTooLate, UnreadBytes } fro
 import { type AppEnv, callOf } from "../../http/request-context.ts";
 import { keepAlive, openNearestSocket } from "../../reading/open-socket.ts";
 import type { PageReader, Pages } from "../../reading/page-reader.ts";
-import { pageHeaders, streamOf } from "../../reading/page-response.ts";
+import { pageHeaders } from "../../reading/page-response.ts";
 import type { ReadQuery } from "../../reading/read-parameters.ts";
 
 /** The longest delay that a timer gets here, in ms. Timers overflow at 2^31. */
