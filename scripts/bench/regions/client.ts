@@ -14,6 +14,8 @@ export class Client {
   readonly signal: AbortSignal;
   /** The package's client, in the same place. */
   readonly library: Timberline;
+  /** Creates another one, which shares no session with it. */
+  readonly newLibrary: () => Timberline;
   /** How often an append ended as `outcome-unknown`. */
   unknown = 0;
   readonly #url: string;
@@ -34,7 +36,8 @@ export class Client {
         this.addEventListener("message", ({ data }) => note(String(data)));
       }
     };
-    this.library = new Timberline({ url, headers: () => headers, WebSocket: this.#Socket });
+    this.newLibrary = () => new Timberline({ url, headers: () => headers, WebSocket: this.#Socket });
+    this.library = this.newLibrary();
   }
 
   /** Repeats a request until it is served. A refusal throws an error whose `cause` is its status. */

@@ -79,9 +79,9 @@ export const newKinds: Readonly<Record<string, Kind>> = {
     return unlessAborted(promise, client.signal).finally(() => socket.close());
   }),
   "new-session":
-    ({ library, signal }, log) =>
+    ({ newLibrary, signal }, log) =>
     () => {
-      const producer = library.log(log).producer({ signal });
+      const producer = newLibrary().log(log).producer({ signal });
       producer.append({ data: RECORD });
       return producer.close();
     },
