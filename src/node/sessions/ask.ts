@@ -96,7 +96,9 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
   const deadline = since + LEADER_TIMEOUT_MS;
   for (;;) {
     const answer = await node.ask(request);
-    if (!isUndone(answer) || node.now() >= deadline) return answer;
+    // A follower reports `timeout` as soon as the leader that it had asked is replaced.
+    const isLost = answer.kind === "failure" && answer.reason === "timeout";
+    if (!(isUndone(answer) || isLost) || node.now() >= deadline) return answer;
     await node.leaderWaits.backOff(since);
   }
 }

@@ -216,6 +216,15 @@ describe("answers", () => {
 });
 
 describe("a live reader", () => {
+  test("starts although its first read was lost with the leader", async () => {
+    const lost: Answer = { kind: "failure", reason: "timeout", leader: null };
+    scene.instead = () => (scene.asked.length < 2 ? Promise.resolve(lost) : null);
+    await say(follow(1));
+    scene.pass();
+    await settled();
+    expect(kinds()[1]).toBe("following");
+  });
+
   test("gives what is there and then what comes, after it was confirmed", async () => {
     scene.run(appendTo("a", { count: 2 }));
     await say(follow(1, { credit: 500 }));
