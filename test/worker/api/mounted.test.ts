@@ -126,7 +126,10 @@ describe("with a login of the site", () => {
     const open = (path: string, headers: Record<string, string>) =>
       api.request("GET", path, { headers: { ...upgrade, ...headers } });
     expect((await open("/log/v1/sessions", as("ann"))).status).toBe(101);
-    expect((await open("/log/v1/logs/u%2Fann%2Fa/records", as("ann"))).status).toBe(101);
+    const events = await api.request("GET", "/log/v1/logs/u%2Fann%2Fa/records", {
+      headers: { ...as("ann"), Accept: "text/event-stream" },
+    });
+    await events.body?.cancel();
     const grant = { prefix: "u/ann/", expiresAt: 5_000 };
     const reader = { prefix: "u/ann/a", expiresAt: 5_000 };
     expect(api.nodes.sockets).toMatchObject([{ opening: { grant } }, { opening: { grant: reader } }]);
