@@ -73,31 +73,49 @@ type Trials<Result> = Generator<string, Result, unknown>;
 /** Bounds the work on a value with very many renamed keys. Edits that are not tried are not made. */
 const TRIALS_MAX = 200;
 
-/** A value that a key with a schema of its own is unlikely to accept. */
-const PROBE = "[[null]]";
+/** A value that a key with a schema of its own is unlikely to accept. It can't be coerced either. */
+const PROBE = '[{"toString":0}]';
 
-/** Tries all edits at once, which nearly always works, and otherwise each half. */
+const probesIn = (value: unknown): number => JSON.stringify(value).split(PROBE).length - 1;
+
+/** Tries all edits at once, which nearly always works, and otherwise in smaller groups. */
 function* search({ text, output: value, isVerbatim }: Validated): Trials<string> {
   const output = outputOf({ value });
-  const possible = new Set<string>();
-  edited(text, output, "", (path, given) => {
-    if (given !== undefined || !isVerbatim) possible.add(path);
+  const root = new Path();
+  const possible = new Set<Path>();
+  const added = new Set<Path>();
+  edited(text, output, root, (path, given) => {
+    if (given !== undefined) possible.add(path);
+    else if (!isVerbatim) added.add(path);
     return given;
   });
-  const withEdits = (paths: ReadonlySet<string>, stripped?: string): string =>
-    edited(text, output, "", (path, given, added) => (paths.has(path) ? (added ?? stripped) : given));
+  const withEdits = (paths: ReadonlySet<Path>, stripped?: string): string =>
+    edited(text, output, root, (path, given, fresh) => (paths.has(path) ? (fresh ?? stripped) : given));
 
-  function* readsTheSame(candidate: string, paths: ReadonlySet<string>): Trials<boolean> {
+  // Suppose that a transform adds a decrypted text, which must not be stored. A new key is only a default if
+  // the schema looks at its value.
+  for (const paths of groupedBy([...added], ({ key }) => key).slice(0, TRIALS_MAX)) {
+    const key = paths[0]?.key;
+    const read = yield edited(
+      text,
+      output,
+      root,
+      (path, given) => given ?? (path.key === key ? PROBE : given),
+    );
+    if (read === undefined || probesIn(read) > probesIn(output)) for (const path of paths) possible.add(path);
+  }
+
+  function* readsTheSame(candidate: string, paths: ReadonlySet<Path>): Trials<boolean> {
     const read = yield candidate;
     if (read === undefined) return false;
-    const changed = differences(output, read);
+    const changed = differences(output, read, root);
     if (changed.length === 0) return true;
     // A random default that is not stored differs in every run, whatever the edits are.
-    const unstable = new Set(differences(output, yield text));
+    const unstable = new Set(differences(output, yield text, root));
     return changed.every((path) => unstable.has(path) && !paths.has(path));
   }
 
-  let best = { text, paths: new Set<string>() };
+  let best = { text, paths: new Set<Path>() };
   const groups = possible.size === 0 ? [] : [[...possible]];
   for (const [trial, group] of groups.entries()) {
     if (trial === TRIALS_MAX) break;
@@ -106,40 +124,80 @@ function* search({ text, output: value, isVerbatim }: Validated): Trials<string>
     // Suppose that a transform renames `at`, whose default is the current time. Removing it seems harmless
     // within this millisecond. So a key only counts as stripped if its value doesn't matter either.
     const probe = withEdits(paths, PROBE);
-    const half = Math.floor(group.length / 2);
     if (
       (yield* readsTheSame(candidate, paths)) &&
       (probe === candidate || (yield* readsTheSame(probe, paths)))
     )
       best = { text: candidate, paths };
-    else if (half > 0) groups.push(group.slice(0, half), group.slice(half));
+    else groups.push(...divided(group));
   }
   return best.text;
 }
 
+/** More keys than this with the same name and depth are taken for a dictionary's, which share a schema. */
+const NAMESAKES_MAX = 8;
+
+/** Divides edits by depth, then by name. So a large dictionary does not use up the trials of other keys. */
+function divided(paths: readonly Path[]): Path[][] {
+  const levels = groupedBy(paths, ({ depth }) => depth);
+  if (levels.length > 1) return levels;
+  const names = groupedBy(paths, ({ key }) => key);
+  const half = Math.floor(names.length / 2);
+  if (half > 0) return [names.slice(0, half).flat(), names.slice(half).flat()];
+  return paths.length > 1 && paths.length <= NAMESAKES_MAX ? paths.map((path) => [path]) : [];
+}
+
+/** Node 20 has no `Map.groupBy`. */
+function groupedBy(paths: readonly Path[], labelOf: (path: Path) => unknown): Path[][] {
+  const groups = new Map<unknown, Path[]>(paths.map((path) => [labelOf(path), []]));
+  for (const path of paths) groups.get(labelOf(path))?.push(path);
+  return [...groups.values()];
+}
+
 /** Chooses the text for a key that only the input or only the output has. Undefined leaves the key out. */
-type Edit = (path: string, given: string | undefined, added?: string) => string | undefined;
+type Edit = (path: Path, given: string | undefined, added?: string) => string | undefined;
 
 const isNested = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === "object" && value !== null;
 
-/** The items of an array share a path, because they usually share a schema. */
-const pathTo = (parent: object, path: string, key: string | number): string =>
-  path + (Array.isArray(parent) ? "*" : JSON.stringify(key));
+/** A place in a value. As a string, it would repeat a hostile, long key for each key below it. */
+class Path {
+  /** Null for the items of an array. They share a path, because they usually share a schema. */
+  readonly key: string | null;
+  readonly depth: number;
+  #children: Map<string | null, Path> | undefined;
+
+  constructor(key: string | null = null, depth = 0) {
+    this.key = key;
+    this.depth = depth;
+  }
+
+  /** Always returns the same object for the same key. */
+  to(key: string | null): Path {
+    this.#children ??= new Map();
+    const child = this.#children.get(key) ?? new Path(key, this.depth + 1);
+    this.#children.set(key, child);
+    return child;
+  }
+}
+
+/** Each level scans its text again, so we stop at the depth beyond which the cluster refuses a value. */
+const DEPTH_MAX = 128;
 
 /** Edits the keys of a JSON text at every depth. Whatever has no edit keeps its text. */
-function edited(text: string, output: unknown, path: string, edit: Edit): string {
+function edited(text: string, output: unknown, path: Path, edit: Edit): string {
   if (!isNested(output) || text.trimStart()[0] !== (Array.isArray(output) ? "[" : "{")) return text;
+  if (path.depth > DEPTH_MAX || text === JSON.stringify(output)) return text;
   const parts = partsOf(text);
   if (Array.isArray(output)) {
-    const items = parts.map((item, at) => edited(item, output[at], pathTo(output, path, at), edit));
+    const items = parts.map((item, at) => edited(item, output[at], path.to(null), edit));
     return items.every((item, at) => item === parts[at]) ? text : `[${items.join(",")}]`;
   }
   const given = new Map<string, string | undefined>();
   for (const [at, part] of parts.entries()) if (at % 2 === 0) given.set(JSON.parse(part), parts[at + 1]);
   const textOf = (key: string): string | undefined => {
     const old = given.get(key);
-    const below = pathTo(output, path, key);
+    const below = path.to(key);
     if (old === undefined) return edit(below, old, JSON.stringify(output[key]));
     return Object.hasOwn(output, key) ? edited(old, output[key], below, edit) : edit(below, old);
   };
@@ -151,9 +209,11 @@ function edited(text: string, output: unknown, path: string, edit: Edit): string
 }
 
 /** The paths at which two JSON values differ. */
-function differences(a: unknown, b: unknown, path = ""): string[] {
+function differences(a: unknown, b: unknown, path: Path): Path[] {
   if (!isNested(a) || !isNested(b)) return a === b ? [] : [path];
-  return Object.keys({ ...a, ...b }).flatMap((key) => differences(a[key], b[key], pathTo(a, path, key)));
+  return Object.keys({ ...a, ...b }).flatMap((key) =>
+    differences(a[key], b[key], path.to(Array.isArray(a) ? null : key)),
+  );
 }
 
 /** Why a value does not fit its schema, in one line that names the fields. */

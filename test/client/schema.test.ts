@@ -1,9 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import * as z from "zod";
 import { decode, encodeBatch, encodeRecord, parseRecord } from "../../src/client/codec.ts";
 
 const cents = z.number().transform((price) => price * 100);
 const random = z.number().default(Math.random);
+const renaming = z.object({ a: z.int() }).transform(({ a }) => ({ b: a }));
 const read = (schema: z.ZodType, text: string) => decode(schema, [parseRecord(`{"seq":7,"json":${text}}`)]);
 
 class Box {
@@ -35,7 +36,19 @@ test.each<[string, z.ZodType, unknown, unknown]>([
     "a renamed key, even if it equals its default",
     z.object({ a: z.int().default(1) }).transform(({ a }) => ({ b: a })),
     { a: 1, secret: 1 },
-    { a: 1, b: 1 },
+    { a: 1 },
+  ],
+  [
+    "no key that a transform computes, such as a decrypted text",
+    z.object({ cipher: z.string(), id: z.any().default(7) }).transform((all) => ({ ...all, plain: "x" })),
+    { cipher: "y" },
+    { cipher: "y", id: 7 },
+  ],
+  [
+    "no stripped key whose namesake is renamed",
+    z.object({ x: renaming, y: z.object({}) }),
+    { x: { a: 1 }, y: { a: 1 } },
+    { x: { a: 1 }, y: {} },
   ],
   [
     "no computed key that readers would refuse",
@@ -77,6 +90,17 @@ test("a record that is passed on does not bring back a key that its reader never
     const records = await read(reader, '{"price":30.0,"password":"x"}');
     expect(await encodeBatch(undefined, records)).toEqual(['{"json":{"price":30.0}}']);
   }
+});
+
+const entries = (count: number) =>
+  Object.fromEntries(Array.from({ length: count }, (_, at) => [`k${at}`, { a: 1 }]));
+
+test("many renamed keys neither hide a stripped key nor cause many runs of the schema", () => {
+  const run = vi.fn((value: unknown) => value);
+  const schema = z.preprocess(run, z.object({ all: z.record(z.string(), renaming) }));
+  const all = entries(300);
+  expect(JSON.parse(encodeRecord(schema, { json: { all, secret: 1 } })).json).toEqual({ all });
+  expect(run.mock.calls.length).toBeLessThan(10);
 });
 
 test("an error names the record and the field", async () => {
