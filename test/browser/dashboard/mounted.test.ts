@@ -34,5 +34,6 @@ test("a user who may only read is not offered a new log", async () => {
   await page.goto(`${cluster.url}/log`);
   await page.getByText("There are no logs yet.").waitFor();
   await expect.poll(() => page.getByRole("button", { name: "New log" }).count()).toBe(0);
+  expect(await page.getByText("timberline append").count()).toBe(0);
   await page.close();
 });
