@@ -35,7 +35,7 @@ export async function applySchema(
 /** Returns the JSON text to store. */
 export async function storedText(schema: StandardSchemaV1, value: Validated): Promise<string> {
   const trials = search(value);
-  const validate = async (text: string) => schema["~standard"].validate(JSON.parse(text));
+  const validate = async (text: string) => schema["~standard"].validate(parseTrial(text));
   let step = trials.next();
   while (!step.done) step = trials.next(await validate(step.value).then(outputOf, () => undefined));
   return step.value;
@@ -51,7 +51,7 @@ export function storedTextSync(schema: StandardSchemaV1, value: Validated): stri
 
 function trySync(schema: StandardSchemaV1, text: string): unknown {
   try {
-    const result = schema["~standard"].validate(JSON.parse(text));
+    const result = schema["~standard"].validate(parseTrial(text));
     if (!(result instanceof Promise)) return outputOf(result);
     // Zod returns a rejected promise if a transform throws.
     result.catch(() => undefined);
@@ -73,10 +73,18 @@ type Trials<Result> = Generator<string, Result, unknown>;
 /** Bounds the work on a value with very many renamed keys. Edits that are not tried are not made. */
 const TRIALS_MAX = 200;
 
-/** A value that a key with a schema of its own is unlikely to accept. It can't be coerced either. */
-const PROBE = '[{"toString":0}]';
+/** Marks a value under test. No record contains it, because the cluster refuses half of a surrogate pair. */
+const MARK = "\ud800";
+const PROBE = JSON.stringify(MARK);
 
-const probesIn = (value: unknown): number => JSON.stringify(value).split(PROBE).length - 1;
+/** Turns each probe into a value that fails if the schema checks, coerces, serializes or returns it. */
+function parseTrial(text: string): unknown {
+  if (!text.includes(PROBE)) return JSON.parse(text);
+  const fail = (): never => {
+    throw new TypeError("The schema uses this value.");
+  };
+  return JSON.parse(text, (_, value) => (value === MARK ? [{ toString: fail, toJSON: fail }] : value));
+}
 
 /** Tries all edits at once, which nearly always works, and otherwise in smaller groups. */
 function* search({ text, output: value, isVerbatim }: Validated): Trials<string> {
@@ -102,7 +110,7 @@ function* search({ text, output: value, isVerbatim }: Validated): Trials<string>
       root,
       (path, given) => given ?? (path.key === key ? PROBE : given),
     );
-    if (read === undefined || probesIn(read) > probesIn(output)) for (const path of paths) possible.add(path);
+    if (read === undefined) for (const path of paths) possible.add(path);
   }
 
   function* readsTheSame(candidate: string, paths: ReadonlySet<Path>): Trials<boolean> {

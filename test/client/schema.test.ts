@@ -56,6 +56,12 @@ test.each<[string, z.ZodType, unknown, unknown]>([
     { a: 1 },
     { a: 1 },
   ],
+  [
+    "what a transform mixes with a random value",
+    z.looseObject({}).transform((all) => ({ sealed: JSON.stringify(all) + Math.random() })),
+    { a: 1 },
+    { a: 1 },
+  ],
   ["what a transform hides", z.unknown().transform((all) => ({ box: new Box(all) })), { a: 1 }, { a: 1 }],
   [
     "what a transform can't do without",
