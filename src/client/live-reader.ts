@@ -130,7 +130,7 @@ export class LiveReader {
         this.#reportProgress();
         if (page.closed) return;
         if (page.isCrowded) this.#crowdedAt = performance.now();
-        page = this.#skipTowards(page.tail) ? await this.#nextPage() : yield* this.#follow();
+        page = this.#skipTowards(page.tail) ? await this.#nextPage() : yield* this.#follow(page.tail);
       }
     } finally {
       release();
@@ -139,11 +139,11 @@ export class LiveReader {
   }
 
   /** Follows the log by the best transport. Returns the next page, or null at the end of a closed log. */
-  async *#follow(): Pages<WirePage | null> {
+  async *#follow(tail: number): Pages<WirePage | null> {
     for (;;) {
       const subscriptions = await this.#awaitSession();
       if (subscriptions === null) {
-        const page = yield* this.#followOverHttp();
+        const page = yield* this.#followOverHttp(tail);
         if (page === "interrupted") continue;
         return page;
       }
@@ -183,7 +183,7 @@ export class LiveReader {
   }
 
   /** Like `#follow`, with one event stream or poll. It is interrupted as soon as a session opens. */
-  async *#followOverHttp(): Pages<WirePage | null | "interrupted"> {
+  async *#followOverHttp(tail: number): Pages<WirePage | null | "interrupted"> {
     if (this.#claim?.session) return "interrupted";
     const over = new AbortController();
     const { signal } = over;
@@ -196,7 +196,8 @@ export class LiveReader {
       if (this.#liveAt === null) return await this.#nextPage({ signal });
       if (via !== "websocket" && holdConnection(this.#connection, signal))
         return via === "events" ? yield* this.#followEvents(signal) : await this.#poll(signal, POLL_MS);
-      await shortPollTurn(signal);
+      // With a pause before each page, the reader of a busy log would fall ever further behind.
+      if (this.#next >= tail) await shortPollTurn(signal);
       return await this.#poll(signal);
     } catch (error) {
       if (signal.aborted) return "interrupted";

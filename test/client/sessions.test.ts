@@ -18,12 +18,14 @@ class SessionServer extends FakeServer {
 
   override accept(socket: FakeSocket): void {
     super.accept(socket);
-    const slot = slotOf(socket.url.searchParams.get("log") ?? "");
+    const name = socket.url.searchParams.get("log") ?? "";
+    const isBlocked = this.blocksSockets || name === "unreachable";
+    const slot = slotOf(name);
     const from = slot - (slot % this.slotsPerShard);
     const slots = { from, until: from + this.slotsPerShard };
     const readers = new Map<number, Said>();
     this.#readers.set(socket, readers);
-    setTimeout(() => (this.blocksSockets ? socket.lose() : socket.say({ ...welcome, slots })));
+    setTimeout(() => (isBlocked ? socket.lose() : socket.say({ ...welcome, slots })));
     socket.onMessage = (message) => {
       const { kind, id, reader, log, bytes } = message;
       if (log === "secret")
@@ -161,6 +163,14 @@ it("a refused reader or producer fails alone", async () => {
   expect(server.sockets[0]?.isClosed).toBe(false);
 });
 
+it("a log for which no session opens does not keep the others from theirs", async () => {
+  server.slotsPerShard /= 4;
+  const readers = [read("unreachable"), read("a")];
+  await pass(500);
+  await expectLive(readers.slice(1));
+  expect(server.pushedRecords).toBeGreaterThan(0);
+});
+
 it("one probe stands for all readers during an outage, and they are back within 3 s of its end", async () => {
   const readers = readMany(20);
   await pass(10);
@@ -174,6 +184,20 @@ it("one probe stands for all readers during an outage, and they are back within 
   await pass(2_900);
   await expectLive(readers);
   expect(new Set(server.requests.slice(20).map(({ url }) => url.href)).size).toBe(1);
+});
+
+// Short polls take turns across all clients, so this must run before the next test sets the clock ahead.
+it("a reader that is left with short polls reads a backlog without pauses", async () => {
+  server.blocksSockets = true;
+  server.limit = 10;
+  const reader = read("a", { via: "websocket" });
+  await pass(1_000);
+  server.tail = 300;
+  await pass(1_100);
+  await expectLive([reader], 0);
+  const { length } = server.requests;
+  await pass(3_000);
+  expect(server.requests).toHaveLength(length + 3);
 });
 
 it.each([

@@ -103,16 +103,18 @@ export class SessionPool {
       opening.stop.abort();
     });
     // This only rejects when the last claim is released.
-    if (known === undefined) this.#open(shard, opening, claim.log).catch(() => {});
+    if (known === undefined) this.#open(shard, opening).catch(() => {});
   }
 
   /** Tries to open a session for as long as anybody waits for it. */
-  async #open(shard: number, opening: Opening, log: string): Promise<void> {
+  async #open(shard: number, opening: Opening): Promise<void> {
     const { signal } = opening.stop;
     // Failures in a row that no outage explains. One proves little: the outage may have ended just before the
     // probe, or the probe may have replaced an expired token.
     let unexplained = 0;
-    for (;;) {
+    for (let attempt = 0; ; attempt += 1) {
+      // The logs take turns, because the first one may be in another shard, and that shard may be down.
+      const log = [...opening.claims][attempt % opening.claims.size]?.log ?? "";
       const beganAt = performance.now();
       const session = await this.#connect(log, signal).catch(() => null);
       signal.throwIfAborted();
