@@ -124,6 +124,16 @@ it.each([1, 4])(
   },
 );
 
+it("the sessions of all shards notice within three seconds that their region hangs", async () => {
+  server.slotsPerShard /= 4;
+  readMany(30);
+  await pass(100);
+  const hung = server.sockets.filter(({ isClosed }) => !isClosed);
+  for (const socket of hung) socket.pongMs = null;
+  await pass(3_000);
+  expect(hung.map(({ isClosed }) => isClosed)).toEqual([true, true, true, true]);
+});
+
 it("a full session gets a second one beside it", async () => {
   const readers = readMany(260);
   await pass(500);

@@ -53,6 +53,19 @@ export function webSocketOf(options: TimberlineOptions): typeof WebSocket | null
 export class Heartbeat {
   #longestBeats = 1;
   #longestAt = 0;
+  #origin: Heartbeat | null = null;
+
+  /**
+   * Returns the heartbeat of a new socket, whose silences count only for itself and for later sockets.
+   * Suppose that a region hangs. Each shard's timeout would otherwise double the wait for the next shard's.
+   */
+  forSocket(): Heartbeat {
+    const own = new Heartbeat();
+    own.#longestBeats = this.#longestBeats;
+    own.#longestAt = this.#longestAt;
+    own.#origin = this;
+    return own;
+  }
 
   isLost(silentBeats: number): boolean {
     return silentBeats > 2 * this.#longestBeats || silentBeats * BEAT_MS >= SILENCE_MS_MAX;
@@ -60,6 +73,7 @@ export class Heartbeat {
 
   /** Records the length of a silence, whether a message or a timeout has ended it. */
   note(silentBeats: number): void {
+    this.#origin?.note(silentBeats);
     const now = performance.now();
     if (silentBeats < this.#longestBeats && now - this.#longestAt < MEMORY_MS) return;
     this.#longestBeats = Math.max(1, silentBeats);
@@ -87,7 +101,7 @@ export class Socket {
   private constructor(socket: WebSocket, heartbeat: Heartbeat, signal: AbortSignal) {
     this.#socket = socket;
     this.#signal = signal;
-    this.#heartbeat = heartbeat;
+    this.#heartbeat = heartbeat.forSocket();
     this.#timer = setInterval(() => this.#beat(), BEAT_MS);
     socket.addEventListener("message", ({ data }) => this.#receive(data));
     for (const event of ["close", "error"] as const) socket.addEventListener(event, this.#end);
