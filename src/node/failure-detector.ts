@@ -104,12 +104,14 @@ export class FailureDetector {
   /**
    * Watches the leader while a forwarded request waits for it. Calls `abandon` if the request is overdue and
    * a newer term has begun. Returns a function that ends the watch.
+   *
+   * A request that can't be repeated waits longer, because the old leader's answer may still arrive.
    */
-  watch(abandon: () => void): () => void {
+  watch(abandon: () => void, isRepeatable: boolean): () => void {
     const { host, raft, now, enter } = this.#deps;
     const { currentTerm: term } = raft.state;
     const silenceMs = this.#pingMs * SILENCE_SHARE;
-    const overdueAt = now() + 2 * this.#pingMs;
+    const overdueAt = now() + (isRepeatable ? 0 : 2 * this.#pingMs);
     let checks = 0;
     const check = (): void => {
       cancel = host.after(this.#pingMs - silenceMs, check);

@@ -108,7 +108,7 @@ export function forward(
     return;
   }
   const lost = (): Failure => failure(deps, ifLost[request.kind]);
-  const endWatch = detector.watch(() => context.pending.answer(lost()));
+  const endWatch = detector.watch(() => context.pending.answer(lost()), request.kind === "read-index");
   const give = (answer: Answer): void => {
     endWatch();
     pending.answer(answer);

@@ -96,10 +96,11 @@ async function askWithRetries<R extends Request>(node: AskableNode, request: R):
   const deadline = since + LEADER_TIMEOUT_MS;
   for (;;) {
     const answer = await node.ask(request);
-    // A follower reports `timeout` as soon as the leader that it had asked is replaced.
+    // A follower reports `timeout` as soon as the leader that it had asked is replaced. The next leader may
+    // be ready by then, so the pauses start short again.
     const isLost = answer.kind === "failure" && answer.reason === "timeout";
     if (!(isUndone(answer) || isLost) || node.now() >= deadline) return answer;
-    await node.leaderWaits.backOff(since);
+    await node.leaderWaits.backOff(isLost ? node.now() : since);
   }
 }
 
