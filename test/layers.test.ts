@@ -49,7 +49,7 @@ const above: Readonly<Record<string, RegExp>> = {
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
   ["storage", "alarm.ts", "measures.ts"],
-  ["known-splits.ts"],
+  ["known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts"],

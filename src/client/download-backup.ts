@@ -7,8 +7,8 @@
 import { BackupError, framesOf } from "../core/backup/frames.ts";
 import {
   type BackupPosition,
-  continues,
   decodeSection,
+  isSameSource,
   type Section,
   type WholeShard,
 } from "../core/backup/sections.ts";
@@ -106,7 +106,7 @@ async function* received(
   try {
     for await (const next of sections) {
       const { section } = next;
-      if (section.kind === "head" && position.head !== null && continues(section, position.head)) continue;
+      if (section.kind === "head" && position.head !== null && isSameSource(section, position.head)) continue;
       if (!position.isNext(section) || (section.kind === "head" && !position.continuesEarlier(section)))
         throw otherBackupError();
       yield next;

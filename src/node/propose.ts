@@ -9,9 +9,11 @@ import type { Incarnation } from "../core/log/view.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import type { Splits } from "./known-splits.ts";
 import type { RecentLogs } from "./storage/recent.ts";
+import type { Transactions } from "./transactions.ts";
 
 interface Deps {
   readonly raft: Raft;
+  readonly transactions: Transactions;
   readonly splits: Splits;
   readonly write: () => void;
   readonly logs: RecentLogs;
@@ -29,6 +31,8 @@ export interface NewEntry {
   readonly data?: Uint8Array;
   /** How many writes the entry adds to the load that triggers a split. Defaults to 0. */
   readonly writes?: number;
+  /** Set on each entry of a transaction but the last. See `NodeDeps.transaction`. */
+  readonly continues?: boolean;
 }
 
 /**
@@ -42,14 +46,15 @@ export const mustProposeAgain = (result: ProposeResult): boolean =>
   typeof result === "string" && result !== "moved";
 
 /** Appends an entry to the leader's log and writes it, so that the next decision already sees it. */
-export function proposeEntry(deps: Deps, { by, name, entry, data, writes = 0 }: NewEntry): ProposeResult {
-  const { raft, splits, logs, quotas, growth, write } = deps;
+export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
+  const { by, name, entry, data, writes = 0, continues = false } = proposal;
+  const { raft, transactions, splits, logs, quotas, growth, write } = deps;
   // After a split, the rows of the logs that moved stay here until the splitter deletes them. A task that
   // scans the rows still finds such a log, and might expire it although it is in use in the other shard.
   const isMoved = by === "task" && "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
   if (isMoved) return "moved";
 
-  const result = raft.propose(data ?? encodeLogEntry(entry), formatOf(entry));
+  const result = transactions.propose(data ?? encodeLogEntry(entry), formatOf(entry), continues);
   const isAppended = typeof result !== "string";
   if (isAppended) {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.

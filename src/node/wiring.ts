@@ -1,3 +1,4 @@
+import { continues } from "../core/log/entry-codec.ts";
 import { Raft } from "../core/raft/raft.ts";
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
@@ -23,6 +24,7 @@ import { WriteBehind } from "./storage/write-behind.ts";
 import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
+import { Transactions } from "./transactions.ts";
 
 /** All components of a member. The drive loop holds them, and other code picks the ones that it needs. */
 export type MemberDeps = Readonly<ReturnType<typeof wire>>;
@@ -43,7 +45,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const base = { configuration: identity.configuration, index: identity.configurationIndex };
   const stored = { id: identity.id, base, log, hardState, sleepState, lastIndex, lastTerm, snapshot };
   const raft = new Raft(
-    { ...stored, options: ranked, random: () => host.random(), trace: host.trace },
+    { ...stored, options: ranked, continues, random: () => host.random(), trace: host.trace },
     now(),
   );
   const splits = new Splits(identity, raft, storage);
@@ -51,10 +53,24 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
   counters.watchLeader(raft.state);
+  const transactions = new Transactions(raft, storage);
+  const transaction = (body: () => void): boolean => transactions.run(body);
   // Proposals need the quotas and the growth task, which are created below. No constructor proposes.
   const propose = (entry: NewEntry): ProposeResult =>
-    proposeEntry({ raft, splits, logs, quotas, growth, write: loop.write }, entry);
-  const node = { ...loop, host, raft, storage, splits, identity, options, counters, now, propose };
+    proposeEntry({ raft, transactions, splits, logs, quotas, growth, write: loop.write }, entry);
+  const node = {
+    ...loop,
+    host,
+    raft,
+    storage,
+    splits,
+    identity,
+    options,
+    counters,
+    now,
+    propose,
+    transaction,
+  };
 
   const hints: object = JSON.parse(boot.hints ?? "{}");
   const limiter = new RateLimiter({

@@ -159,7 +159,7 @@ function run(node: NodeState, now: number, act: (raft: Raft) => void, maySleep =
 }
 
 function coreOf(raft: Raft, now: number): Core {
-  const { options: _options, log, random, base, effects, ...rest } = raft.state;
+  const { options: _options, log, continues, random, base, effects, ...rest } = raft.state;
   const core: Core = structuredClone(rest);
   rebase(core, now);
   return core;

@@ -24,7 +24,7 @@ export const electionDue = 2 * options.electionTimeoutMs;
 const longAgo = Number.NEGATIVE_INFINITY;
 
 /** The part of the core's state that makes a difference. The rest never changes, or belongs to the host. */
-export type Core = Omit<State, "options" | "log" | "random" | "base" | "effects">;
+export type Core = Omit<State, "options" | "log" | "continues" | "random" | "base" | "effects">;
 
 /** Converts a state's times to a clock that stands at 0 now. */
 export function rebase(core: Core, now: number): void {

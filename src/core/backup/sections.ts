@@ -56,7 +56,7 @@ const fieldsOfSource = ({ salvagedFrom: from }: Head): readonly (string | number
   typeof from === "object" ? [from.node, from.lastTerm] : from === undefined ? [] : [from];
 
 /** Whether two heads describe the same source, so that one download can continue the other. */
-export const continues = (head: Head, earlier: Head): boolean =>
+export const isSameSource = (head: Head, earlier: Head): boolean =>
   head.shard === earlier.shard &&
   head.since === earlier.since &&
   String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
@@ -186,7 +186,7 @@ export class BackupPosition {
   /** Whether a head matches the same shard in the earlier backup. A new shard always matches. */
   continuesEarlier(head: Head): boolean {
     const earlier = this.#earlierShard;
-    return earlier === undefined || continues(head, earlier.head);
+    return earlier === undefined || isSameSource(head, earlier.head);
   }
 
   /** Advances past a section. */

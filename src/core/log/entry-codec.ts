@@ -34,8 +34,17 @@ const tags = {
   archive: 5,
 } as const satisfies Readonly<Record<LogEntry["kind"], number>>;
 
+/** The tag is the third byte of an encoded entry, after the list's length and the format. */
+const TAG_AT = 2;
+
+/** The bit of a tag that says that the entry's transaction continues. A tag below 128 stays one byte. */
+const CONTINUES = 0x40;
+
 const kinds = new Map<unknown, LogEntry["kind"]>(
-  (Object.keys(tags) as LogEntry["kind"][]).map((kind) => [tags[kind], kind]),
+  (Object.keys(tags) as LogEntry["kind"][]).flatMap((kind) => [
+    [tags[kind], kind],
+    [tags[kind] | CONTINUES, kind],
+  ]),
 );
 
 const segment = tuple<Segment>({
@@ -86,11 +95,20 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
   }
 }
 
+const tagOf = (data: Uint8Array): number => data[TAG_AT] ?? 0;
+
+/** Whether an encoded entry sets metadata, without decoding it. */
+export const isMetadata = (data: Uint8Array): boolean => (tagOf(data) & ~CONTINUES) === tags.metadata;
+
+/** A copy of an encoded entry, marked so that it only commits together with the next one. */
+export const markContinues = (data: Uint8Array): Uint8Array => data.with(TAG_AT, tagOf(data) | CONTINUES);
+
 /**
- * Whether an encoded entry sets metadata, without decoding it. The tag is the third byte, after the list's
- * length and the format.
+ * Whether the next entry belongs to the same transaction (decision 42). Don't rely on this for a compacted
+ * entry: garbage collection may have dropped its mark, or removed the next entry.
  */
-export const isMetadata = (data: Uint8Array): boolean => data[2] === tags.metadata;
+export const continues = ({ kind, data }: Entry): boolean =>
+  kind === "command" && (tagOf(data) & CONTINUES) !== 0;
 
 /** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {

@@ -16,6 +16,7 @@ import {
 } from "./state.ts";
 import type { RaftTrace } from "./trace.ts";
 import {
+  type Entry,
   type HardState,
   type Index,
   type LogReader,
@@ -34,6 +35,8 @@ export interface RaftInit {
   /** The configuration with which this node joined, and its index. */
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
+  /** Whether an entry must only commit together with the next one (decision 42). */
+  readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   readonly hardState: HardState;

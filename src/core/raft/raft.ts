@@ -93,6 +93,26 @@ export class Raft {
     return { index, term: state.currentTerm };
   }
 
+  /** Whether a transaction may begin now. It may then exceed `uncommittedBytesMax` by its own size. */
+  get admitsTransaction(): boolean {
+    const { role, options } = this.#state;
+    if (role.name !== "leader" || role.transfer !== null) return false;
+    return hasRoom(role.proposals, 1, options.uncommittedBytesMax);
+  }
+
+  /**
+   * Appends an entry of an admitted transaction. The host must write all its entries atomically, before any
+   * other input. The format can't be raised here, because that would put a configuration between them.
+   */
+  proposeAdmitted(data: Uint8Array, format: number): Proposed {
+    const state = this.#state;
+    this.#expectTaken();
+    this.#expectAwake();
+    invariant(state.role.name === "leader", "only a leader admits a transaction");
+    invariant(format <= state.configuration.format, "a transaction needs a newer format");
+    return { index: appendProposal(state, state.role, data), term: state.currentTerm };
+  }
+
   /** Appends a no-op if this node is an awake leader, for example so that the last entry can be compacted. */
   appendNoop(): void {
     const { role, sleepState } = this.#state;

@@ -10,7 +10,7 @@ import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
 import { sendChunk } from "./snapshot.ts";
 import { type Leader, type State, termAt } from "./state.ts";
-import { type Entry, invariant, type NodeId, toIndex } from "./types.ts";
+import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The maximum number of entries per message. It bounds the rows read for a peer that is far behind. */
 const ENTRIES_MAX = 1_024;
@@ -89,11 +89,31 @@ function recordSent(progress: Progress, sentEntries: number): void {
   }
 }
 
+/**
+ * A message never ends inside a transaction, whatever its limits. Suppose that a follower received only the
+ * first half, and then won an election. It would commit that half, and the rest would be lost (decision 42).
+ */
 function nextEntries(state: State, { nextIndex }: Progress): readonly Entry[] {
   if (nextIndex > state.lastIndex) return [];
-  const to = toIndex(Math.min(state.lastIndex, nextIndex + ENTRIES_MAX - 1));
-  const entries = state.log.entries(nextIndex, to, state.options.appendBytesMax);
-  invariant(entries[0]?.index === nextIndex, `the log has no entry ${nextIndex}`);
+  const entries = [...entriesFrom(state, nextIndex)];
+  while (endsInTransaction(state, entries)) {
+    const more = entriesFrom(state, toIndex(nextIndex + entries.length));
+    const end = more.findIndex((entry) => !state.continues(entry));
+    entries.push(...(end === -1 ? more : more.slice(0, end + 1)));
+  }
+  return entries;
+}
+
+function endsInTransaction(state: State, entries: readonly Entry[]): boolean {
+  const last = entries.at(-1);
+  return last !== undefined && state.continues(last);
+}
+
+/** As many entries as the limits of one message allow, and at least one. */
+function entriesFrom(state: State, from: Index): readonly Entry[] {
+  const to = toIndex(Math.min(state.lastIndex, from + ENTRIES_MAX - 1));
+  const entries = state.log.entries(from, to, state.options.appendBytesMax);
+  invariant(entries[0]?.index === from, `the log has no entry ${from}`);
   return entries;
 }
 

@@ -31,6 +31,8 @@ export interface State {
   readonly id: NodeId;
   readonly options: Options;
   readonly log: LogReader;
+  /** Whether an entry must only commit together with the next one (decision 42). */
+  readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
   /**

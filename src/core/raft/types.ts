@@ -103,7 +103,10 @@ export interface Options {
   readonly sleepAfterMs: number;
   /** The limit on unanswered messages to one peer. Heartbeats don't count. */
   readonly inflightMax: number;
-  /** The size limit for the entries in one message. A single entry always fits. */
+  /**
+   * The size limit for the entries in one message. A single entry always fits, and so does the rest of a
+   * transaction.
+   */
   readonly appendBytesMax: number;
   /** The size limit for all uncommitted proposals. Further proposals are refused. */
   readonly uncommittedBytesMax: number;

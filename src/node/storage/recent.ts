@@ -152,10 +152,13 @@ export class RecentLogs implements LogView {
     this.#rows.metadataChangedAt(...args);
 
   /**
-   * Call this for each proposed entry. An append updates the cache, and other entries evict what they change.
+   * Call this for each proposed entry. Appends and metadata update the cache, and other entries evict what
+   * they change.
    */
   proposed(entry: LogEntry, index: Index, term: Term): void {
     if (entry.kind === "append") this.#appended(entry, index, term);
+    else if (entry.kind === "metadata")
+      this.#tails.set(entry.log, { seq: entry.start, bytes: entry.bytes, timestamp: entry.timestamp });
     else this.#changed(entry);
   }
 

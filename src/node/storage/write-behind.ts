@@ -30,6 +30,19 @@ export class WriteBehind implements Storage {
     this.#storage.write({ hardState: null, sleep: null, truncateFrom: null, snapshot: null, append });
   }
 
+  /** The entries that `body` queues are part of the transaction. If it throws, they are dropped. */
+  transaction<T>(body: () => T): T {
+    return this.#current.transaction(() => {
+      try {
+        const result = body();
+        this.flush();
+        return result;
+      } finally {
+        this.#waiting = [];
+      }
+    });
+  }
+
   get #current(): Storage {
     this.flush();
     return this.#storage;
@@ -45,7 +58,6 @@ export class WriteBehind implements Storage {
   readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
   readonly start: Storage["start"] = () => this.#current.start();
   readonly markDamaged: Storage["markDamaged"] = (...args) => this.#current.markDamaged(...args);
-  readonly transaction: Storage["transaction"] = (body) => this.#current.transaction(body);
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly collectGarbage: Storage["collectGarbage"] = (...args) => this.#current.collectGarbage(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);

@@ -55,6 +55,9 @@ export interface CoreSetup extends Pick<RaftInit, "id" | "options" | "random" | 
   readonly configuration: Configuration;
 }
 
+/** A command that ends with "+" is followed by another of its transaction. */
+const continues = ({ kind, data }: Entry): boolean => kind === "command" && data.at(-1) === "+".charCodeAt(0);
+
 /** What leaves a node. */
 export interface Outputs {
   readonly messages: readonly Message[];
@@ -88,7 +91,7 @@ export class Disk implements LogReader {
     const { hardState, sleepState, snapshot } = this.written;
     const stored = { hardState, sleepState, snapshot, ...endOf(this.written) };
     const base = { configuration, index: toIndex(0) };
-    return new Raft({ id, options, random, trace, base, log: this, ...stored }, now);
+    return new Raft({ id, options, random, trace, continues, base, log: this, ...stored }, now);
   }
 
   /** Takes the effects of the core's last input, and writes them. */

@@ -1,0 +1,52 @@
+// Transactions: consecutive entries that commit all or none (decision 42).
+//
+// Each entry but the last is marked as `continues`. The leader writes them atomically, and no AppendEntries
+// ends at a marked entry (`core/raft/replicate.ts`). So the majority that commits the first entry holds all
+// of them, and so does every later leader.
+
+import { markContinues } from "../core/log/entry-codec.ts";
+import type { Raft } from "../core/raft/raft.ts";
+import { type Index, invariant } from "../core/raft/types.ts";
+import type { WriteBehind } from "./storage/write-behind.ts";
+
+/** Passes proposals to Raft, and checks that those of a transaction form one unbroken run of entries. */
+export class Transactions {
+  readonly #raft: Raft;
+  readonly #storage: WriteBehind;
+  #isOpen = false;
+  /** The last entry of the open transaction, if it has any. */
+  #last: { readonly index: Index; readonly continues: boolean } | null = null;
+
+  constructor(raft: Raft, storage: WriteBehind) {
+    this.#raft = raft;
+    this.#storage = storage;
+  }
+
+  /** See `NodeDeps.transaction`. */
+  run(body: () => void): boolean {
+    invariant(!this.#isOpen, "transactions don't nest");
+    if (!this.#raft.admitsTransaction) return false;
+    this.#isOpen = true;
+    this.#storage.transaction(() => {
+      body();
+      invariant(this.#last?.continues !== true, "a transaction has no last entry");
+    });
+    this.#isOpen = false;
+    this.#last = null;
+    return true;
+  }
+
+  propose(data: Uint8Array, format: number, continues: boolean): ReturnType<Raft["propose"]> {
+    const raft = this.#raft;
+    if (!this.#isOpen) {
+      invariant(!continues, "an entry continues outside a transaction");
+      return raft.propose(data, format);
+    }
+    const last = this.#last;
+    const isUnbroken = last === null || (last.continues && last.index === raft.state.lastIndex);
+    invariant(isUnbroken, "an entry does not continue its transaction");
+    const proposed = raft.proposeAdmitted(continues ? markContinues(data) : data, format);
+    this.#last = { index: proposed.index, continues };
+    return proposed;
+  }
+}
