@@ -42,6 +42,7 @@ import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 import { rankIn } from "./tasks/placement.ts";
+import type { MemberDeps } from "./wiring.ts";
 
 /**
  * A node in any state. All methods are synchronous, and all I/O goes through the `Host`.
@@ -256,6 +257,11 @@ export class Node {
       answer({ kind: "bootstrap", state: "absent", upTo: 0 });
     else if (this.#bootstrapping === null) report();
     else this.#bootstrapping.called(request, waitMs, report);
+  }
+
+  /** The member's components, through which the simulator proposes transactions. Null for other nodes. */
+  get deps(): MemberDeps | null {
+    return this.#member?.deps ?? null;
   }
 
   /** Serves reads directly from this node's rows. Null unless the node is a member. */

@@ -16,6 +16,7 @@ import { FinalPhase } from "./checks/final-phase.ts";
 import { Finding } from "./checks/finding.ts";
 import { Oracle } from "./checks/oracle.ts";
 import { Histories } from "./clients/history.ts";
+import { hasTransactions, startTransactions } from "./clients/transactions.ts";
 import { startClients } from "./clients/workload.ts";
 import type { Run } from "./summary.ts";
 import { Adversary } from "./world/adversary.ts";
@@ -45,7 +46,7 @@ export function simulate(seed: number, events: number, readable = false): Run {
     healed: false,
     quietUntil: 0,
   };
-  const finding = attempt(() => play(world, events));
+  const finding = attempt(() => play(seed, world, events));
   const { scheduler, trace } = world;
   trace.say(scheduler.now, () => JSON.stringify(plan, null, 1));
   return {
@@ -58,7 +59,7 @@ export function simulate(seed: number, events: number, readable = false): Run {
   };
 }
 
-function play(world: World, events: number): void {
+function play(seed: number, world: World, events: number): void {
   const machines: Machine[] = [];
   const network = new Network(world, machines);
   const bucket = new Bucket(world);
@@ -83,6 +84,7 @@ function play(world: World, events: number): void {
       ground.histories.dated(request.command, request.beganAt);
   };
   startClients(ground);
+  if (hasTransactions(seed)) startTransactions(world, () => machines);
   startQuietPeriods(world);
   nemesis.start();
   const audit = new Audit(machines, world.oracle, bucket);

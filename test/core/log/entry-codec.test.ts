@@ -1,10 +1,17 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { decodeLogEntry, encodeLogEntry, isMetadata } from "../../../src/core/log/entry-codec.ts";
+import {
+  continues,
+  decodeLogEntry,
+  encodeLogEntry,
+  isMetadata,
+  markContinues,
+} from "../../../src/core/log/entry-codec.ts";
 import { CodecError, pack } from "../../../src/core/log/packed.ts";
 import { mapSettings, type Setting, type Settings } from "../../../src/core/log/settings.ts";
 import { type LogEntry, type LogState, toSeq } from "../../../src/core/log/types.ts";
 import { NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
+import { createEntry } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { madeLog } from "../../node/storage/fixture.ts";
 
@@ -134,6 +141,20 @@ describe("a log entry", () => {
     fc.assert(
       fc.property(anyEntry, (entry) => {
         expect(isMetadata(encodeLogEntry(entry))).toBe(entry.kind === "metadata");
+      }),
+    );
+  });
+
+  it("can be marked as part of a transaction, and means the same", () => {
+    fc.assert(
+      fc.property(anyEntry, (entry) => {
+        const plain = encodeLogEntry(entry);
+        const marked = markContinues(plain);
+        expect(continues(createEntry(toIndex(1), 1, "command", plain))).toBe(false);
+        expect(continues(createEntry(toIndex(1), 1, "command", marked))).toBe(true);
+        expect(continues(createEntry(toIndex(1), 1, "configuration", marked))).toBe(false);
+        expect(decodeLogEntry(marked)).toEqual(entry);
+        expect(isMetadata(marked)).toBe(entry.kind === "metadata");
       }),
     );
   });

@@ -5,6 +5,7 @@
  * counted a copy that no longer exists. These checks report the early message even if no crash follows.
  */
 
+import { continues } from "../../../src/core/log/entry-codec.ts";
 import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
 import type { Coverage } from "../world/trace.ts";
@@ -18,6 +19,7 @@ import { isQuorum } from "./quorums.ts";
 import type { SleepRegister } from "./sleep-register.ts";
 import type { SnapshotRegister } from "./snapshots.ts";
 import type { TermRegister } from "./terms.ts";
+import { requireWhole } from "./transactions.ts";
 
 /** What is known of all nodes together. */
 export interface Registers {
@@ -122,6 +124,9 @@ export class Departures {
       commitIndex <= this.#registers.commits.last ||
       ((entries.length > 0 || hasUnwritten || isStale) && this.#isOnQuorum(node, commitIndex, term));
     require(isTrue, "commit before told", () => `leader ${from} tells of commit ${commitIndex}`);
+    requireWhole(entries, "a message");
+    if (entries.some((entry) => entry.term < term && continues(entry)))
+      this.#coverage.count("reached: a later leader sent a transaction");
     this.#requireBounded(message);
   }
 
@@ -140,7 +145,10 @@ export class Departures {
     return [...written, node.configuration].some((one) => one !== null && isQuorum(one, holds));
   }
 
-  #requireBounded({ from, entries }: AppendEntries): void {
+  /** Only the rest of the last transaction may exceed the limit. */
+  #requireBounded({ from, entries: all }: AppendEntries): void {
+    const lastBegin = all.slice(0, -1).findLastIndex((entry) => !continues(entry)) + 1;
+    const entries = all.slice(0, lastBegin + 1);
     if (entries.length < 2) return;
     const bytes = entries.reduce((sum, entry) => sum + entry.data.length, 0);
     const bounded = bytes <= this.#options.appendBytesMax;

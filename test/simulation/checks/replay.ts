@@ -23,6 +23,7 @@ import { requireNext } from "./consumers.ts";
 import { Finding, require } from "./finding.ts";
 import { ReplayedIncarnation } from "./replayed-incarnation.ts";
 import { endOfTime, retains } from "./time-limits.ts";
+import { requireSuccessor } from "./transactions.ts";
 
 /**
  * A committed entry, and when its leader decided on it, in milliseconds since the epoch on that leader's
@@ -60,6 +61,7 @@ export class Replay {
     while (this.#index < index) {
       this.#index += 1;
       const { entry, madeAt } = this.#committed(this.#index);
+      if (this.#index > 1) requireSuccessor(this.#committed(this.#index - 1).entry, entry);
       if (entry.kind === "command") this.#apply(entry, madeAt);
     }
   }

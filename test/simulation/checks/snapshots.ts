@@ -1,4 +1,4 @@
-import { batchOf, decodeLogEntry, encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
+import { batchOf, continues, decodeLogEntry, encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { createEntry, type InstallSnapshot } from "../../../src/core/raft/messages.ts";
 import type { SnapshotWrite } from "../../../src/core/raft/ready.ts";
 import type { Entry, NodeId, Options } from "../../../src/core/raft/types.ts";
@@ -109,6 +109,8 @@ export class SnapshotRegister {
     require(!hasIt, "a matching suffix is kept", () => `node ${id} drops what follows entry ${index}`);
     if (this.#conflicts(image, index))
       this.#coverage.count("reached: a snapshot dropped a conflicting suffix");
+    if (continues(this.#entries.entry(term, index)))
+      this.#coverage.count("reached: a snapshot chunk ended inside a transaction");
     this.#installing(id, snapshot);
     return "installation";
   }

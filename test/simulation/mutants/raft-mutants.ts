@@ -286,6 +286,30 @@ export const raftMutants: readonly Mutant[] = [
     fault: "return false;",
   },
   {
+    name: "transaction: a message grows only once",
+    file: "src/core/raft/replicate.ts",
+    original: "while (endsInTransaction(state, entries)) {",
+    fault: "if (endsInTransaction(state, entries)) {",
+  },
+  {
+    name: "transaction: a later leader cuts it",
+    file: "src/core/raft/replicate.ts",
+    original: "last !== undefined && state.continues(last)",
+    fault: "last?.term === state.currentTerm && state.continues(last)",
+  },
+  {
+    name: "transaction: its last entry is written on its own",
+    file: "src/node/storage/write-behind.ts",
+    original: "this.flush();\n        return result;\n      } finally {\n        this.#waiting = [];",
+    fault: "return result;\n      } finally {",
+  },
+  {
+    name: "transaction: the leader writes its entries one by one",
+    file: "src/node/transactions.ts",
+    original: "this.#storage.transaction(() => {",
+    fault: "((run) => run())(() => {",
+  },
+  {
     name: "a learner becomes a voter at once",
     file: "src/core/raft/membership.ts",
     original: "return isDone && silentMs < options.electionTimeoutMs;",

@@ -19,6 +19,13 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 5,
   },
   {
+    name: "transaction: a message ends inside it",
+    file: "src/core/raft/replicate.ts",
+    original: "while (endsInTransaction(state, entries)) {",
+    fault: "while (false) {",
+    seed: 127,
+  },
+  {
     name: "split: pulled rows may be uncommitted",
     file: "src/node/reading/replica.ts",
     original: "this.#deps.splits.pulled(query, upTo)",

@@ -3,6 +3,7 @@
  * independent of the storage under test.
  */
 
+import { continues } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
@@ -15,6 +16,7 @@ import { toLogEntry } from "../../../src/node/storage/row.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { require } from "../checks/finding.ts";
+import { requireSuccessor } from "../checks/transactions.ts";
 import { checkAnswer, probe } from "./answers.ts";
 import { Ledger, type Version } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
@@ -147,6 +149,8 @@ export class Oracle {
 
   #commit(ledger: Ledger, entry: Entry): void {
     const { shard } = ledger;
+    requireSuccessor(ledger.entries.get(ledger.last), entry);
+    if (continues(entry)) this.#world.coverage.count("reached: a transaction was committed");
     const logged = toLogEntry(entry);
     const before = logged && ledger.version(ledger.nameIn(logged));
     const version = ledger.add(entry);

@@ -8,6 +8,7 @@ import { inIdentity, shardOf, shardsOf } from "../../../src/routing/shard.ts";
 import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
+import { hasTransactions, startTransactions } from "../clients/transactions.ts";
 import type { Run } from "../summary.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { startClients } from "./clients.ts";
@@ -26,6 +27,7 @@ import { SplitWorld } from "./world.ts";
 export async function simulateSplits(seed: number, events: number, readable = false): Promise<Run> {
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);
+  if (hasTransactions(seed)) startTransactions(world, () => network.machines);
   return judged(seed, world, network, () => play(world, network, events));
 }
 

@@ -3,7 +3,7 @@ import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
 /** The last two reach rare cases. If a change to the simulator loses one, the test says which. */
-const seeds = [1, 2, 3, 4, 73, 324];
+const seeds = [1, 2, 3, 4, 6, 73, 324];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const coverage: string[] = [];
@@ -13,6 +13,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
     coverage.push(...run.coverage.keys());
   }
   for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);
+  expect(coverage).toContain("reached: a transaction was committed");
   expect(coverage).toContain("fault: a voter is away while members change");
   expect(coverage).toContain("reached: a node with half of a snapshot leads");
 });

@@ -220,7 +220,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   }
 
   /** An event from outside may go to the old instance, if there is one. */
-  protected arrive(input: Input, chanceOfOld = 0.5): void {
+  arrive(input: Input, chanceOfOld = 0.5): void {
     const old = this.oldInstance.instance;
     this.stepOf(old !== null && this.#world.random.chance(chanceOfOld) ? old : this.instance, input);
   }

@@ -31,6 +31,7 @@ import type {
 import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
 import { type Chain, ChainedLog, chainOf, type Link } from "../checks/chain.ts";
 import { require } from "../checks/finding.ts";
+import { requireWhole } from "../checks/transactions.ts";
 import { BaseDisk, DiskFault, type Fault, MigratedStorage } from "./base-disk.ts";
 
 /** One write, with the chains of the entries that it adds. */
@@ -200,6 +201,7 @@ export class Disk extends BaseDisk implements Storage {
     let fault = "none" as Fault;
     const result = this.#inner.transaction(() => {
       const done = body();
+      requireWhole(writes.at(-1)?.persist.append ?? [], "a write");
       if (writes.length > 0) fault = this.#drawFault();
       if (writes.some(({ persist }) => persist.append.length > 0)) this.#requireRoom();
       if (fault === "before") throw new DiskFault("before the write");

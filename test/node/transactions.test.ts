@@ -1,0 +1,108 @@
+import { assert, expect, test, vi } from "vitest";
+import { decide } from "../../src/core/log/decide.ts";
+import { continues } from "../../src/core/log/entry-codec.ts";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import { toIndex } from "../../src/core/raft/types.ts";
+import type { MemberDeps } from "../../src/node/wiring.ts";
+import { SoloNode } from "../simulation/scripted/solo-node.ts";
+import { appendTo, everything, lastIndex } from "./storage/fixture.ts";
+
+/** A leader whose Raft log holds its no-op and the creation of the log "a". One entry fills its cap. */
+function leading(): { solo: SoloNode; deps: MemberDeps } {
+  const solo = new SoloNode({ options: { uncommittedBytesMax: 1, sleepAfterMs: 0 } });
+  solo.fireAlarm(2 * solo.cluster.options.electionTimeoutMs);
+  solo.flush();
+  const { deps } = solo.node;
+  assert(deps !== null);
+  deps.enter(() => propose(deps, createCommand("a")));
+  solo.flush();
+  return { solo, deps };
+}
+
+function propose(deps: MemberDeps, command: Command, continues = false): void {
+  const decision = decide(command, deps.logs, deps.host.now());
+  assert(decision.kind === "propose");
+  const result = deps.propose({ by: "handler", name: command.name, entry: decision.entry, continues });
+  expect(result).toHaveProperty("index");
+}
+
+const value = new Uint8Array(1);
+const setKey: Command = { kind: "metadata", name: "a", key: "k", value, expectedVersion: null };
+
+test("a transaction sees its own entries, may exceed the uncommitted cap, and is one write", () => {
+  const { solo, deps } = leading();
+  deps.enter(() => {
+    const hasRun = deps.transaction(() => {
+      propose(deps, createCommand("b"), true);
+      propose(deps, appendTo("b"), true);
+      propose(deps, setKey);
+    });
+    expect(hasRun).toBe(true);
+    expect(deps.transaction(() => expect.unreachable())).toBe(false);
+  });
+  expect(solo.machine.disk.unsyncedUnits).toBe(1);
+  solo.flush();
+  expect(deps.raft.state.commitIndex).toBe(5);
+  expect(deps.storage.entries(toIndex(3), toIndex(5), 10_000).map(continues)).toEqual([true, true, false]);
+});
+
+test("a transaction may be empty, or have one entry", () => {
+  const { deps } = leading();
+  deps.enter(() => {
+    deps.transaction(() => {});
+    deps.transaction(() => propose(deps, setKey));
+  });
+  expect(lastIndex(deps.storage)).toBe(3);
+});
+
+test.each<[string, string, (deps: MemberDeps) => void]>([
+  ["throws", "a bug", () => assert.fail("a bug")],
+  ["ends with a marked entry", "has no last entry", () => {}],
+  ["opens another", "don't nest", (deps) => deps.transaction(() => {})],
+  [
+    "goes on after its last entry",
+    "does not continue",
+    (deps) => {
+      propose(deps, setKey);
+      propose(deps, setKey);
+    },
+  ],
+  [
+    "is interrupted by another entry",
+    "does not continue",
+    (deps) => {
+      deps.raft.appendNoop();
+      deps.write();
+      propose(deps, setKey);
+    },
+  ],
+])("a transaction that %s stops the node, and leaves no row", (_, message, misbehave) => {
+  const { deps } = leading();
+  const body = (): void => {
+    // The second decision writes the first entry, and the second entry is still queued.
+    propose(deps, setKey, true);
+    propose(deps, setKey, true);
+    misbehave(deps);
+  };
+  expect(() => deps.enter(() => deps.transaction(body))).toThrow(message);
+  expect(lastIndex(deps.storage)).toBe(2);
+});
+
+test("a marked entry outside a transaction stops the node", () => {
+  const { deps } = leading();
+  expect(() => deps.enter(() => propose(deps, setKey, true))).toThrow("outside a transaction");
+});
+
+test("after a metadata entry, the leader knows the log's tail without reading it", () => {
+  const { solo, deps } = leading();
+  deps.enter(() => propose(deps, appendTo("a")));
+  solo.flush();
+  solo.pass(5);
+  deps.enter(() => propose(deps, setKey));
+  const log = toIndex(2);
+  const stored = deps.storage.view(everything).tail(log);
+  const reads = vi.spyOn(solo.machine.storage, "view");
+  expect(deps.logs.tail(log)).toEqual(stored);
+  expect(reads).not.toHaveBeenCalled();
+});
