@@ -6,7 +6,7 @@ export { defineLog, type LogDefinition, type LogFamily } from "./client/log-defi
 export { TimberlineNode } from "./node/timberline-node.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
-export type { HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
+export type { EmitOptions, HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
 export { handle, handleBatch } from "./runner/handle.ts";
 export { TimberlineRunner } from "./runner/timberline-runner.ts";

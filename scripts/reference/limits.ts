@@ -1,4 +1,4 @@
-import { LETTER_COPY_BYTES_MAX, LETTERS_MAX } from "../../src/core/handlers/state.ts";
+import { LETTER_COPY_BYTES_MAX } from "../../src/core/handlers/letters.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
   BATCH_BYTES_MAX,
@@ -85,11 +85,6 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["records that one call emits", count(BATCH_RECORDS_MAX), emitThrows],
     ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
     ["logs that one call emits to", count(EMIT_LOGS_MAX), emitThrows],
-    [
-      "open [dead letters](handlers.md#dead-letters) in a shard",
-      count(LETTERS_MAX),
-      ["a log waits at its bad record"],
-    ],
     [
       "a dead letter's copy of its record",
       `${LETTER_COPY_BYTES_MAX / 1_024} KiB`,

@@ -4,6 +4,9 @@
 // `null` becomes the valid id "null". In JSON, `NaN` becomes `null`, which means "no limit". A misspelled
 // condition is not sent at all. So the client checks each type, and leaves most ranges to the server.
 
+/** The `TypeError` for an invalid argument. Unlike one from `fetch`, a handler does not retry it. */
+export class ArgumentError extends TypeError {}
+
 /** What a value must be, in words that complete "must be", and the test for it. */
 export type TypeRule = readonly [expected: string, fits: (value: unknown) => boolean];
 
@@ -13,7 +16,7 @@ export type Rules<Options> = Readonly<Record<keyof Options, TypeRule>>;
 /** Returns the value. Throws a `TypeError` if it breaks the rule. */
 export function checkedValue<T>(name: string, value: T, [expected, fits]: TypeRule): T {
   if (fits(value)) return value;
-  throw new TypeError(`${name} must be ${expected}, but is ${shown(value)}.`);
+  throw new ArgumentError(`${name} must be ${expected}, but is ${shown(value)}.`);
 }
 
 /**
@@ -24,7 +27,7 @@ export function checkedOptions<T extends object>(options: T, rules: NoInfer<Rule
   for (const [name, value] of Object.entries(checkedValue("options", options, anObject))) {
     if (value === undefined) continue;
     if (!Object.hasOwn(rules, name))
-      throw new TypeError(`${name} is not one of the options ${Object.keys(rules).join(", ")}.`);
+      throw new ArgumentError(`${name} is not one of the options ${Object.keys(rules).join(", ")}.`);
     checkedValue(name, value, rules[name as keyof T]);
   }
   return options;

@@ -6,6 +6,7 @@
 
 import { lowered } from "../core/soft-invariant.ts";
 import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
+import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
 
 /** How a producer gathers records into batches. */
@@ -215,7 +216,7 @@ export class Sequencer {
   constructor(identity: ProducerIdentity) {
     const { name } = identity;
     if (name !== undefined && !/^[!-+\--~]{1,255}$/.test(name))
-      throw new TypeError(`"${name}" is not 1 to 255 visible ASCII characters without a comma.`);
+      throw new ArgumentError(`"${name}" is not 1 to 255 visible ASCII characters without a comma.`);
     this.#identity = identity;
   }
 

@@ -2,7 +2,7 @@
 // the log's schema. schema.ts decides what is stored of a valid value.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
+import { ArgumentError, aByteArray, anObject, aString, checkedValue } from "./arguments.ts";
 import { TimberlineError } from "./errors.ts";
 import { jsonTextOf, memberOf, partsOf, stringified, withJsonText } from "./json-text.ts";
 import { applySchema, describeIssues, storedText, storedTextSync } from "./schema.ts";
@@ -153,7 +153,7 @@ export function encodeRecord<In>(schema: Schema<In>, record: RecordInput<In>): s
   const draft = draftOf(record as Partial<LogRecord>);
   if (schema === undefined) return encoded(draft);
   const result = schema["~standard"].validate(asRead(draft));
-  if (result instanceof Promise) throw new TypeError("A producer needs a synchronous schema.");
+  if (result instanceof Promise) throw new ArgumentError("A producer needs a synchronous schema.");
   const output = validValue(result, null, "The value");
   return encoded({ ...draft, text: storedTextSync(schema, { ...draft, output }) });
 }
@@ -174,11 +174,11 @@ function jsonOf(record: Pick<Partial<LogRecord>, "json" | "jsonText" | "headers"
   if (record.json !== undefined || record.jsonText === undefined) return record.json;
   const rule = "jsonText must be the text of one JSON value, in well-formed Unicode.";
   if (typeof record.jsonText !== "string" || /\p{Surrogate}/u.test(record.jsonText))
-    throw new TypeError(rule);
+    throw new ArgumentError(rule);
   try {
     return JSON.parse(record.jsonText);
   } catch (cause) {
-    throw new TypeError(rule, { cause });
+    throw new ArgumentError(rule, { cause });
   }
 }
 
@@ -234,7 +234,7 @@ function draftOf(record: Partial<LogRecord>): Draft {
   // `append({ json, expectedSeq })` would append without its condition. A handler's record has its own `id`.
   for (const name of ["expectedSeq", "fencingToken", "close", "id"])
     if (name in record && !("seq" in record))
-      throw new TypeError(`${name} is an option of append, not a field of a record.`);
+      throw new ArgumentError(`${name} is an option of append, not a field of a record.`);
   // JSON would turn a `Headers` object or a `Map` into `{}`.
   if (headers !== undefined) checkedValue("headers", headers, anObject);
   const text = jsonTextOf(record) ?? "";
@@ -250,7 +250,7 @@ function ofOneForm<T extends Partial<Record<"json" | "data" | "bytes", unknown>>
   // An `ArrayBuffer` has no `length`, and would be stored as an empty record.
   if (value.bytes !== undefined) checkedValue("bytes", value.bytes, aByteArray);
   if ([value.json, value.data, value.bytes].filter((form) => form !== undefined).length === 1) return value;
-  throw new TypeError(`${called} needs exactly one of json, data and bytes.`);
+  throw new ArgumentError(`${called} needs exactly one of json, data and bytes.`);
 }
 
 function decoded<Out>(record: WireRecord, json: Out): LogRecord<Out> {

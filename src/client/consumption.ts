@@ -8,6 +8,7 @@
 
 import { advanced } from "../core/soft-invariant.ts";
 import { randomId } from "./appending.ts";
+import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
 import type { Consumer } from "./consumer.ts";
 import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
@@ -65,7 +66,8 @@ export class Consumption<Json> implements AsyncIterable<LogRecord<Json>> {
   async *[Symbol.asyncIterator](): AsyncGenerator<LogRecord<Json>, void, undefined> {
     const { lease: time = "30s", signal } = this.#options;
     const ms = toMs(time);
-    if (!(ms >= LEASE_MS_MIN)) throw new TypeError(`A lease of ${ms} ms is too short. "30s" is 30 seconds.`);
+    if (!(ms >= LEASE_MS_MIN))
+      throw new ArgumentError(`A lease of ${ms} ms is too short. "30s" is 30 seconds.`);
     for (let hasWorked = false; ; hasWorked = true) {
       const lease = new Lease(this.#consumer, ms, signal);
       this.#lease = lease;

@@ -2,7 +2,7 @@
 // reading a record and appending it elsewhere would corrupt it. Each record therefore also carries its
 // original text, which is what gets appended.
 
-import { checkedJson } from "./arguments.ts";
+import { ArgumentError, checkedJson } from "./arguments.ts";
 
 /** A base class whose constructor returns `target`, so that a subclass adds its private fields to that. */
 class Existing {
@@ -131,7 +131,8 @@ export function jsonTextOf(record: WithJson): string | undefined {
 /** Like `JSON.stringify`, but throws a `TypeError` instead of losing a value. */
 export function stringified(json: unknown): string {
   const text: string | undefined = JSON.stringify(json);
-  if (text === undefined) throw new TypeError(`json must be a JSON value, but is of type ${typeof json}.`);
+  if (text === undefined)
+    throw new ArgumentError(`json must be a JSON value, but is of type ${typeof json}.`);
   // A lost value leaves one of these behind, so most records need no second look.
   if (text.includes("null") || text.includes("{}")) checkedJson("json", json);
   return text;

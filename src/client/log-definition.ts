@@ -1,7 +1,7 @@
 // A definition pairs a log's name with its schema, so that writers, readers and handlers share their types.
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { anObject, aString, checkedValue, either } from "./arguments.ts";
+import { ArgumentError, anObject, aString, checkedValue, either } from "./arguments.ts";
 
 /** A log's name with its schema. `In` is the type of appended values, and `Out` of those that are read. */
 export interface LogDefinition<In = unknown, Out = In> {
@@ -50,7 +50,7 @@ export function defineLog<Name extends string, In, Out>(
   schema: StandardSchemaV1<In, Out>,
 ): [ParamsIn<Name>] extends [never] ? LogDefinition<In, Out> : LogFamily<ParamsIn<Name>, In, Out>;
 export function defineLog(name: string, schema: StandardSchemaV1): LogDefinition | LogFamily {
-  const invalid = (rule: string) => new TypeError(`The log "${name}": ${rule}.`);
+  const invalid = (rule: string) => new ArgumentError(`The log "${name}": ${rule}.`);
   if (schema?.["~standard"] === undefined) throw invalid("it needs a Standard Schema, such as z.object({})");
   const parts = name.split("/");
   const params = parts.filter(paramIn);
@@ -88,7 +88,7 @@ const isId = (id: unknown): id is string | number =>
  * @example const prefix = `users/${encodeId("auth0|123")}/`; // users/auth0~7C123/
  */
 export function encodeId(id: string | number): string {
-  if (!isId(id)) throw new TypeError(`An id ${ID_RULE}.`);
+  if (!isId(id)) throw new ArgumentError(`An id ${ID_RULE}.`);
   const hex = (byte: number): string => `~${byte.toString(16).toUpperCase().padStart(2, "0")}`;
   const part = String(id).replace(/[^\w.:-]+/g, (run) =>
     Array.from(new TextEncoder().encode(run), hex).join(""),
@@ -110,7 +110,8 @@ export function decodeId(part: string): string {
 export function definitionOf<In, Out>(log: string | LogDefinition<In, Out>): LogDefinition<In, Out> {
   if (typeof log === "string") return { name: log, schema: undefined };
   checkedValue("A log", log, either(aString, anObject));
-  if ("pattern" in log) throw new TypeError(`"${log.pattern}" is a family of logs. Choose one with of().`);
+  if ("pattern" in log)
+    throw new ArgumentError(`"${log.pattern}" is a family of logs. Choose one with of().`);
   checkedValue("A log's name", log.name, aString);
   return log;
 }

@@ -1,3 +1,5 @@
+import { ArgumentError } from "./arguments.ts";
+
 /**
  * A bearer token, or a function that returns one, either as a string or as the body of a response.
  *
@@ -92,6 +94,6 @@ export function parseDuration(text: string): number | null {
 /** Converts a duration to milliseconds. Throws a `TypeError` if it is an invalid string. */
 export function toMs(duration: Duration): number {
   const ms = typeof duration === "number" ? duration : parseDuration(duration);
-  if (ms === null) throw new TypeError(`${duration} is not a duration like 500 (ms) or "30s".`);
+  if (ms === null) throw new ArgumentError(`${duration} is not a duration like 500 (ms) or "30s".`);
   return ms;
 }

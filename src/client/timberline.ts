@@ -3,7 +3,7 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
-import { aSchema, checkedOptions } from "./arguments.ts";
+import { ArgumentError, aSchema, checkedOptions } from "./arguments.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { Handler } from "./handler.ts";
@@ -109,7 +109,8 @@ export class Timberline {
   ): Log<In, Out> {
     checkedOptions(options, { schema: aSchema });
     const { name, schema = options.schema } = definitionOf(log);
-    if (schema !== (options.schema ?? schema)) throw new TypeError(`The log "${name}" already has a schema.`);
+    if (schema !== (options.schema ?? schema))
+      throw new ArgumentError(`The log "${name}" already has a schema.`);
     return new Log(name, this.#connection, schema, this.#poolOf(name));
   }
 

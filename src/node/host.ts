@@ -1,7 +1,7 @@
 // The interfaces between a node and its environment. A node reaches its storage, the network and the clock
 // only through its `Host`, so the same code runs in a Durable Object and in the deterministic simulator.
 
-import type { Declaration, Invocation, InvocationResult } from "../core/handlers/invocation.ts";
+import type { Declaration, Invocation, Report } from "../core/handlers/invocation.ts";
 import type { Outcome } from "../core/log/outcome.ts";
 import type { AppendCommand } from "../core/log/types.ts";
 import type { Identity } from "../core/raft/configuration.ts";
@@ -75,8 +75,8 @@ export interface HandlerHost {
   readonly declarations: readonly Declaration[];
   /** Generates an unguessable string. */
   secret(): string;
-  /** Invokes a handler in this node's runner. */
-  invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void;
+  /** Invokes one of this node's runners. Each job is reported once, within `timeoutMs` and never at once. */
+  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void;
   /**
    * Appends to a log in any shard. If there is no outcome, `done` gets the reason as a string, and the append
    * may still take effect.

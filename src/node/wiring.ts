@@ -56,8 +56,9 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const transactions = new Transactions(raft, storage);
   const transaction = (body: () => void): boolean => transactions.run(body);
   // Proposals need the quotas and the growth task, which are created below. No constructor proposes.
-  const propose = (entry: NewEntry): ProposeResult =>
+  const proposeAlone = (entry: NewEntry): ProposeResult =>
     proposeEntry({ raft, transactions, splits, logs, quotas, growth, write: loop.write }, entry);
+  const propose = (entry: NewEntry): ProposeResult => handlers.propose(entry);
   const node = {
     ...loop,
     host,
@@ -85,7 +86,11 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const { storageLimit, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector(node);
-  const handlers = new Handlers({ ...node, logs, replica, storageLimit }, detector, hints);
+  const handlers = new Handlers(
+    { ...node, propose: proposeAlone, logs, replica, storageLimit },
+    detector,
+    hints,
+  );
   const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {

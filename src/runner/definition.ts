@@ -21,9 +21,10 @@ import { type Duration, toMs } from "../client/options.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
 import { handlerNamePattern } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
+import { type InitialState, stateJson } from "./state.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
-export interface HandlerOptions<Json = unknown, Param extends string = string> {
+export interface HandlerOptions<Json = unknown, Param extends string = string, State = object | undefined> {
   /**
    * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
    * whose schema then applies. In a pattern, `*` matches one part between slashes and `**` matches any number
@@ -40,12 +41,21 @@ export interface HandlerOptions<Json = unknown, Param extends string = string> {
   /** Validates each record's JSON. An invalid record fails without retries. @default no check */
   readonly schema?: StandardSchemaV1<unknown, Json>;
   /**
+   * Gives each log a state, which starts as a copy of this JSON object. A stored state that lacks one of its
+   * top-level fields gets that field from here, so new code can add fields. Nested objects are not merged.
+   * @default no state
+   */
+  readonly state?: State;
+  /**
    * The maximum number of records whose results are committed together, up to 1,000. A handler never waits
    * for a batch to fill up.
    * @default 1000 for `handle`, 100 for `handleBatch`
    */
   readonly maxBatchSize?: number;
-  /** How many logs of a shard are handled at the same time, up to 32. @default 8 */
+  /**
+   * A hard limit on how many logs of a shard are handled at the same time, up to 1,000.
+   * @default grows while logs are waiting
+   */
   readonly maxConcurrency?: number;
   /** How many times a failed record is retried. `Infinity` is allowed. @default 20, about 15 minutes */
   readonly maxRetries?: number;
@@ -65,6 +75,7 @@ export interface HandlerOptions<Json = unknown, Param extends string = string> {
   readonly onFailure?: "dead-letter" | "stop";
   /**
    * Lets the handler emit to logs that it also handles. Your code must make sure that the loop ends.
+   * Timers don't need this option.
    * @default false
    */
   readonly allowLoops?: boolean;
@@ -79,19 +90,45 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
   readonly id: string;
 }
 
+/** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
+export type EmitOptions =
+  | {
+      /** Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. */
+      readonly delay: Duration;
+      readonly at?: never;
+    }
+  | {
+      /** A date, or ms since the epoch. A time in the past is due at once. */
+      readonly at: Date | number;
+      readonly delay?: never;
+    };
+
 /** The second argument of a handler's function. */
-export interface HandlerContext<Bindings = unknown, Param extends string = string> {
+export interface HandlerContext<Bindings = unknown, Param extends string = string, State = unknown> {
   /**
    * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
    * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
    * `NonRetryableError` for an invalid record, or if one call of the function exceeds 1,000 records, 1 MiB or
    * 100 logs.
-   * @example emit("invoices", { json: { total: 12 } });
+   *
+   * With `options` it sets a timer: the record is appended once, and never early. A timer can't be cancelled,
+   * so check the state when its record arrives. Invalid options fail the record without retries.
+   * @example
+   * emit("invoices", { json: { total: 12 } });
+   * emit("reminders", { json: { invoice: 7 } }, { delay: "1d" });
    */
   readonly emit: <In = unknown>(
     log: string | LogDefinition<In, unknown>,
     record: RecordInput<NoInfer<In>>,
+    options?: EmitOptions,
   ) => void;
+  /**
+   * This log's state, if the handler has the option `state`. Change it in place. It is committed together
+   * with the position and the outputs, so a call that throws or times out changes nothing. The record fails
+   * without retries if the state exceeds 128 KiB of JSON, or has a value that JSON would change, such as a
+   * `Map`, a `Date` or `NaN`. Setting a field to `undefined` deletes it.
+   */
+  readonly state: State;
   /** The name of the log that the records come from. */
   readonly log: string;
   /** The parameters in that name, if `logs` is a family: `{ id: "ada" }` for `users/:id/feed`. */
@@ -110,6 +147,7 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
 export interface Definition extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
   readonly allowLoops: boolean;
+  readonly initialState: InitialState | null;
   /** Extracts the parameters from the name of a log. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
@@ -122,6 +160,7 @@ const optionRules = {
   logs: notNull,
   from: notNull,
   schema: aSchema,
+  state: notNull,
   maxBatchSize: anAmount,
   maxConcurrency: anAmount,
   maxRetries: anAmount,
@@ -137,8 +176,9 @@ function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
     checkedValue("the name", name, aString);
     checkedOptions(options, optionRules);
     checkedValue("the third argument", run, aFunction);
+    if (options.state !== undefined) stateJson(options.state);
   } catch (error) {
-    throw new TypeError(`The handler "${name}": ${(error as TypeError).message}`);
+    throw new TypeError(`The handler "${name}": ${(error as Error).message}`);
   }
 }
 
@@ -150,7 +190,7 @@ export function define(
 ): Definition {
   checkTypes(name, options, run);
   const { pattern: logs, params, schema = options.schema } = sourceOf(options.logs);
-  const { from = "earliest", onFailure = "dead-letter", allowLoops = false } = options;
+  const { from = "earliest", onFailure = "dead-letter", allowLoops = false, maxConcurrency, state } = options;
   const check = (holds: boolean, rule: string): void => {
     if (!holds) throw new TypeError(`The handler "${name}": ${rule}.`);
   };
@@ -173,7 +213,7 @@ export function define(
     pattern: logs,
     from: from === "tail" ? from : from === "earliest" ? 0 : from.getTime(),
     maxBatchSize: whole("maxBatchSize", batchSize, 1, BATCH_RECORDS_MAX),
-    maxConcurrency: whole("maxConcurrency", options.maxConcurrency ?? 8, 1, 32),
+    maxConcurrency: maxConcurrency === undefined ? null : whole("maxConcurrency", maxConcurrency, 1, 1_000),
     maxRetries: whole("maxRetries", options.maxRetries ?? 20, 0, Number.POSITIVE_INFINITY),
     retryDelayMs: whole("retryDelay in ms", toMs(options.retryDelay ?? "1s"), 1, 3_600_000),
     timeoutMs: whole("timeout in ms", toMs(options.timeout ?? "1m"), 1, 600_000),
@@ -181,6 +221,8 @@ export function define(
     form,
     schema,
     allowLoops,
+    hasState: state !== undefined,
+    initialState: state === undefined ? null : { json: stateJson(state), fields: Object.keys(state) },
     paramsOf: (log) =>
       Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
     run,

@@ -1,6 +1,7 @@
 /** The errors with which a handler controls its retries, and the text that is stored about a failure. */
 
-import { type Duration, toMs } from "../client/options.ts";
+import { ArgumentError } from "../client/arguments.ts";
+import { type Duration, parseDuration } from "../client/options.ts";
 import type { RecordFailure } from "../core/handlers/invocation.ts";
 
 /**
@@ -21,22 +22,25 @@ const DELAY_MS_MAX = 86_400_000;
  */
 export class RetryAfterError extends Error {
   override readonly name = "RetryAfterError";
-  /** The delay, up to one day. It is null if the delay was not a number, and the usual backoff applies. */
+  /** The delay, up to one day. It is null if the delay was invalid, and the usual backoff applies. */
   readonly delayMs: number | null;
 
   /** @param delay milliseconds, or a string such as `"30s"`. The handler waits at least its `retryDelay` */
   constructor(message: string, delay: Duration, options?: ErrorOptions) {
     super(message, options);
-    const ms = toMs(delay);
+    // The delay often comes from a header that may be missing. An `ArgumentError` would give the record up.
+    const ms = typeof delay === "number" ? delay : (parseDuration(delay) ?? Number.NaN);
     this.delayMs = Number.isNaN(ms) ? null : Math.ceil(Math.min(Math.max(0, ms), DELAY_MS_MAX));
   }
 }
 
 /**
  * Classifies a thrown value. `NonRetryableError` is matched by name, so that the one from Workflows counts.
+ * An invalid argument would be the same in a retry. Any other `TypeError` may be a failed `fetch`.
  */
 export function failureOf(thrown: unknown): RecordFailure {
-  const isPermanent = thrown instanceof Error && thrown.name === "NonRetryableError";
+  const isPermanent =
+    thrown instanceof ArgumentError || (thrown instanceof Error && thrown.name === "NonRetryableError");
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
   return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
 }

@@ -6,33 +6,56 @@ import { register } from "./registry.ts";
  * function emits are stored exactly once. Its other side effects happen at least once. Call `handle` at the
  * top level of the Worker that exports Timberline's Durable Objects. Throws a `TypeError` for an invalid
  * option or a duplicate name.
+ *
+ * The types of the state and the result are inferred, unless you pass type arguments. So with `state`, let a
+ * schema give the records their type.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
+ * @param run if a caller waits for the record, this returns its result: up to 64 KiB of JSON, or nothing
  * @example
  * handle<{ price: number }>("invoicing", { logs: "orders" }, (order, { emit }) => {
  *   emit("invoices", { json: { order: order.seq, total: order.json.price } });
  * });
+ * handle("totals", { logs: "payments/*", schema: z.int(), state: { total: 0 } }, ({ json }, { state }) => {
+ *   state.total += json;
+ * });
  */
-export function handle<Json = unknown, Bindings = Cloudflare.Env, Param extends string = string>(
+export function handle<
+  Json = unknown,
+  Bindings = Cloudflare.Env,
+  Param extends string = string,
+  State extends object | undefined = undefined,
+  Result = unknown,
+>(
   name: string,
-  options: HandlerOptions<Json, Param>,
-  run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param>) => unknown,
+  options: HandlerOptions<Json, Param, State>,
+  run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param, NoInfer<State>>) => Result,
 ): void {
   register(define(name, options, { form: "record", run }));
 }
 
 /**
  * Like `handle`, but the function receives several records of one log at once, for example for a bulk write.
- * If it throws, those records are retried one at a time. A repeated batch may be longer or shorter than
- * before, so never use the first record's `id` as the key for the whole batch.
+ * If it throws, those records are retried in smaller batches. A repeated batch may be longer or shorter than
+ * before, so never use the first record's `id` as the key for the whole batch. A record whose caller waits
+ * for a result is a batch of its own.
  * @example
  * handleBatch("counting", { logs: "clicks" }, (clicks, { emit }) => {
  *   emit("click-counts", { json: clicks.length });
  * });
  */
-export function handleBatch<Json = unknown, Bindings = Cloudflare.Env, Param extends string = string>(
+export function handleBatch<
+  Json = unknown,
+  Bindings = Cloudflare.Env,
+  Param extends string = string,
+  State extends object | undefined = undefined,
+  Result = unknown,
+>(
   name: string,
-  options: HandlerOptions<Json, Param>,
-  run: (records: readonly HandlerRecord<Json>[], context: HandlerContext<Bindings, Param>) => unknown,
+  options: HandlerOptions<Json, Param, State>,
+  run: (
+    records: readonly HandlerRecord<Json>[],
+    context: HandlerContext<Bindings, Param, NoInfer<State>>,
+  ) => Result,
 ): void {
   register(define(name, options, { form: "batch", run }));
 }

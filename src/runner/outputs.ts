@@ -1,83 +1,155 @@
 /**
- * Validates and collects the records that a handler emits. The leader commits them in one entry with the
- * handler's new position, so the outputs of an invocation must fit into one entry. An invalid output would be
- * just as invalid in a retry, so it throws `NonRetryableError`.
+ * Validates and collects the records that a handler emits. The outputs of a job may all be for other shards,
+ * so they must fit into one entry, together with a state. An invalid output would be just as invalid in a
+ * retry, so it throws `NonRetryableError`.
  */
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import { aDate, aDuration, anAmount, checkedOptions, either } from "../client/arguments.ts";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
 import type { LogDefinition } from "../client/log-definition.ts";
+import { toMs } from "../client/options.ts";
 import { describeIssues, storedTextSync } from "../client/schema.ts";
+import { CALL_HEADER } from "../core/handlers/app-state.ts";
+import type { Handled } from "../core/handlers/invocation.ts";
 import type { Output } from "../core/handlers/state.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../core/log/limits.ts";
 import { encodeRecords, type RawRecord, recordBytes } from "../core/log/records.ts";
 import { blanksEnd, isHeaders, JSON_DEPTH_MAX, NONE, valueEnd } from "../protocol/http/json-scanner.ts";
 import { isLogName } from "../protocol/http/log-name.ts";
+import type { EmitOptions } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 
 /** The most logs that one call of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
 
+/** How far ahead a timer may be: a leap year. */
+const TIMER_MS_MAX = 366 * 86_400_000;
+
 /**
- * An invocation ends once its outputs reach this size. The size is only checked between calls of the
- * function, so the entry needs room for all that one more call may emit.
+ * A job ends once its outputs reach one of these. They are only checked between calls of the function, so the
+ * leader needs room for all that one more call may emit.
  */
-const ENOUGH_BYTES = 262_144;
+const enough = { bytes: 262_144, logs: 300, timers: 200 };
+
+/** An upper bound on the encoded fields of an `Output`, apart from its log's name and its records. */
+const OUTPUT_FRAMING_BYTES = 96;
 
 const utf8 = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** Emitted records, grouped by log. */
+type Due = Handled["timers"][number]["due"];
+
+/** Where a record goes and when, and the record of the source log that emitted it. */
+interface Envelope {
+  readonly log: string;
+  readonly due: Due | null;
+  readonly seq: number;
+}
+
+/** The records of one `Output`. The envelope is that of the first. */
+interface OpenBatch {
+  readonly envelope: Envelope;
+  readonly records: RawRecord[];
+  bytes: number;
+}
+
+/** Emitted records, by log and due time, in as few batches as the limits of an append allow. */
 export class Outputs {
-  readonly #records = new Map<string, RawRecord[]>();
+  readonly #batches: OpenBatch[] = [];
+  /** The newest batch for each log, and for each pair of a log and a due time. */
+  readonly #logs = new Map<string, OpenBatch>();
+  readonly #timers = new Map<string, OpenBatch>();
   #count = 0;
   #bytes = 0;
   /** An upper bound on the bytes that encoding adds to the records. */
   #framingBytes = 0;
 
   /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
-  add(log: string, input: RecordInput, schema?: StandardSchemaV1): void {
+  add(envelope: Envelope, input: RecordInput, schema?: StandardSchemaV1): void {
+    const { log, due } = envelope;
     if (!isLogName(log)) throw invalid(`${JSON.stringify(log)} is not a valid log name`);
     const given = (input ?? {}) as Partial<ClientRecord>;
     const record = schema === undefined ? toRecord(given) : toTypedRecord(given, schema, log);
     if (this.#count === BATCH_RECORDS_MAX) throw tooMuch(`${BATCH_RECORDS_MAX} records`);
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
-    if (this.#records.size === EMIT_LOGS_MAX && !this.#records.has(log))
+    if (due === null && this.#logs.size === EMIT_LOGS_MAX && !this.#logs.has(log))
       throw tooMuch(`records for ${EMIT_LOGS_MAX} logs`);
-    this.#push(log, record);
+    this.#push(envelope, record);
   }
 
   /** Adds the outputs of a successful call. */
   addAll(other: Outputs): void {
-    for (const [log, records] of other.#records) for (const record of records) this.#push(log, record);
+    for (const { envelope, records } of other.#batches)
+      for (const record of records) this.#push(envelope, record);
   }
 
-  #push(log: string, record: RawRecord): void {
-    const records = this.#records.get(log) ?? [];
-    records.push(record);
-    this.#records.set(log, records);
+  #push(envelope: Envelope, record: RawRecord): void {
+    const bytes = recordBytes(record);
+    const batch = this.#batchWithRoom(envelope, bytes);
+    batch.records.push(record);
+    batch.bytes += bytes;
     this.#count += 1;
-    this.#bytes += recordBytes(record);
+    this.#bytes += bytes;
     // MessagePack adds at most 9 bytes to a record, and 5 each to the name and the value of a header.
     this.#framingBytes += 9 + 10 * record.headers.length;
   }
 
-  get isEnough(): boolean {
-    return this.#bytes + this.#framingBytes >= ENOUGH_BYTES || this.#records.size >= EMIT_LOGS_MAX;
+  #batchWithRoom(envelope: Envelope, bytes: number): OpenBatch {
+    const { log, due } = envelope;
+    const newest = due === null ? this.#logs : this.#timers;
+    const key = due === null ? log : `${log} ${JSON.stringify(due)}`;
+    const last = newest.get(key);
+    if (last && last.records.length < BATCH_RECORDS_MAX && last.bytes + bytes <= BATCH_BYTES_MAX) return last;
+    const batch = { envelope, records: [], bytes: 0 };
+    newest.set(key, batch);
+    this.#batches.push(batch);
+    this.#framingBytes += OUTPUT_FRAMING_BYTES + log.length;
+    return batch;
   }
 
-  /** Packs the records into as few batches as the limits of an append allow. */
-  toBatches(): Output[] {
-    return [...this.#records].flatMap(([log, records]) =>
-      Array.from(batchesOf(records), (batch) => ({
-        log,
-        count: batch.length,
-        records: encodeRecords(batch),
-        isJson: batch.every(({ format }) => format === "json"),
-      })),
-    );
+  /** An upper bound on the encoded size. */
+  get bytes(): number {
+    return this.#bytes + this.#framingBytes;
   }
+
+  get isEnough(): boolean {
+    return this.bytes >= enough.bytes || this.#logs.size >= enough.logs || this.#timers.size >= enough.timers;
+  }
+
+  toBatches(): Output[] {
+    return this.#batches.filter(({ envelope }) => envelope.due === null).map(toOutput);
+  }
+
+  toTimers(): Handled["timers"] {
+    return this.#batches.flatMap((batch) => {
+      const { due } = batch.envelope;
+      return due === null ? [] : { output: toOutput(batch), due };
+    });
+  }
+}
+
+const toOutput = ({ envelope: { log, seq }, records }: OpenBatch): Output => ({
+  log,
+  seq,
+  count: records.length,
+  records: encodeRecords(records),
+  isJson: records.every(({ format }) => format === "json"),
+});
+
+const timerRules = { delay: aDuration, at: either(aDate, anAmount) };
+
+/** Checks the options of `emit`. Times are rounded up, so that a timer is never early. */
+export function dueOf(options: EmitOptions, now: number): Due {
+  const { delay, at } = checkedOptions(options, timerRules);
+  // Suppose that `delay` comes from a field that a record lacks. The output must not be appended at once.
+  if ((delay === undefined) === (at === undefined))
+    throw invalid("a timer needs exactly one of delay and at");
+  const ms = Math.ceil(delay === undefined ? Math.max(0, Number(at)) : toMs(delay));
+  if ((delay === undefined ? ms - now : ms) > TIMER_MS_MAX)
+    throw invalid("a timer can be at most a year ahead");
+  return delay === undefined ? { at: ms } : { delayMs: ms };
 }
 
 /** The log that `emit` was given. Untyped code may pass anything, so `Outputs.add` checks the name. */
@@ -110,22 +182,6 @@ function toTypedRecord(input: Partial<ClientRecord>, schema: StandardSchemaV1, l
   return jsonText === text ? record : toRecord({ jsonText, headers: input.headers ?? {} });
 }
 
-function* batchesOf(records: readonly RawRecord[]): Iterable<RawRecord[]> {
-  let batch: RawRecord[] = [];
-  let bytes = 0;
-  for (const record of records) {
-    const size = recordBytes(record);
-    if (batch.length === BATCH_RECORDS_MAX || bytes + size > BATCH_BYTES_MAX) {
-      yield batch;
-      batch = [];
-      bytes = 0;
-    }
-    batch.push(record);
-    bytes += size;
-  }
-  yield batch;
-}
-
 /**
  * Applies the same rules as an append over HTTP. JSON must be validated here, because its text is later
  * copied into responses without being parsed.
@@ -138,6 +194,7 @@ function toRecord(input: Partial<ClientRecord>): RawRecord {
   // A `Headers` object or a `Map` has no fields, so its entries would be lost.
   if (!isHeaders(named) || Symbol.iterator in named)
     throw invalid(`headers must be an object of at most ${HEADERS_MAX} strings`);
+  if (Object.hasOwn(named, CALL_HEADER)) throw invalid(`the header ${CALL_HEADER} is reserved`);
   const headers = Object.entries(named);
   if (bytes instanceof Uint8Array) return { format: "binary", headers, value: new Uint8Array(bytes) };
   const text = json ?? data;

@@ -1,4 +1,4 @@
-/** Turns the batches of an invocation into the records that a handler's function receives. */
+/** Turns the batches of a job into the records that a handler's function receives. */
 
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -6,38 +6,48 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { withJsonText } from "../client/json-text.ts";
 import { applySchema, describeIssues } from "../client/schema.ts";
-import type { Invocation } from "../core/handlers/invocation.ts";
-import { decodeRecords } from "../core/log/records.ts";
+import { CALL_HEADER } from "../core/handlers/app-state.ts";
+import type { Job } from "../core/handlers/invocation.ts";
+import { decodeRecords, type RawRecord } from "../core/log/records.ts";
 import type { HandlerRecord } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: false, ignoreBOM: true });
 
-/** Decodes lazily, because an invocation may end before its last record. */
-export function* invocationRecords({ batches, log, secret }: Invocation): Generator<HandlerRecord> {
-  for (const { start, timestamp, records } of batches)
-    for (const [at, { format, headers, value }] of decodeRecords(records).entries()) {
-      const seq = start + at;
-      const record = {
-        // This is a getter because many handlers never use the id, which costs more than the rest of the
-        // record.
-        get id() {
-          return idOf(secret, `${log} ${seq} ${timestamp}`);
-        },
-        seq,
-        timestamp,
-        headers: Object.fromEntries(headers),
-        json: undefined as unknown,
+interface JobRecord {
+  readonly record: HandlerRecord;
+  /** Whether a caller waits for what this handler returns. */
+  readonly wantsResult: boolean;
+}
+
+/** Decodes lazily, because a job may end before its last record. */
+export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
+  for (const { start, timestamp, records } of job.batches)
+    for (const [at, raw] of decodeRecords(records).entries())
+      yield {
+        record: recordOf(job, raw, start + at, timestamp),
+        wantsResult: raw.headers.some(([name, value]) => name === CALL_HEADER && value === handler),
       };
-      if (format === "binary") yield Object.assign(record, { bytes: new Uint8Array(value) });
-      else if (format === "text") yield Object.assign(record, { data: decoder.decode(value) });
-      else {
-        const text = decoder.decode(value);
-        record.json = JSON.parse(text);
-        yield withJsonText(record, () => text);
-      }
-    }
+}
+
+function recordOf({ log, secret }: Job, raw: RawRecord, seq: number, timestamp: number): HandlerRecord {
+  const { format, headers, value } = raw;
+  const record = {
+    // This is a getter because many handlers never use the id, which costs more than the rest of the record.
+    get id() {
+      return idOf(secret, `${log} ${seq} ${timestamp}`);
+    },
+    seq,
+    timestamp,
+    headers: Object.fromEntries(headers.filter(([name]) => name !== CALL_HEADER)),
+    json: undefined as unknown,
+  };
+  if (format === "binary") return Object.assign(record, { bytes: new Uint8Array(value) });
+  const text = decoder.decode(value);
+  if (format === "text") return Object.assign(record, { data: text });
+  record.json = JSON.parse(text);
+  return withJsonText(record, () => text);
 }
 
 /**

@@ -75,15 +75,17 @@ describe.each(Object.keys(objects))("an object of %s", (binding) => {
 
 test("a handler gets no forged record", async () => {
   const batches = [{ ...batchOf(["forged"]), start: 0, timestamp: 1 }];
-  const forged = {
-    handler: "bill",
+  const job = {
     log: "orders",
     batches,
     attempts: 0,
     emits: true,
     skipsMax: 0,
     secret: "s",
+    omitted: [],
+    state: null,
   };
+  const forged = { handler: "bill", runner: 0, jobs: [job] };
   await send("/agents/timberline-runners/x", encodeValue(forged));
   await send("/parties/timberline-runners/x", encodeValue(forged));
   expect(await get("/order")).toEqual(["real"]);

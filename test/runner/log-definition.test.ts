@@ -6,7 +6,7 @@ import type { Definition, HandlerContext } from "../../src/runner/definition.ts"
 import { handle, handleBatch } from "../../src/runner/handle.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";
 import { valuesIn } from "../core/handlers/records.ts";
-import { eachRecord, invocationOf, runner } from "./invoking.ts";
+import { eachRecord, jobOf, runner } from "./invoking.ts";
 
 const Order = z.object({ price: z.number() });
 const orders = defineLog("shops/:shop/orders/:user", Order);
@@ -28,8 +28,8 @@ it("a family gives a handler its logs, its schema and the parameters", async () 
   });
   const handler = declared();
   expect(handler.pattern).toBe("shops/*/orders/*");
-  const invocation = invocationOf([{ prize: 1 }, { price: 2 }], { log: "shops/eu/orders/ada" });
-  const handled = await runner().run(handler, invocation);
+  const job = jobOf([{ prize: 1 }, { price: 2 }], { log: "shops/eu/orders/ada" });
+  const handled = await runner().run(handler, job);
   expect(handled).toMatchObject({ skipped: [{ seq: 10 }], outputs: [{ log: "invoices/ada" }] });
   expect(valuesIn(handled.outputs)).toEqual([{ total: 2 }]);
 });
@@ -43,7 +43,7 @@ it("a handler gets decoded ids, passes records on as they were, and emits no str
     emit(copies, record);
     emit(users, { json: user });
   });
-  const { outputs } = await runner().run(declared(), invocationOf([{ price: 30 }], { log: "in/auth0~7C1" }));
+  const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0~7C1" }));
   expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1" }]);
 });
 
@@ -74,8 +74,15 @@ it.each<[string, (emit: HandlerContext["emit"]) => void]>([
   ["its own output", (emit) => emit(defineLog("in/b", z.int()), { json: 1 })],
 ])("emit to a definition gives the record up at once: %s", async (error, body) => {
   const handler = eachRecord((_, { emit }) => body(emit));
-  expect(await runner().run(handler, invocationOf([0]))).toMatchObject({
+  expect(await runner().run(handler, jobOf([0]))).toMatchObject({
     outputs: [],
     skipped: [{ seq: 10, error: expect.stringContaining(error) }],
   });
+});
+
+it("the initial state gives the state its type", () => {
+  handle("typed", { logs: orders, state: { total: 0, isPaid: false } }, (_, { state }) => {
+    expectTypeOf(state).toEqualTypeOf<{ total: number; isPaid: boolean }>();
+  });
+  expect(declared().hasState).toBe(true);
 });

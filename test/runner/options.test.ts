@@ -8,7 +8,8 @@ it("a handler has the documented defaults", () => {
   expect(eachRecord(run)).toMatchObject({
     from: 0,
     maxBatchSize: 1_000,
-    maxConcurrency: 8,
+    maxConcurrency: null,
+    hasState: false,
     maxRetries: 20,
     retryDelayMs: 1_000,
     timeoutMs: 60_000,
@@ -19,7 +20,7 @@ it("a handler has the documented defaults", () => {
 });
 
 it("options may be at their limits", () => {
-  const limits = { maxRetries: Number.POSITIVE_INFINITY, maxConcurrency: 32, maxBatchSize: 1 };
+  const limits = { maxRetries: Number.POSITIVE_INFINITY, maxConcurrency: 1_000, maxBatchSize: 1 };
   expect(eachRecord(run, { ...limits, timeout: "10m" })).toMatchObject({ ...limits, timeoutMs: 600_000 });
 });
 
@@ -41,6 +42,10 @@ it.each<[string, unknown]>([
   ["onfailure", "stop"],
   ["allowLoops", "false"],
   ["maxConcurrency", null],
+  ["maxConcurrency", 1_001],
+  ["state", null],
+  ["state", []],
+  ["state", new Map()],
   ["schema", null],
   ["schema", {}],
 ])("the option %s can't be %o", (option, value) => {

@@ -1,221 +1,76 @@
-import { setImmediate } from "node:timers/promises";
-import { describe, expect, it, vi } from "vitest";
-import * as z from "zod";
-import { type Invocation, TIME_SLICE_MS } from "../../src/core/handlers/invocation.ts";
-import { NonRetryableError, RetryAfterError } from "../../src/runner/errors.ts";
-import { range, valuesIn } from "../core/handlers/records.ts";
-import { eachBatch, eachRecord, invocationOf, runner } from "./invoking.ts";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { type Report, TIME_SLICE_MS } from "../../src/core/handlers/invocation.ts";
+import { pools } from "../../src/protocol/platform/node-options.ts";
+import { range } from "../core/handlers/records.ts";
+import { eachRecord, jobOf, runner } from "./invoking.ts";
 
-/** Emits each record, and then throws if the record is "bad". */
-const throwing = (thrown: unknown) =>
-  eachRecord(({ json }, { emit }) => {
-    emit("out", { json });
-    if (json === "bad") throw thrown;
-  });
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
 
-const failureOf = async (thrown: unknown) =>
-  (await runner().run(throwing(thrown), invocationOf(["bad"], { skipsMax: 0 }))).failure;
+const io = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
-describe("a record that fails", () => {
-  it("emits nothing, keeps the results before it, and is the one that the console names", async () => {
-    const logError = vi.fn();
-    const error = new Error("503");
-    const result = await runner({ logError }).run(throwing(error), invocationOf([0, 1, "bad", 3]));
-    expect(result).toMatchObject({ next: 12, skipped: [], failure: { cause: "record", delayMs: null } });
-    expect(result.failure?.error).toMatch(/^Error: 503\n +at .*runner\.test\.ts/);
-    expect(valuesIn(result.outputs)).toEqual([0, 1]);
-    expect(logError.mock.calls).toEqual([["The handler bill failed at record 12 of in/a:", error]]);
-  });
+/** Waits for as many ms as its record says, and ignores its signal. */
+const waiting = eachRecord(({ json }) => json === 0 || io(Number(json)), { timeout: 1_000 });
 
-  it("for good is skipped, as long as the leader has room for its letter", async () => {
-    const invocation = invocationOf(["bad", 1, "bad", 3], { skipsMax: 1 });
-    const result = await runner().run(throwing(new NonRetryableError("no")), invocation);
-    expect(result).toMatchObject({ next: 12, skipped: [{ seq: 10 }], failure: { cause: "permanent" } });
-    expect(valuesIn(result.outputs)).toEqual([1]);
-  });
+const jobsOf = (values: readonly number[]) => values.map((value) => jobOf([value]));
 
-  it("while the cluster is unavailable is not to blame", async () => {
-    let outages = 0;
-    const handler = eachRecord(() => {
-      outages += 1;
-      throw new Error("wrapped");
-    });
-    const result = await runner({ outages: () => outages }).run(handler, invocationOf([0]));
-    expect(result.failure?.cause).toBe("cluster");
-  });
+const shown = (reports: readonly Report[]) =>
+  reports.map((report) => report.map(([job, { kind }]) => `${job} ${kind}`).join(", "));
 
-  it("for lack of subrequests is to blame only if it had them all", async () => {
-    const error = new Error("Too many subrequests by single Worker invocation.");
-    const result = await runner().run(throwing(error), invocationOf([0, "bad"]));
-    expect(result).toMatchObject({ next: 11, failure: null });
-    expect(await failureOf(error)).toMatchObject({ cause: "record" });
-  });
-
-  it.each([
-    ["30s", 30_000],
-    [-5, 0],
-    [Number.POSITIVE_INFINITY, 86_400_000],
-    [Number.NaN, null],
-  ] as const)("and asks for a delay of %s gets %s ms", async (delay, delayMs) => {
-    expect(await failureOf(new RetryAfterError("429", delay))).toMatchObject({ cause: "record", delayMs });
-  });
-
-  it("by its timeout gets a signal, and the runner needs a reset until the call ends", async () => {
-    const hanging = Promise.withResolvers<void>();
-    const aborted = vi.fn();
-    const handler = eachRecord(
-      ({ json }, { emit, signal }) => {
-        signal.addEventListener("abort", aborted);
-        emit("out", { json });
-        return hanging.promise;
-      },
-      { timeout: 1 },
-    );
-    const own = runner();
-    const result = await own.run(handler, invocationOf([0, 1]));
-    expect(result).toMatchObject({ next: 10, outputs: [] });
-    expect(result.failure?.error).toContain("longer than 1 ms");
-    expect(aborted).toHaveBeenCalledOnce();
-    const other = own.run(
-      eachRecord(() => setImmediate()),
-      invocationOf([0]),
-    );
-    expect(own.needsReset).toBe(false);
-    await other;
-    expect(own.needsReset).toBe(true);
-    hanging.resolve();
-    await setImmediate();
-    expect(own.needsReset).toBe(false);
-  });
+it("a slow job holds back no result, and jobs that end together share a report", async () => {
+  const reports: Report[] = [];
+  void runner().invoke(waiting, jobsOf([900, 0, 50, 50]), (report) => reports.push(report));
+  await vi.advanceTimersByTimeAsync(60);
+  expect(shown(reports)).toEqual(["1 handled", "2 handled, 3 handled"]);
+  await vi.runAllTimersAsync();
+  expect(shown(reports.slice(2))).toEqual(["0 handled"]);
 });
 
-it("a runner with six abandoned calls needs a reset, even while another call runs", async () => {
-  const hanging = Promise.withResolvers<void>();
+it("invocations share the connections, and a job never waits for one", async () => {
   const own = runner();
-  const hang = (timeout: number) =>
-    own.run(
-      eachRecord(() => hanging.promise, { timeout }),
-      invocationOf([0]),
-    );
-  const overlapping = hang(60_000);
-  await Promise.all(range(0, 6).map(() => hang(1)));
+  const both = range(0, 2).map(() => own.reports(waiting, jobsOf([9, 9, 9, 9])));
+  await vi.runAllTimersAsync();
+  expect((await Promise.all(both)).map(shown)).toEqual([
+    ["", "0 handled, 1 handled, 2 handled, 3 handled"],
+    ["2 declined, 3 declined", "0 handled, 1 handled"],
+  ]);
+});
+
+it("jobs without I/O keep no connection", async () => {
+  const own = runner({ pool: pools.free });
+  const both = await Promise.all(range(0, 2).map(() => own.reports(waiting, jobsOf([0, 0]))));
+  expect(shown(both.flat())).toEqual(["0 handled, 1 handled", "0 handled, 1 handled"]);
+});
+
+it("an abandoned call keeps its connection until it returns", async () => {
+  const own = runner({ pool: pools.free });
+  void own.reports(waiting, jobsOf([5_000]));
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(shown(await own.reports(waiting, jobsOf([0])))).toEqual(["0 declined"]);
   expect(own.needsReset).toBe(true);
-  hanging.resolve();
-  await overlapping;
+  await vi.runAllTimersAsync();
+  expect(shown(await own.reports(waiting, jobsOf([0])))).toEqual(["0 handled"]);
 });
 
-describe("the text of a failure", () => {
-  const circular: Record<string, unknown> = { id: 1n };
-  circular.self = circular;
-  const ownCause = new Error("loop");
-  ownCause.cause = ownCause;
-
-  it.each<[string, unknown, string]>([
-    ["an object", { code: 7, message: "x" }, '{"code":7,"message":"x"}'],
-    ["a cause", new Error("a", { cause: new TypeError("b") }), "Error: a; caused by TypeError: b"],
-    ["several causes", new AggregateError(["b", "c"], "a"), "a; caused by b; caused by c"],
-    ["an error that is its own cause", ownCause, "Error: loop; caused by Error: loop"],
-    ["a circular object", circular, '{"id":"1","self":"[repeated]"}'],
-    ["a response", new Response(null, { status: 503 }), "status 503"],
-    ["undefined", undefined, "undefined"],
-    ["a symbol", Symbol("s"), "Symbol(s)"],
-    ["an object that can't be printed", { toJSON: () => JSON.parse("") }, "can't be printed"],
-  ])("is useful for %s", async (_, thrown, text) => {
-    expect((await failureOf(thrown))?.error).toContain(text);
-  });
-
-  it("is short and well-formed", async () => {
-    const { error = "" } = (await failureOf(`x${"😀".repeat(9_000)}`)) ?? {};
-    expect([error.length, error.isWellFormed()]).toEqual([1_000, true]);
-  });
-
-  it("names the field that does not fit the schema", async () => {
-    const schema = z.object({ items: z.array(z.object({ price: z.number() })) });
-    const { skipped } = await runner().run(
-      eachRecord(() => {}, { schema }),
-      invocationOf([{ items: [{}] }]),
-    );
-    expect(skipped).toEqual([{ seq: 10, error: expect.stringContaining("items.0.price: ") }]);
-  });
+it("on the free plan, one record has all subrequests of an invocation", async () => {
+  const reports = runner({ pool: pools.free }).reports(waiting, [jobOf([0, 9, 9]), jobOf([9])]);
+  await vi.runAllTimersAsync();
+  expect(await reports).toMatchObject([[[1, { kind: "declined" }]], [[0, { next: 12, failure: null }]]]);
 });
 
-describe("an invocation ends early", () => {
-  const invocation = invocationOf(range(0, 100));
-
-  it("when its time slice is over", async () => {
-    let now = 0;
-    const slow = eachRecord(() => {
-      now += TIME_SLICE_MS / 2;
-    });
-    expect(await runner({ now: () => now }).run(slow, invocation)).toMatchObject({ next: 12, failure: null });
-  });
-
-  it("after some calls with I/O, but not for calls without", async () => {
-    const own = runner({ waitsMax: 12 });
-    expect(
-      (
-        await own.run(
-          eachRecord(() => setImmediate()),
-          invocation,
-        )
-      ).next,
-    ).toBe(22);
-    expect(
-      (
-        await own.run(
-          eachRecord(async () => {}, { schema: z.number() }),
-          invocation,
-        )
-      ).next,
-    ).toBe(110);
-  });
-
-  it("when it has much output", async () => {
-    const handler = eachRecord((_, { emit }) => emit("out", { data: "x".repeat(100_000) }));
-    expect(await runner().run(handler, invocation)).toMatchObject({ next: 13, failure: null });
-  });
+it.each([
+  ["its time slice is over", eachRecord(() => vi.setSystemTime(Date.now() + TIME_SLICE_MS / 2))],
+  ["its results are large", eachRecord((_, { emit }) => emit("out", { bytes: new Uint8Array(500_000) }))],
+])("an invocation declines the rest when %s", async (_, handler) => {
+  const reports = await runner({ now: () => Date.now() }).reports(handler, jobsOf([0, 0, 0]));
+  expect(shown(reports)).toEqual(["0 handled, 1 handled, 2 declined"]);
 });
 
-it("earlier attempts count only for the first record", async () => {
-  const handler = eachRecord((_, { emit, attempts }) => emit("out", { json: attempts }));
-  const { outputs } = await runner().run(handler, invocationOf([0, 1], { attempts: 2 }));
-  expect(valuesIn(outputs)).toEqual([3, 1]);
+it("a job that can't be decoded is the only one that is lost", async () => {
+  const jobs = [jobOf({ count: 1, records: Uint8Array.of(0xc1) }), jobOf([0])];
+  expect(shown(await runner().reports(waiting, jobs))).toEqual(["0 lost, 1 handled"]);
 });
 
-describe("a batch", () => {
-  it("begins after the records that fail the schema, and ends before the next one", async () => {
-    const schema = z.number().transform((value) => 10 * value);
-    const handler = eachBatch((records, { emit }) => emit("out", { json: records.map(({ json }) => json) }), {
-      schema,
-    });
-    const result = await runner().run(handler, invocationOf(["bad", 1, 2, "bad", 4]));
-    expect(result).toMatchObject({ next: 13, skipped: [{ seq: 10 }], failure: null });
-    expect(valuesIn(result.outputs)).toEqual([[10, 20]]);
-  });
-
-  it("that fails for good blames no record until it has only one", async () => {
-    const handler = eachBatch(() => Promise.reject(new NonRetryableError("no")));
-    const several = await runner().run(handler, invocationOf([0, 1]));
-    expect(several).toMatchObject({ next: 10, skipped: [], failure: { cause: "batch", delayMs: 0 } });
-    expect((await runner().run(handler, invocationOf([0]))).failure?.cause).toBe("permanent");
-  });
-});
-
-describe("the id of a record", () => {
-  async function idsOf(fields: Partial<Invocation> = {}) {
-    const handler = eachRecord(({ id }, { emit }) => emit("out", { json: id }));
-    return valuesIn((await runner().run(handler, invocationOf([0, 0], fields))).outputs);
-  }
-
-  it("is valid as the id of a Workflow, whatever the log is called", async () => {
-    const valid = expect.stringMatching(/^[\w-]{1,64}$/);
-    expect(await idsOf({ log: `in/${"a:.~".repeat(60)}` })).toEqual([valid, valid]);
-  });
-
-  it("is the same in each attempt, differs between records, and depends on the secret", async () => {
-    expect(await idsOf({ attempts: 3 })).toEqual(await idsOf());
-    const batches = invocationOf([0, 0]).batches.map((batch) => ({ ...batch, timestamp: 6_000 }));
-    const ids = await Promise.all([{}, { log: "in/b" }, { batches }, { secret: "guess" }].map(idsOf));
-    expect(new Set(ids.flat()).size).toBe(8);
-  });
+it("code without the handler blames no record", async () => {
+  expect(shown(await runner().reports(undefined, jobsOf([0, 0])))).toEqual(["0 unavailable, 1 unavailable"]);
 });

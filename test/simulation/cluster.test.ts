@@ -31,7 +31,7 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
       "handlers: an input has a letter",
       "handlers: an output for another shard, duplicate",
       "handlers: an election between a cursor and its outputs",
-      "handlers: a new leader has a checkpoint, with logs",
+      "handlers: a new leader has a watermark, with cursors",
     ]),
   );
 });

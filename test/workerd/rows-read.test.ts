@@ -209,11 +209,9 @@ it("keys and changes are listed without reading the rows around them", () =>
     const page = { limit: 3, upTo: everything };
     const lists = [
       () => reads.presentKeys({ ...page, log: toIndex(2), prefix: "1 ", after: "1 5" }),
-      () => reads.changes({ ...page, after: toIndex(200), rescan: null }),
+      () => reads.changes({ ...page, after: toIndex(200) }),
     ];
     for (const list of lists) expect(cluster.rowsOf(() => expect(list()).toHaveLength(3))).toBeLessThan(30);
-    const rescan = () => reads.changes({ ...page, after: toIndex(2), rescan: { metadataOf: toIndex(2) } });
-    expect(cluster.rowsOf(() => expect(rescan()).toHaveLength(3))).toBeLessThan(30 + RUN_SPAN);
   }));
 
 it.each([1, 10, 30, 100])("a page reads a few rows for each record, if %i logs take turns", (logs) =>

@@ -106,8 +106,9 @@ describe("sqlite", () => {
       explaining.entries(toIndex(1), toIndex(5), 9_000);
       explaining.batchEntries(batchesOfA);
       explaining.presentKeys({ log: toIndex(2), prefix: "k", after: "k", limit: 9, upTo: everything });
-      for (const rescan of [null, { metadataOf: toIndex(2) }])
-        explaining.changes({ after: toIndex(1), upTo: everything, limit: 9, rescan });
+      explaining.changes({ after: toIndex(1), upTo: everything, limit: 9 });
+      explaining.due({ prefix: "timers ", after: null, limit: 9, upTo: everything });
+      explaining.endAt(toIndex(2), everything);
       explaining.term(toIndex(3));
       expect(plan.length).toBeGreaterThan(8);
       for (const step of plan)

@@ -31,7 +31,8 @@ import {
 } from "../log/types.ts";
 import { type FoundLog, type RecordRange, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
-import { type Extent, type FoundHandlers, handlersIn, mergedControls } from "./handlers.ts";
+import type { Extent } from "./handler-steps.ts";
+import { type FoundHandlers, handlersIn, handlersOf, mergedControls } from "./handlers.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
 import {
   type End,
@@ -97,7 +98,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
   const limits = [...(counted.find(({ name }) => name === TENANTS_LOG)?.metadata ?? [])]
-    .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
+    .map(([prefix, { value }]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   const handlers = new Map<string, FoundHandlers>();
   for (const [shard, { end }] of shards) {
@@ -149,7 +150,7 @@ class Incarnation {
   readonly id: LogId;
   name: string | null = null;
   /** The metadata entries that are not consumers, by key. */
-  readonly metadata = new Map<string, Uint8Array>();
+  readonly metadata = new Map<string, { readonly value: Uint8Array; readonly start: number }>();
   readonly #consumers = new Map<string, Seq>();
   /** The rows up to the restore point that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
@@ -246,12 +247,12 @@ class Incarnation {
    * Adds a metadata entry, even a late one. Compaction removes old values, so the value at the restore point
    * can't be known.
    */
-  #addMetadata({ key, value }: SetMetadataEntry): void {
+  #addMetadata({ key, value, start }: SetMetadataEntry): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
       if (value === null) this.metadata.delete(key);
       // Copy the value, because a view would keep its whole frame in memory.
-      else this.metadata.set(key, value.slice());
+      else this.metadata.set(key, { value: value.slice(), start });
       return;
     }
     const consumer = key.slice(CONSUMER_PREFIX.length);
@@ -274,6 +275,7 @@ class Incarnation {
       (first, span) => (span.until >= first ? Math.min(first, span.from) : first),
       tail,
     );
+    const incarnation = { id, index: id, name, state, deleted: this.#deleted };
     return {
       shard,
       id,
@@ -287,7 +289,7 @@ class Incarnation {
       hasLaterChanges: this.#next < Number.POSITIVE_INFINITY,
       closedBy: this.#closedBy,
       consumers: this.#consumers,
-      handlers: handlers?.progress.get(name) ?? new Map(),
+      handlers: handlers ? handlersOf(incarnation, this.metadata, handlers) : [],
       archived: this.#archived,
     };
   }

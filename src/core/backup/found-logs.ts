@@ -2,8 +2,9 @@
  * What a restore knows about each log in a backup, and how it deals with the gaps in a salvage. A *salvage*
  * is a backup that is read from the surviving nodes when a shard has lost its majority (decision 16).
  */
-import type { Cursor, Letter } from "../handlers/state.ts";
+
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
+import type { FoundHandler } from "./handlers.ts";
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
@@ -26,8 +27,7 @@ export interface FoundLog {
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
-  /** The newest state of each handler in the log, by the handler's name. */
-  readonly handlers: ReadonlyMap<string, FoundProgress>;
+  readonly handlers: readonly FoundHandler[];
   /** The index of the row that holds the log's snapshot, if it has one. */
   readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */
@@ -38,12 +38,6 @@ export interface FoundLog {
    * Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them.
    */
   readonly hasGap?: true;
-}
-
-/** The state of one handler in one log. Letters are listed by id. */
-export interface FoundProgress {
-  cursor: Cursor;
-  readonly letters: Map<string, Letter>;
 }
 
 /** A range of records in a log. `until` is exclusive. */

@@ -1,43 +1,108 @@
 /**
- * Finds the state of handlers in a backup, and adapts it to the restored logs. Checkpoints are left out,
- * because they refer to the old cluster's Raft indexes.
+ * Finds what a backup has stored about handlers. `handler-steps.ts` turns that into the steps of a restore.
+ * An unknown key is an error, because skipping it would lose data without a word.
  */
-import { EARLIER_INCARNATION } from "../handlers/restore.ts";
+import { type AppState, appKeys, type CallResult } from "../handlers/app-state.ts";
+import type { Letter } from "../handlers/letters.ts";
+import { handles } from "../handlers/plan.ts";
 import {
   blankCursor,
   type Control,
   type Cursor,
   decodeValue,
-  encodeValue,
-  type Letter,
+  type HandlerProgress,
+  keys,
+  type StoredCursor,
+  type Timer,
 } from "../handlers/state.ts";
 import type { Slots } from "../log/slot.ts";
-import type { HandlerStep } from "../log/types.ts";
-import type { FoundLog, FoundProgress } from "./found-logs.ts";
+import type { Incarnation } from "../log/view.ts";
+import { BackupError } from "./frames.ts";
+
+/** The newest value of each key in a log's metadata, and the log's tail when that value was written. */
+export type FoundMetadata = ReadonlyMap<string, { readonly value: Uint8Array; readonly start: number }>;
 
 /** What one shard has stored. After a split, that includes stale copies for the logs of the other half. */
 export interface FoundHandlers {
   readonly slots: Slots;
-  readonly controls: ReadonlyMap<string, Control>;
-  /** Keyed by log name, and then by handler name. */
-  readonly progress: ReadonlyMap<string, ReadonlyMap<string, FoundProgress>>;
+  readonly controls: Map<string, Control>;
+  readonly progress: Map<string, HandlerProgress>;
+  /** Keyed by a handler's name, a space, and a log's name. */
+  readonly ofLogs: Map<string, OfLog>;
 }
 
-/** Groups the metadata of a shard's `HANDLERS_LOG` by kind. See `keys` in `../handlers/state.ts`. */
-export function handlersIn(metadata: ReadonlyMap<string, Uint8Array>, slots: Slots): FoundHandlers {
-  const controls = new Map<string, Control>();
-  const progress = new Map<string, Map<string, FoundProgress>>();
-  for (const [key, value] of metadata) {
-    const [kind, handler = "", log = "", ...rest] = key.split(" ");
-    if (kind === "control") controls.set(handler, decodeValue(value));
-    if (kind !== "cursor" && kind !== "letter") continue;
-    const ofLog = progress.get(log) ?? new Map<string, FoundProgress>();
-    const found = ofLog.get(handler) ?? { cursor: blankCursor, letters: new Map() };
-    progress.set(log, ofLog.set(handler, found));
-    if (kind === "cursor") found.cursor = decodeValue(value);
-    else found.letters.set([log, ...rest].join(" "), decodeValue<Letter>(value));
+interface OfLog {
+  /** Null if the watermarks imply the cursor. */
+  cursor: Cursor | null;
+  readonly letters: (readonly Letter[])[];
+  readonly timers: Timer[];
+}
+
+/** All that one handler has in one log, as of the backup's end. */
+export interface FoundHandler extends Readonly<OfLog> {
+  readonly name: string;
+  readonly control: Control;
+  readonly passes: Pick<HandlerProgress, "watermarks" | "replay">;
+  /** The log as its shard had it, before a restore adapts its state. */
+  readonly incarnation: Incarnation;
+  readonly appState: AppState | null;
+  /** The state includes no record from this position on. */
+  readonly stateBefore: number;
+  readonly results: readonly (readonly CallResult[])[];
+}
+
+const nothing = (): OfLog => ({ cursor: null, letters: [], timers: [] });
+
+const unknownKey = (key: string): BackupError =>
+  new BackupError("newer", `The backup has "${key}" from a newer version of Timberline. Upgrade to read it.`);
+
+/** Groups the metadata of a shard's `HANDLERS_LOG`: see `keys`. Throws `BackupError`. */
+export function handlersIn(metadata: FoundMetadata, slots: Slots): FoundHandlers {
+  const found: FoundHandlers = { slots, controls: new Map(), progress: new Map(), ofLogs: new Map() };
+  const of = (handler: string, log: string): OfLog => {
+    const ofLog = found.ofLogs.get(`${handler} ${log}`) ?? nothing();
+    found.ofLogs.set(`${handler} ${log}`, ofLog);
+    return ofLog;
+  };
+  for (const [key, { value }] of metadata) {
+    const [kind, handler = "", log = ""] = key.split(" ");
+    if (kind === "control") found.controls.set(handler, decodeValue(value));
+    else if (kind === "progress") found.progress.set(handler, decodeValue(value));
+    else if (kind === "cursor") of(handler, log).cursor = decodeValue<StoredCursor>(value).cursor;
+    else if (kind === "letters") of(handler, log).letters.push(decodeValue(value));
+    else if (kind === "timer") of(handler, log).timers.push(decodeValue(value));
+    else if (key !== keys.due) throw unknownKey(key);
   }
-  return { slots, controls, progress };
+  for (const [handler, { cursors }] of found.progress)
+    for (const [log, fields] of cursors) of(handler, log).cursor = { ...blankCursor, ...fields };
+  return found;
+}
+
+/** The handlers that have anything to do with a log. `metadata` is that log's own. Throws `BackupError`. */
+export function handlersOf(
+  incarnation: Incarnation,
+  metadata: FoundMetadata,
+  { controls, progress, ofLogs }: FoundHandlers,
+): readonly FoundHandler[] {
+  const own = [...metadata].filter(([key]) => key.startsWith(appKeys.prefix));
+  for (const [key] of own) if (!/^\S+ (state|results \d+)$/.test(key)) throw unknownKey(key);
+  return [...controls].flatMap(([name, control]) => {
+    const passes = progress.get(name) ?? { watermarks: [], replay: null };
+    const ofLog = ofLogs.get(`${name} ${incarnation.name}`);
+    if (ofLog === undefined && !passes.watermarks.some((one) => handles(one, incarnation.name))) return [];
+    const state = metadata.get(appKeys.state(name));
+    const pages = own.filter(([key]) => key.startsWith(appKeys.results(name)));
+    return {
+      ...(ofLog ?? nothing()),
+      name,
+      control,
+      passes,
+      incarnation,
+      appState: state ? decodeValue<AppState>(state.value) : null,
+      stateBefore: state?.start ?? 0,
+      results: pages.map(([, { value }]) => decodeValue<CallResult[]>(value)),
+    };
+  });
 }
 
 /**
@@ -54,7 +119,7 @@ export function mergedControls(shards: Iterable<FoundHandlers>): ReadonlyMap<str
         from: Math.min(control.from, other.from),
         secrets: [...other.secrets, ...secretsWithin(control, slots)],
         isPaused: (control.changedAt > other.changedAt ? control : other).isPaused,
-        replay: (control.replay?.at ?? 0) > (other.replay?.at ?? 0) ? control.replay : other.replay,
+        hasState: control.hasState || other.hasState,
         resumedAt: Math.max(control.resumedAt, other.resumedAt),
         changedAt: Math.max(control.changedAt, other.changedAt),
       });
@@ -69,68 +134,4 @@ function secretsWithin({ secrets }: Control, { from, until }: Slots): Control["s
     .slice(first)
     .map(([slot, secret], at) => [at === 0 ? from : slot, secret] as const)
     .filter(([slot]) => slot < until);
-}
-
-/** What is restored: all logs, one log under its own name, or one log under another name. */
-export type Extent = "cluster" | "log" | "copy";
-
-/**
- * The steps that bring back the letters and cursors of a log. A copy gets only the positions, because its
- * letters and outputs would repeat those of the original.
- */
-export function* handlerSteps(log: FoundLog, extent: Extent): Generator<HandlerStep> {
-  for (const [handler, { cursor: stored, letters }] of log.handlers) {
-    const isCurrent = stored.log === log.id && !log.deleted;
-    const all = extent === "copy" ? [] : [...letters, ...(stored.outbox?.letters ?? [])];
-    for (const [id, letter] of new Map(all)) {
-      // Skip closed letters, and letters for records after the restore point.
-      if (letter === null || (log.hasLaterChanges && letter.seq >= log.tail)) continue;
-      // A letter in the outbox replaces the stored one. If that one was to emit, the record's outputs are
-      // still missing, so the new letter must keep `emits`.
-      const emits = letter.emits || letters.get(id)?.emits === true;
-      yield { kind: "letter", handler, value: encodeValue({ ...letter, emits }) };
-    }
-    // If the cursor is past the restore point, its outbox may have outputs of records that are not restored.
-    const isAfterPoint = stored.log === log.id && log.hasLaterChanges && stored.position > log.tail;
-    const outbox = extent === "copy" || isAfterPoint ? null : stored.outbox;
-    const cursor: Cursor = {
-      ...(isCurrent ? clamped(stored, log) : ofEarlierIncarnation(stored, log)),
-      outbox: outbox && { ...outbox, letters: [] },
-      replay: stored.replay?.log === log.id ? stored.replay : null,
-      redrives: extent === "cluster" ? stored.redrives : [],
-    };
-    yield {
-      kind: "cursor",
-      handler,
-      value: encodeValue(cursor),
-      isCurrent,
-      hasTargets: extent === "cluster",
-    };
-  }
-}
-
-/**
- * Moves a cursor back to the restored tail. A backup only has the newest cursor, which may be past the
- * restore point. Suppose that it is at 100, and the log is restored up to 80. The next 20 records to be
- * appended would never be handled.
- */
-function clamped(cursor: Cursor, { tail }: FoundLog): Cursor {
-  const isAtEnd = cursor.position >= tail;
-  return {
-    ...cursor,
-    position: Math.min(cursor.position, tail),
-    emitsFrom: Math.min(cursor.emitsFrom, tail),
-    singlyUntil: Math.min(cursor.singlyUntil, tail),
-    lostCalls: isAtEnd ? 0 : cursor.lostCalls,
-    retry: isAtEnd ? null : cursor.retry,
-  };
-}
-
-/** A cursor for an earlier incarnation only records which expired records were missed: see `expiredGap`. */
-function ofEarlierIncarnation({ log, position }: Cursor, { state: { expired } }: FoundLog): Cursor {
-  if (expired === undefined || log === 0) return blankCursor;
-  const cursor = { ...blankCursor, log: EARLIER_INCARNATION };
-  if (log > expired.log) return { ...cursor, position: expired.until };
-  const isInside = log === expired.log || (expired.from <= position && position < expired.until);
-  return { ...cursor, position: isInside ? position : expired.from };
 }

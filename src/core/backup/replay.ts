@@ -4,9 +4,9 @@
  * - Each log gets its records in order.
  * - A fork only begins once its source has the records that they share.
  * - Snapshots come after all records, in a separate pass.
+ * - Timers and outboxes come after all logs have begun. An output would otherwise create its target.
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
-import { EARLIER_INCARNATION } from "../handlers/restore.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
@@ -24,7 +24,7 @@ import {
 } from "../log/types.ts";
 import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
 import { BackupError } from "./frames.ts";
-import { type Extent, handlerSteps } from "./handlers.ts";
+import { type Extent, HandlerPositions, handlerSteps } from "./handler-steps.ts";
 import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
@@ -83,12 +83,15 @@ class Replay {
   readonly #options: BackupReplayOptions;
   /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
+  readonly #positions = new Map<RestoreTarget, HandlerPositions>();
   /** How many batches were added to their logs. */
   taken = 0;
   /** For each log: the start of the first row that was left out in this pass over the backup. */
   readonly leftOut = new Map<RestoreTarget, Seq>();
 
-  constructor({ sources }: Selection, options: BackupReplayOptions) {
+  constructor({ sources, targets }: Selection, options: BackupReplayOptions) {
+    for (const target of targets)
+      if (target.log.handlers.length > 0) this.#positions.set(target, new HandlerPositions(target.log));
     this.#sources = sources;
     this.#options = options;
   }
@@ -96,6 +99,7 @@ class Replay {
   *row(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
     const source = this.#sources.get(logKey(shard, log));
     if (source === undefined || isLate(entry, index, this.#options.until)) return;
+    if (!source.isInherited) this.#positions.get(source.target)?.add({ index, log, entry });
     const batch = batchFrom(source, entry);
     if (batch === null) return;
     const { start, count, records } = batch;
@@ -168,9 +172,8 @@ class Replay {
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
       yield this.#step(target, { kind: "consumer", consumer, position: toSeq(Math.min(position, tail)) });
-    for (const step of handlerSteps(log, extent)) yield this.#step(target, step);
-    // Keep the expired range, because a handler may not have reported those records as missed yet.
-    const expired = extent === "cluster" && state.expired && { ...state.expired, log: EARLIER_INCARNATION };
+    const positions = this.#positions.get(target);
+    for (const step of positions ? handlerSteps(log, positions, extent) : []) yield this.#step(target, step);
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
     const settings = settingsOf({ ...state, ...forever });
     // The log may have been closed, or got its `writerSeq`, after the restore point. So both are reset if it
@@ -183,7 +186,7 @@ class Replay {
     yield this.#step(target, {
       kind: "finish",
       tail,
-      state: expired ? { ...last, expired } : last,
+      state: last,
       timestamp,
       producer,
       deleted,

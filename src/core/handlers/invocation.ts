@@ -1,6 +1,6 @@
 /**
  * The contract between the leader, which schedules handlers, and the runner, which calls the user's function
- * (decision 36). The runner has no storage: an invocation carries the records, and its result only takes
+ * (decision 36). The runner has no storage: an invocation carries the records, and a result only takes
  * effect once the leader commits it.
  */
 import type { StoredBatch } from "../log/types.ts";
@@ -17,19 +17,36 @@ export interface Declaration {
   /** Where the handler starts. A number is a time in ms since the epoch, and 0 means the earliest record. */
   readonly from: number | "tail";
   readonly maxBatchSize: number;
-  readonly maxConcurrency: number;
+  /** Null if the pool grows by itself. */
+  readonly maxConcurrency: number | null;
   readonly maxRetries: number;
   readonly retryDelayMs: number;
   readonly timeoutMs: number;
   readonly onFailure: "dead-letter" | "stop";
+  readonly hasState: boolean;
 }
 
-/** A leader's call to a runner, with the next records of one log. */
+/**
+ * A leader's call to a runner, with work from several logs.
+ *
+ * A runner never queues. It starts the jobs in order, and one that waits for I/O takes a connection. Once no
+ * connection is free, it declines the rest. Then it sends its first `Report`, even an empty one, and a
+ * further one whenever waiting jobs end. Each job is reported once.
+ */
 export interface Invocation {
   readonly handler: string;
+  /** Which runner of the handler's pool, from 0. */
+  readonly runner: number;
+  readonly jobs: readonly Job[];
+}
+
+/** The next records of one log. */
+export interface Job {
   readonly log: string;
   /** At least one record, and no gaps. */
   readonly batches: readonly StoredBatch[];
+  /** Records that a replay must not apply. The runner moves past them without a call. */
+  readonly omitted: readonly number[];
   /** How often the first record has failed so far. */
   readonly attempts: number;
   /** False if the records are being replayed and their outputs are to be dropped. */
@@ -38,22 +55,35 @@ export interface Invocation {
   readonly skipsMax: number;
   /** The secret from which record ids are derived. */
   readonly secret: string;
+  /** The log's state as JSON, or null for the initial one. */
+  readonly state: string | null;
 }
 
-export type InvocationResult =
+/** The results of some jobs, each with the job's index in its invocation. */
+export type Report = readonly (readonly [job: number, result: JobResult])[];
+
+export type JobResult =
   | Handled
+  /** The runner had no room to start the job. Another runner can take it. */
+  | { readonly kind: "declined" }
   /** The handler got no record, because the runner is unreachable or runs another version of the code. */
   | { readonly kind: "unavailable"; readonly error: string }
-  /** The runner accepted the call but never answered. A record may have crashed it. */
+  /** The runner accepted the job but never answered. A record may have crashed it. */
   | { readonly kind: "lost" };
 
-/** How far the runner got. It may stop after any record, to keep calls short. */
+/** How far the runner got. It may stop after any record, to keep jobs short. */
 export interface Handled {
   readonly kind: "handled";
-  /** The records before this one are done or skipped. */
+  /** The records before this one are done, skipped or omitted. */
   readonly next: number;
   /** What the completed records emitted. Outputs to the same log are in order. */
   readonly outputs: readonly Output[];
+  /** What they emitted for later. A delay counts from the commit, on the leader's clock. */
+  readonly timers: readonly { readonly output: Output; readonly due: { at: number } | { delayMs: number } }[];
+  /** The state after the completed records, as JSON. Null if it is unchanged. */
+  readonly state: string | null;
+  /** What the function returned for the completed records that are calls: JSON, or null for `undefined`. */
+  readonly results: readonly { readonly seq: number; readonly json: string | null }[];
   readonly skipped: readonly { readonly seq: number; readonly error: string }[];
   /** Why the record at `next` failed, or null if it wasn't attempted. */
   readonly failure: RecordFailure | null;

@@ -38,6 +38,11 @@ export function literalPrefix(pattern: string): string {
   return segments[wild] === "*" && wild > 0 ? `${literal}/` : literal;
 }
 
+/** A matching path up to the first wildcard: `t/acme` for `t/acme/orders/7`, if the wildcard follows `t`. */
+export function tenantOf(pattern: string, path: string): string {
+  return path.split("/", pattern.split("/").findIndex(isWild) + 1).join("/");
+}
+
 /** Whether a segment of a pattern is a wildcard. */
 function isWild(segment: string): boolean {
   return segment === "*" || segment === "**";

@@ -2,15 +2,10 @@
  * How a leader restores the state of handlers from a backup.
  *
  * The controls are written first, with every handler paused, so that none runs on a half-restored cluster.
- * Each log then gets its dead letters and cursors before it is marked complete. Finally the controls are
+ * Each log then gets the rest before it is complete (`node/handlers/restore.ts`). Finally the controls are
  * written again, which resumes the handlers that were running.
  */
-import type { HandlerStep } from "../log/types.ts";
-import { toIndex } from "../raft/types.ts";
-import { type Control, type Cursor, decodeValue, encodeValue, keys, type Letter, letterId } from "./state.ts";
-
-/** The id for all incarnations before a restored one. It is free, because entry 1 never creates a log. */
-export const EARLIER_INCARNATION = toIndex(1);
+import type { Control } from "./state.ts";
 
 /**
  * The control to write at the beginning or the end of a restore. The end has the higher stamp, so a repeated
@@ -31,33 +26,4 @@ export function restoredControl(present: Control | undefined, given: Control): C
   // The handler was paused in this cluster before the restore began. Adding 1 to the stamp of `begin` gives
   // the stamp of `end`, so `end` doesn't count as newer, and can't resume the handler.
   return { ...given, isPaused: true, changedAt: Math.max(present.changedAt, given.changedAt + 1) };
-}
-
-/** The metadata entry for a step. `present` is the cursor that the log's name has so far. */
-export function restoredEntry(
-  step: HandlerStep,
-  present: Cursor,
-  { id, name }: { readonly id: number; readonly name: string },
-  now: number,
-): readonly [key: string, value: Uint8Array] {
-  if (step.kind === "letter") {
-    const letter = { ...decodeValue<Letter>(step.value), log: name };
-    return [keys.letter(step.handler, letterId(letter)), encodeValue(letter)];
-  }
-  const given = decodeValue<Cursor>(step.value);
-  const { log, replay, outbox, redrives } = given;
-  // The outbox's index refers to the old cluster's Raft log. Replace it with the index that created this
-  // incarnation, which no other outbox of this name can have.
-  // Targets from the same backup still know the outbox's producer, however old the backup is. Resetting
-  // `decidedAt` then keeps `mayBeForgotten` from holding the outputs back.
-  const restored = outbox && { ...outbox, index: id, decidedAt: step.hasTargets ? now : outbox.decidedAt };
-  const cursor: Cursor = {
-    ...given,
-    log: step.isCurrent ? id : Math.min(log, EARLIER_INCARNATION),
-    replay: replay && { ...replay, log: id },
-    // A deleted log of the same name may still have outputs to deliver, or dead letters to retry.
-    outbox: present.outbox ?? restored,
-    redrives: present.redrives.length > 0 ? present.redrives : redrives,
-  };
-  return [keys.cursor(step.handler, name), encodeValue(cursor)];
 }

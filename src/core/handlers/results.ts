@@ -1,41 +1,50 @@
 /**
- * Turns the result of an invocation into the next cursor: progress, retries, dead letters and outputs.
+ * Turns the result of a job into its effects: the next cursor, outputs, state and dead letters.
  *
- * A handler may run more than once for a record, but only one run's outputs are kept. They are stored in the
- * cursor's outbox, in the same entry as the new position. They are then appended with a producer id, so a new
- * leader can deliver the outbox again without creating duplicates.
+ * A handler may run more than once for a record, but only one run's effects are kept. The leader commits them
+ * in one transaction (`node/handlers/commit.ts`).
  */
-import { JSON_TYPE } from "../log/decide-append.ts";
-import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
-import type { Outcome } from "../log/outcome.ts";
 import { sliceBatch } from "../log/records.ts";
-import { slotOfLog } from "../log/slot.ts";
-import { appendCommand } from "../log/state.ts";
-import type { AppendCommand } from "../log/types.ts";
-import type { Handled, Invocation, RecordFailure } from "./invocation.ts";
-import type { HandlerSource } from "./plan.ts";
+import type { Incarnation } from "../log/view.ts";
+import { type CallResult, isCallTo } from "./app-state.ts";
+import type { Declaration, Handled, Job, RecordFailure } from "./invocation.ts";
 import {
-  type Cursor,
+  gapLetter,
   LETTER_COPY_BYTES_MAX,
-  LETTERS_MAX,
   type Letter,
+  type LetterChange,
   letterId,
-  type Outbox,
-  type Output,
-  type RetryState,
-} from "./state.ts";
+  opening,
+} from "./letters.ts";
+import { type Control, type Cursor, type RetryState, sortable } from "./state.ts";
 
 /** A handler and its source log, plus what the leader knows when a result arrives. */
-export interface ResultContext extends HandlerSource {
+export interface ResultContext {
+  readonly handler: Declaration;
+  readonly control: Control;
+  readonly incarnation: Incarnation;
   /** The leader's clock, in ms since the epoch. */
   readonly now: number;
   /** Returns a uniformly distributed number in [0, 1). */
   readonly random: () => number;
-  /** The end of the Raft log. */
-  readonly lastIndex: number;
-  /** How many dead letters of the handler are open in this shard. */
-  readonly openLetters: number;
 }
+
+/** What is committed together for one log. */
+export interface JobEffects extends Pick<Handled, "outputs" | "timers"> {
+  readonly cursor: Cursor;
+  readonly letters: readonly LetterChange[];
+  /** The new state as JSON, or null for the initial one. Undefined leaves it unchanged. */
+  readonly state: string | null | undefined;
+  readonly results: readonly CallResult[];
+}
+
+/** The effects of a step that changes nothing but the cursor. */
+export function onlyCursor(cursor: Cursor): JobEffects {
+  return { cursor, outputs: [], timers: [], letters: [], state: undefined, results: [] };
+}
+
+export const isOnlyCursor = ({ outputs, timers, letters, state, results }: JobEffects): boolean =>
+  state === undefined && outputs.length + timers.length + letters.length + results.length === 0;
 
 const BACKOFF_MS_MAX = 3_600_000;
 
@@ -52,92 +61,115 @@ export function failedAgain(before: RetryState | null, error: string, context: R
   return { error, since, at: now, failures: failures + 1, attempts, backoff, resumedAt: control.resumedAt };
 }
 
-const UNREACHED_MS_MIN = 3_000;
+const OUTAGE_DELAY_MS_MIN = 3_000;
+
+/** The delay after a failure of Timberline: a tenth of the outage so far, so a short one ends promptly. */
+export function outageDelayMs(outageMs: number, random: number): number {
+  const meanMs = Math.min(BACKOFF_MS_MAX, Math.max(OUTAGE_DELAY_MS_MIN, outageMs / 10));
+  return Math.ceil(meanMs * (0.75 + random / 2));
+}
 
 /**
- * The state after outputs could not reach their shard. The handler's `retryDelay` is meant for its own
- * failures, and may be an hour. This delay is a tenth of the outage so far, so a short one ends promptly.
+ * The state after a runner or another shard could not be reached. This uses up no attempt, and ignores the
+ * handler's `retryDelay`, which is meant for its own failures and may be an hour.
  */
 export function unreachedAgain(before: RetryState | null, error: string, context: ResultContext): RetryState {
   const { now, random } = context;
   const failed = failedAgain(before, error, context);
-  const meanMs = Math.min(BACKOFF_MS_MAX, Math.max(UNREACHED_MS_MIN, (now - failed.since) / 10));
-  const ms = Math.ceil(meanMs * (0.75 + random() / 2));
+  const ms = outageDelayMs(now - failed.since, random());
   return { ...failed, backoff: { until: now + ms, ms } };
 }
 
-/** Backs off after a failure that isn't the record's fault, without using up one of its attempts. */
-export function postponed(cursor: Cursor, error: string, context: ResultContext): Cursor {
-  return { ...cursor, retry: failedAgain(cursor.retry, error, context) };
+function movedTo(cursor: Cursor, position: number): Cursor {
+  if (position === cursor.position) return cursor;
+  const suspects = position < (cursor.suspects?.until ?? 0) ? cursor.suspects : null;
+  return { ...cursor, position, suspects, retry: null };
 }
 
-export function afterInvocation(
-  before: Cursor,
-  invocation: Invocation,
-  { next, outputs, skipped, failure }: Handled,
-  context: ResultContext,
-): Cursor {
-  const letters = skipped.map(({ seq, error }) => letterOf(invocation, seq, error, context.now));
-  const retry = next === before.position ? before.retry : null;
-  let cursor: Cursor = { ...before, position: next, lostCalls: 0, retry };
+export function afterJob(before: Cursor, job: Job, handled: Handled, context: ResultContext): JobEffects {
+  const { next, outputs, timers, state, failure } = handled;
+  const givenUp = [...handled.skipped];
+  let cursor = { ...movedTo(before, next), lostCalls: 0 };
   if (failure !== null) {
-    cursor = afterFailure(cursor, invocation, failure, context);
-    if (cursor.position > next) letters.push(letterOf(invocation, next, failure.error, context.now));
+    cursor = afterFailure(cursor, job, failure, context);
+    if (cursor.position > next) givenUp.push({ seq: next, error: failure.error });
   }
-  return { ...cursor, outbox: outboxOf(outputs, letters.map(opening), context) };
+  const { replay } = before;
+  // A call has one result, which is that of its first run. If it fails in a replay, it gets a dead letter.
+  const failedCalls = givenUp.filter(
+    ({ seq }) => replay === null && isCallTo(context.handler.name, recordAt(job, seq).records),
+  );
+  const letters = givenUp
+    .filter((one) => !failedCalls.includes(one))
+    .map(({ seq, error }) => opening(letterOf(job, seq, error, context)));
+  if (replay !== null) {
+    const rebuilding = { ...cursor, replay: { ...replay, state: state ?? replay.state } };
+    return { ...onlyCursor(rebuilding), outputs, timers, letters };
+  }
+  const results = [...handled.results, ...failedCalls]
+    .map((result) => ({ ...result, at: context.now }))
+    .sort((a, b) => a.seq - b.seq);
+  return { cursor, outputs, timers, letters, state: state ?? undefined, results };
 }
 
-function afterFailure(
-  cursor: Cursor,
-  invocation: Invocation,
-  { error, cause, delayMs }: RecordFailure,
-  context: ResultContext,
-): Cursor {
+/** How often a batch is retried as a whole. Most failures pass, and have nothing to do with one record. */
+const WHOLE_RETRIES_MAX = 3;
+
+function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context: ResultContext): Cursor {
+  const { error, cause, delayMs } = failure;
+  const { retryDelayMs, maxRetries } = context.handler;
   const failed = failedAgain(cursor.retry, error, context);
   // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
   // That would use up all retries at once, so `retryDelayMs` is the minimum. A failed batch needs no minimum,
   // because it uses up no attempt.
-  const ms =
-    delayMs === null || cause === "batch" ? delayMs : Math.max(delayMs, context.handler.retryDelayMs);
+  const ms = delayMs === null || cause === "batch" ? delayMs : Math.max(delayMs, retryDelayMs);
   const backoff = ms === null ? failed.backoff : { until: context.now + ms, ms };
   const retry = { ...failed, backoff };
   if (cause === "cluster") return { ...cursor, retry };
-  if (cause === "batch") return { ...cursor, retry, singlyUntil: endOf(invocation) };
+  if (cause === "batch") {
+    const mayPass = ms !== 0 && retry.failures <= Math.min(WHOLE_RETRIES_MAX, maxRetries);
+    if (mayPass && cursor.suspects === null) return { ...cursor, retry };
+    const until = endOfJob(job);
+    return { ...cursor, retry, suspects: { until, size: Math.ceil((until - cursor.position) / 2) } };
+  }
   const counted = { ...retry, attempts: retry.attempts + 1 };
-  const mayRetry = cause === "record" && counted.attempts <= context.handler.maxRetries;
+  const mayRetry = cause === "record" && counted.attempts <= maxRetries;
   return mayRetry ? { ...cursor, retry: counted } : giveUp(cursor, counted, cursor.position + 1, context);
 }
 
-/**
- * Gives up on the records before `next`. If the cursor moves past them, the caller must write a dead letter.
- * The cursor stays where it is if the handler stops on failure, or has too many open dead letters.
- */
-function giveUp(cursor: Cursor, retry: RetryState, next: number, context: ResultContext): Cursor {
-  // Never stop in an expired log. It can't be replayed, so no operator could get the handler moving again.
-  const isOver = cursor.log === context.incarnation.state.expired?.log;
-  if (context.handler.onFailure === "stop" && !isOver)
-    return { ...cursor, retry: { ...retry, backoff: null } };
-  if (context.openLetters < LETTERS_MAX) return { ...cursor, position: next, retry: null };
-  const error = `There are ${LETTERS_MAX} open dead letters. Retry or dismiss some. ${retry.error}`;
-  return { ...cursor, retry: { ...retry, error } };
+/** Gives up on the records before `next`. If the cursor moves past them, they need a dead letter. */
+function giveUp(cursor: Cursor, retry: RetryState, next: number, { handler }: ResultContext): Cursor {
+  return handler.onFailure === "stop"
+    ? { ...cursor, retry: { ...retry, backoff: null } }
+    : movedTo(cursor, next);
 }
 
-/** Handles records that were trimmed or have expired. The whole gap gets a single dead letter. */
-export function afterGap(before: Cursor, until: number, error: string, context: ResultContext): Cursor {
-  const cursor = giveUp(before, failedAgain(before.retry, error, context), until, context);
-  if (cursor.position < until) return cursor;
-  const letter: Letter = {
-    log: context.incarnation.name,
-    seq: before.position,
-    count: until - before.position,
-    timestamp: null,
-    record: null,
-    error,
-    attempts: 0,
-    failedAt: context.now,
-    emits: false,
-  };
-  return { ...cursor, outbox: outboxOf([], [opening(letter)], context) };
+/** The fields that the dead letters of a log's records share. */
+export const placeOf = ({ name, state }: Incarnation, seq: number, failedAt: number) => ({
+  log: name,
+  origin: sortable(state.createdAt),
+  seq,
+  failedAt,
+});
+
+/** Handles records that were trimmed. The whole gap gets a single dead letter. */
+export function afterGap(before: Cursor, context: ResultContext): JobEffects {
+  const { incarnation, control, now } = context;
+  const { earliest } = incarnation.state;
+  const letter = gapLetter(placeOf(incarnation, before.position, now), earliest, "were trimmed");
+  if (control.hasState && before.replay !== null && !before.replay.isRebuild) {
+    const { until } = before.replay;
+    const error = "The log was trimmed during a replay, so it keeps its old state.";
+    const letters = [opening({ ...letter, count: Math.min(earliest, until) - letter.seq, error })];
+    return { ...onlyCursor({ ...movedTo(before, until), replay: null }), letters };
+  }
+  const cursor = giveUp(before, failedAgain(before.retry, letter.error, context), earliest, context);
+  return { ...onlyCursor(cursor), letters: cursor.position < earliest ? [] : [opening(letter)] };
+}
+
+/** Ends a replay that has reached its last record, and puts the rebuilt state in place. */
+export function afterReplay(before: Cursor, { hasState }: Control): JobEffects {
+  return { ...onlyCursor({ ...before, replay: null }), state: hasState ? before.replay?.state : undefined };
 }
 
 /**
@@ -156,103 +188,62 @@ export const CRASHED = "The handler was reset during each call. It may have run 
  */
 const CRASH_RETRIES_MIN = 10;
 
-/** Counts a call that may have been lost. `invocation` has the records that the call probably carried. */
-export function afterLostCall(before: Cursor, invocation: Invocation, context: ResultContext): Cursor {
+/** Counts a call that may have been lost. `job` has the records that the call probably carried. */
+export function afterLostCall(before: Cursor, job: Job, context: ResultContext): JobEffects {
   const lostCalls = before.lostCalls + 1;
-  if (lostCalls < LOST_CALLS_SUSPECT) return { ...before, lostCalls };
-  const suspect = { ...before, lostCalls, singlyUntil: Math.max(before.singlyUntil, endOf(invocation)) };
-  if (lostCalls < LOST_CALLS_MAX) return suspect;
+  if (lostCalls < LOST_CALLS_SUSPECT) return onlyCursor({ ...before, lostCalls });
+  const suspects = { until: Math.max(before.suspects?.until ?? 0, endOfJob(job)), size: 1 };
+  const suspect = { ...before, lostCalls, suspects };
+  if (lostCalls < LOST_CALLS_MAX) return onlyCursor(suspect);
+  const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [] };
   const failure = { error: CRASHED, cause: "record", delayMs: null } as const;
-  const result = { kind: "handled", next: before.position, outputs: [], skipped: [], failure } as const;
+  const result = { kind: "handled", next: before.position, ...nothing, failure } as const;
   const handler = { ...context.handler, maxRetries: Math.max(context.handler.maxRetries, CRASH_RETRIES_MIN) };
-  const cursor = afterInvocation(suspect, invocation, result, { ...context, handler });
-  // `afterInvocation` resets `lostCalls`. Keep the count while we are still at the same record, so that each
-  // further lost call is another failed attempt.
-  return cursor.position === before.position ? { ...cursor, lostCalls } : cursor;
+  const effects = afterJob(suspect, job, result, { ...context, handler });
+  // `afterJob` resets `lostCalls`. Keep the count while we are still at the same record, so that each further
+  // lost call is another failed attempt.
+  return effects.cursor.position === before.position ? onlyCursor({ ...effects.cursor, lostCalls }) : effects;
 }
 
+export type RedriveResult = Pick<Handled, "outputs" | "timers" | "state"> | { readonly error: string };
+
 /**
- * Handles the result of a redrive, which is an operator's retry of a dead letter. On success, the same outbox
- * holds the outputs and closes the letter. Otherwise the letter stays open, with the new error.
+ * Handles the result of a redrive, which is an operator's retry of a dead letter. A success closes the
+ * letter. Otherwise it stays open, with the new error.
  */
-export function afterRedrive(
-  before: Cursor,
-  letter: Letter,
-  result: { readonly outputs: readonly Output[] } | { readonly error: string },
-  context: ResultContext,
-): Cursor {
+export function afterRedrive(before: Cursor, letter: Letter, result: RedriveResult, now: number): JobEffects {
   const id = letterId(letter);
   // `redrives` is a queue of id ranges. Move the first range past this letter, and drop it once it is empty.
   const redrives = before.redrives.map((range, at) => (at === 0 ? { ...range, after: id } : range));
   const cursor = { ...before, lostCalls: 0, redrives: redrives.filter(({ after, last }) => after < last) };
-  if ("outputs" in result) return { ...cursor, outbox: outboxOf(result.outputs, [[id, null]], context) };
-  const failed = { ...letter, error: result.error, attempts: letter.attempts + 1, failedAt: context.now };
-  return { ...cursor, outbox: outboxOf([], [opening(failed)], context) };
+  if ("error" in result) {
+    const failed = { ...letter, error: result.error, attempts: letter.attempts + 1, failedAt: now };
+    return { ...onlyCursor(cursor), letters: [opening(failed)] };
+  }
+  const { outputs, timers, state } = result;
+  return { cursor, outputs, timers, state: state ?? undefined, letters: [[id, null]], results: [] };
 }
 
-const opening = (letter: Letter) => [letterId(letter), letter] as const;
+export const endOfJob = ({ batches }: Pick<Job, "batches">): number =>
+  Math.max(...batches.map(({ start, count }) => start + count));
 
-const endOf = ({ batches }: Invocation): number => Math.max(...batches.map((one) => one.start + one.count));
-
-function letterOf(invocation: Invocation, seq: number, error: string, failedAt: number): Letter {
-  const { log, batches, emits } = invocation;
+function recordAt({ log, batches }: Job, seq: number) {
   const batch = batches.findLast(({ start }) => start <= seq);
   if (batch === undefined) throw new RangeError(`the runner never got record ${seq} of ${log}`);
   const { records } = sliceBatch(batch.records, seq - batch.start, seq - batch.start + 1);
-  const record = records.length <= LETTER_COPY_BYTES_MAX ? records : null;
-  const attempts = 1 + (seq === batches[0]?.start ? invocation.attempts : 0);
-  return { log, seq, count: 1, timestamp: batch.timestamp, record, error, attempts, failedAt, emits };
+  return { records, timestamp: batch.timestamp };
 }
 
-/** The producer epochs reserved for each outbox. No invocation has this many outputs. */
-const EPOCHS_PER_OUTBOX = 1_024;
-
-/**
- * Builds an outbox, or returns null if there is nothing to deliver.
- *
- * Outputs are appended by a producer that stands for the handler and the source log. Its id contains spaces,
- * so no client can use it. Each output is batch 0 of a new epoch, which avoids keeping a counter for every
- * target. Epochs are derived from the Raft index, which keeps growing across elections and splits. After a
- * restore the index can be lower, so a restored log gets a different producer id.
- */
-function outboxOf(outputs: readonly Output[], letters: Outbox["letters"], context: ResultContext) {
-  if (outputs.length === 0 && letters.length === 0) return null;
-  const { handler, incarnation, lastIndex: index, now } = context;
-  const source = `${slotOfLog(incarnation)}.${incarnation.id}.${incarnation.state.changedAt.incarnation}`;
+function letterOf(job: Job, seq: number, error: string, { incarnation, now }: ResultContext): Letter {
+  const { records, timestamp } = recordAt(job, seq);
   return {
-    index,
-    decidedAt: now,
-    producer: `handler ${handler.name} ${source}`,
-    outputs: outputs.map((output, at) => ({ ...output, epoch: index * EPOCHS_PER_OUTBOX + at })),
-    letters,
-    retry: null,
-  } satisfies Outbox;
+    ...placeOf(incarnation, seq, now),
+    count: 1,
+    timestamp,
+    record: records.length <= LETTER_COPY_BYTES_MAX ? records : null,
+    output: null,
+    error,
+    attempts: 1 + (seq === job.batches[0]?.start ? job.attempts : 0),
+    emits: job.emits,
+  };
 }
-
-/** The append that delivers an output. A log that it creates is untyped, as later outputs may not be JSON. */
-export function appendOf({ producer: id }: Outbox, output: Outbox["outputs"][number]): AppendCommand {
-  return appendCommand(output.log, output, {
-    producer: { id, epoch: output.epoch, seq: 0 },
-    contentType: output.isJson ? JSON_TYPE : null,
-    creates: "untyped",
-  });
-}
-
-/**
- * Why an output didn't reach its log, or null if it did. Two refusals count as delivered. `batch-trimmed`
- * means that the output was stored earlier. So does a stale epoch, because the next output to a log is only
- * sent once the previous one is stored.
- */
-export function whyUndelivered(outcome: Outcome): string | null {
-  if (outcome.kind !== "refused") return null;
-  const { reason } = outcome.refusal;
-  return reason === "stale-producer-epoch" || reason === "batch-trimmed" ? null : reason;
-}
-
-/**
- * Whether delivering an outbox again could store it twice. Suppose that it was delivered, but its shard went
- * down for a week before recording that. By then the target may have trimmed the records and forgotten their
- * producer. The check leaves a margin of one day.
- */
-export const mayBeForgotten = ({ decidedAt }: Outbox, now: number): boolean =>
-  now - decidedAt > PRODUCER_MEMORY_MS * (6 / 7);

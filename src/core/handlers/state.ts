@@ -1,10 +1,10 @@
 /**
- * What a shard stores about its handlers (decision 36). Each handler has one `Control` and one `Checkpoint`,
- * a `Cursor` for each log, and a `Letter` for each open dead letter.
+ * What a shard stores about its handlers (decisions 36 and 43). Each handler has one `Control` and one
+ * `HandlerProgress`. A log only has a stored `Cursor` while the watermark does not imply its position.
  *
- * All of it is metadata of `HANDLERS_LOG`, so it outlives the logs that it describes. A split copies
- * everything, and each half ignores what belongs to the other. Times are in ms since the epoch. A *stamp* is
- * an increasing number that orders the changes that operators make.
+ * All of this is metadata of `HANDLERS_LOG`, as are dead letters and timers, so it can outlive the logs that
+ * it describes. The application's own state is in `app-state.ts`. Times are in ms since the epoch. A *stamp*
+ * is an increasing number that orders the changes that operators make.
  */
 import { pack, unpack } from "../log/packed.ts";
 import type { Batch } from "../log/types.ts";
@@ -12,25 +12,75 @@ import type { Batch } from "../log/types.ts";
 /** The form of a handler's name. */
 export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
 
-/** The state that applies to all logs of a handler. Each shard has its own copy, which operators change. */
+/** The settings that apply to all logs of a handler. Each shard has its own copy, which operators change. */
 export interface Control {
   /** The handler should get every record of the logs that were created since this time. */
   readonly createdAt: number;
-  /** The time at which the handler starts in a log without a cursor. 0 means the earliest record. */
+  /** The time at which the handler starts in a log that is new to it. 0 means the earliest record. */
   readonly from: number;
   /**
    * The secrets from which record ids are derived, ordered by the first slot that each applies to. A shard
    * generates just one. A restore merges those of all shards, so that records keep their ids.
    */
   readonly secrets: readonly (readonly [slot: number, secret: string])[];
+  /** Set for good once the handler has run with the option `state`. Code without it then gets no records. */
+  readonly hasState: boolean;
   readonly isPaused: boolean;
-  /** The last replay of all logs. Each cursor applies it once, at its next turn. */
-  readonly replay: Replay | null;
   /** The stamp of the last resume, which cancels all earlier retry states. */
   readonly resumedAt: number;
   /** The stamp of the last change. Stamps only grow, so a late request can't undo a newer one. */
   readonly changedAt: number;
 }
+
+/** How far a handler has come in all logs of a shard. It refers to Raft indexes, so it is never restored. */
+export interface HandlerProgress {
+  /** A random part of producer ids. Epochs are Raft indexes, and start over in a restored cluster. */
+  readonly nonce: string;
+  /** One for each pattern that the handler has had. Only the last one moves. */
+  readonly watermarks: readonly Watermark[];
+  /** The last replay that an operator asked for. */
+  readonly replay: (Replay & Scan) | null;
+  /** Short-lived cursors, by log. Any other cursor has a key of its own, and no log has both. */
+  readonly cursors: readonly (readonly [log: string, cursor: Partial<Cursor>])[];
+  readonly counts: KeyCounts;
+  /** How many slots the shard had when it last removed the keys of logs that a split has moved. */
+  readonly slots: number;
+}
+
+/** A pass over the logs of a pattern, in the order of their names. */
+export interface Scan {
+  readonly pattern: string;
+  /** The last name that was visited: empty at the start, and null once the pass is complete. */
+  readonly after: string | null;
+}
+
+/**
+ * In each visited log without a stored cursor, the handler has handled exactly the records that were appended
+ * up to the Raft index `index`, and those that are trimmed or archived.
+ */
+export interface Watermark extends Scan {
+  readonly index: number;
+}
+
+/** Totals over a handler's keys, so that a status does not have to read them. */
+export interface KeyCounts {
+  readonly letters: number;
+  readonly timers: number;
+  /** The cursors with a key of their own that have work. The next three numbers are parts of this one. */
+  readonly waiting: number;
+  readonly failing: number;
+  readonly stopped: number;
+  readonly replaying: number;
+}
+
+export const noCounts: KeyCounts = {
+  letters: 0,
+  timers: 0,
+  waiting: 0,
+  failing: 0,
+  stopped: 0,
+  replaying: 0,
+};
 
 export interface Replay {
   /** The stamp of the request for this replay. */
@@ -45,40 +95,62 @@ export interface Replay {
  * A handler's progress in one log. All incarnations of a name share a cursor, so they are handled in order.
  */
 export interface Cursor {
-  /** The incarnation that the positions refer to, or 0 if there is none yet. */
+  /** The incarnation that the positions refer to, or 0 if there is none. */
   readonly log: number;
   /** The next record for the handler. */
   readonly position: number;
-  /** The records before this one are being replayed, and their outputs are dropped. */
-  readonly emitsFrom: number;
-  /** The end of a batch that failed. Records before it are sent one at a time, to find the bad one. */
-  readonly singlyUntil: number;
-  /** How many invocations in a row may have been lost because the runner or the leader went away. */
+  /** Unless this is 0, the position still has to move past the records that are older than this time. */
+  readonly notBefore: number;
+  /** The records before `until` have failed together. Smaller batches of `size` find the bad one. */
+  readonly suspects: { readonly until: number; readonly size: number } | null;
+  /** How many jobs in a row may have been lost because the runner or the leader went away. */
   readonly lostCalls: number;
   /** Null unless the record at `position` is failing. */
   readonly retry: RetryState | null;
+  readonly replay: RunningReplay | null;
   /** The stamp of the last replay that was applied. */
   readonly replayedAt: number;
-  /** What still has to be delivered. Null once the delivery is confirmed. */
+  /** Null unless outputs are on their way to another shard, or wait for a log that is being restored. */
   readonly outbox: Outbox | null;
-  /** A pending replay of just this log, with the incarnation that it was requested for. */
-  readonly replay: (Replay & { readonly log: number }) | null;
   /** The dead letters that are still to be retried, as ranges of their ids. */
   readonly redrives: readonly { readonly after: string; readonly last: string }[];
+}
+
+/** The records before `until` are being handled for the second time. */
+export interface RunningReplay {
+  readonly until: number;
+  readonly emits: boolean;
+  /** The state so far, as JSON, or null for the initial one. It replaces the log's state only at the end. */
+  readonly state: string | null;
+  /** Set if a restore has dropped the log's state. Until the end, `state` is then the only true one. */
+  readonly isRebuild?: true;
 }
 
 export const blankCursor: Cursor = {
   log: 0,
   position: 0,
-  emitsFrom: 0,
-  singlyUntil: 0,
+  notBefore: 0,
+  suspects: null,
   lostCalls: 0,
   retry: null,
+  replay: null,
   replayedAt: 0,
   outbox: null,
-  replay: null,
   redrives: [],
 };
+
+/** The fields in which a cursor differs from `blankCursor`. */
+export function withoutBlanks(cursor: Cursor): Partial<Cursor> {
+  const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value));
+  return Object.fromEntries(Object.entries(cursor).filter(([, value]) => isSet(value)));
+}
+
+/** The value of a cursor's own key. */
+export interface StoredCursor {
+  readonly cursor: Cursor;
+  /** Its key in the index by due time (`due.ts`), or null if its log had no work. */
+  readonly due: string | null;
+}
 
 export interface RetryState {
   readonly error: string;
@@ -102,18 +174,14 @@ export interface Delay {
 }
 
 /**
- * The effects of an invocation, stored in the same entry as the new position (a transactional outbox).
- * Delivery is idempotent, and the log gets no further invocation until it is complete.
+ * Outputs that were committed with a position, but could not be appended in the same transaction (a
+ * transactional outbox). Delivery is idempotent, and the log gets no further job until it is complete.
  */
 export interface Outbox {
-  /** The end of the Raft log when the outbox was created. Each outbox of a log has a higher index. */
-  readonly index: number;
   readonly decidedAt: number;
   readonly producer: string;
   readonly outputs: readonly (Output & { readonly epoch: number })[];
-  /** Dead letters to store, by id. Null closes one. */
-  readonly letters: readonly (readonly [id: string, letter: Letter | null])[];
-  /** Null unless a target refuses, or can't be reached. */
+  /** Null unless a target can't be reached. */
   readonly retry: RetryState | null;
 }
 
@@ -122,69 +190,39 @@ export interface Output extends Batch {
   readonly log: string;
   /** Whether all the records are JSON values. */
   readonly isJson: boolean;
-}
-
-/** An open dead letter: a record that the handler gave up on, or a range of records that it never got. */
-export interface Letter {
-  readonly log: string;
+  /** The record of the source log that emitted the first of them. */
   readonly seq: number;
-  /** More than 1 only for records that were trimmed or have expired. */
-  readonly count: number;
-  /** The record's timestamp, or null if the handler never got the records. */
-  readonly timestamp: number | null;
-  /** A copy of the record, as a batch. Null if it is too large, in which case a retry reads the log. */
-  readonly record: Uint8Array | null;
-  readonly error: string;
-  readonly attempts: number;
-  readonly failedAt: number;
-  /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
-  readonly emits: boolean;
 }
 
-/**
- * Where a new leader must look for a handler's work: in the `pending` logs, and in each log that has a row
- * after `index`. This saves it from reading idle logs. An outdated checkpoint is still correct, just slower.
- */
-export interface Checkpoint {
-  /** The pattern, start and replay that the checkpoint is valid for: see `scopeOf`. */
-  readonly scope: string;
-  readonly index: number;
-  /**
-   * Up to this index, any log may have work. Every log has a row with its state, so the scan can skip the
-   * rows of batches.
-   */
-  readonly rescanUntil: number;
-  readonly pending: readonly string[];
+/** An output that is appended later. */
+export interface Timer {
+  readonly handler: string;
+  /** The log whose record set the timer, and the creation time of that incarnation. */
+  readonly log: string;
+  readonly createdAt: number;
+  /** Unique among the timers of that log, even across restores. Ids sort by their original due time. */
+  readonly id: string;
+  /** The output is not appended before this time. */
+  readonly at: number;
+  readonly output: Output;
 }
-
-export const scopeOf = (pattern: string, { from, replay }: Control): string =>
-  `${pattern} ${from} ${replay?.at ?? 0}`;
 
 /** The keys in `HANDLERS_LOG`. Names contain no spaces, so an empty last part gives a prefix to scan. */
 export const keys = {
   control: (handler: string) => `control ${handler}`,
-  checkpoint: (handler: string) => `checkpoint ${handler}`,
+  progress: (handler: string) => `progress ${handler}`,
+  /** A `StoredCursor`. */
   cursor: (handler: string, log: string) => `cursor ${handler} ${log}`,
-  letter: (handler: string, id: string) => `letter ${handler} ${id}`,
+  /** A list of `Letter`. The name of a page begins with its log: see `pageOf`. */
+  letters: (handler: string, page: string) => `letters ${handler} ${page}`,
+  /** A `Timer`, by its log and its id. */
+  timer: (handler: string, logAndId: string) => `timer ${handler} ${logAndId}`,
   /** The `Delay` after which a sleeping shard has work. */
   due: "due",
 } as const;
 
-/** The id prefix of the dead letters of a log, or of one record. Ids sort by log and position. */
-export const letterPrefix = (log: string, seq?: number): string =>
-  seq === undefined ? `${log} ` : `${log} ${String(seq).padStart(16, "0")} `;
-
-/** An id includes the timestamp, because a fork that reuses a deleted log's name can repeat its positions. */
-export const letterId = ({ log, seq, timestamp }: Letter): string =>
-  `${letterPrefix(log, seq)}${timestamp ?? 0}`;
-
-export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
-
-/** The limit on a handler's open dead letters per shard. Once it is reached, logs wait at failing records. */
-export const LETTERS_MAX = 10_000;
-
-/** A dead letter includes a copy of its record up to this size. */
-export const LETTER_COPY_BYTES_MAX = 8_192;
+/** A natural number as a part of a key, so that keys sort by it. */
+export const sortable = (number: number): string => String(Math.ceil(number)).padStart(16, "0");
 
 /** Values are stored as maps, so that a later version can add a field. */
 export const encodeValue = (value: object): Uint8Array => pack([value]);

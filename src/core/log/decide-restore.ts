@@ -7,8 +7,7 @@
  * - Records keep their sequence numbers and timestamps.
  * - A finished log has no gaps after its earliest record.
  */
-import { restoredEntry } from "../handlers/restore.ts";
-import { blankCursor, type Cursor, decodeValue, keys } from "../handlers/state.ts";
+import { type Cursor, decodeValue } from "../handlers/state.ts";
 import { metadataChange } from "./decide-metadata.ts";
 import {
   alteration,
@@ -22,7 +21,6 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
-import { HANDLERS_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
 import { holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
@@ -71,21 +69,22 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
       return restoreConsumer(step, subject);
     case "snapshot":
       return restoreAppSnapshot(step, subject);
-    case "letter":
+    case "results":
+    case "letters":
+    case "timer":
     case "cursor":
-      // These steps write to `HANDLERS_LOG` and not to the restored log, so they use the current time.
-      return restoreHandler(step, { ...subject, now });
+      return checkHandlerStep(step, tail.seq);
     case "finish":
       // A time to live counts from the last entry. With its original timestamp, the log could expire at once.
       return finish(step, { ...subject, now: typeof step.state.ttlS === "number" ? now : step.timestamp });
   }
 }
 
-/** Whether a step writes the state of a handler, and so to `HANDLERS_LOG`. */
 export const isHandlerStep = (step: RestoreStep): step is HandlerStep => "handler" in step;
 
 /** The bytes of the records or the value in a step. */
 export function stepBytes(step: RestoreStep): number {
+  if (step.kind === "cursor") return step.value.length + (step.state?.length ?? 0);
   if ("value" in step) return step.value.length;
   return step.kind === "batch" ? step.records.length : 0;
 }
@@ -206,24 +205,13 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
-/**
- * Writes a handler's cursor or dead letter to `HANDLERS_LOG`. The step is skipped if the cluster doesn't have
- * that handler, which can happen when a single log is restored.
- */
-function restoreHandler(step: HandlerStep, { incarnation, tail, view, now }: Subject): Decision {
-  const handlers = view.incarnation(HANDLERS_LOG);
-  if (handlers === null || view.metadata(handlers.id, keys.control(step.handler)) === null)
-    return progress(tail.seq);
-  const stored = view.metadata(handlers.id, keys.cursor(step.handler, incarnation.name));
-  const present = stored === null ? blankCursor : decodeValue<Cursor>(stored.value);
-  // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
-  // some that an operator has closed since.
-  if (present.log === incarnation.id) return progress(tail.seq);
-  if (step.kind === "cursor" && step.isCurrent && decodeValue<Cursor>(step.value).position > tail.seq)
-    return refuse({ reason: "beyond-tail", tail: tail.seq });
-  const [key, value] = restoredEntry(step, present, incarnation, now);
-  const subject = { incarnation: handlers, tail: view.tail(handlers.id), view, now };
-  return proposed(metadataChange(subject, key, value), tail.seq);
+/** If a handler's step is not refused, the node carries it out: see `node/handlers/restore.ts`. */
+function checkHandlerStep({ kind, value }: HandlerStep, tail: Seq): Decision {
+  if (kind !== "cursor") return progress(tail);
+  const { position, replay } = decodeValue<Cursor>(value);
+  return Math.max(position, replay?.until ?? 0) > tail
+    ? refuse({ reason: "beyond-tail", tail })
+    : progress(tail);
 }
 
 function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Subject): Decision {

@@ -31,8 +31,6 @@ import {
   batchRefusal,
   type Decision,
   deletion,
-  expiredOf,
-  expiry,
   notBefore,
   propose,
   refuse,
@@ -180,7 +178,7 @@ function absence({ incarnation, view }: Subject): Refusal {
  */
 function expire(subject: Subject): Decision {
   const refusal = absence(subject);
-  return propose(expiry(subject), () => ({ kind: "refused", refusal }));
+  return propose(deletion(subject), () => ({ kind: "refused", refusal }));
 }
 
 function decideCreate(
@@ -205,7 +203,6 @@ function decideCreate(
     ...plainState(beyond, now),
     ...command.settings,
     ...slotToStore(command.name, scope),
-    ...expiredOf(newest, view),
   });
 }
 
@@ -289,8 +286,7 @@ function decideFork(
   const fork = { source: source.id, sourceName, anchor, subOffset, lineage, slot: slotOfLog(source) };
   // `createdAt` must not precede the inherited records, whose timestamps may be in the future. `changedAt`
   // still uses this leader's clock, because it has to detect late commands.
-  const expired = expiredOf(view.incarnation(command.name), view);
-  const created = { ...plainState(at, now), ...expired, createdAt: notBefore(tail, now) };
+  const created = { ...plainState(at, now), createdAt: notBefore(tail, now) };
   return begin(command, { ...created, ...settings, earliest: source.state.earliest, fork, beyond });
 }
 

@@ -110,25 +110,3 @@ export function deletion(subject: Subject): DeleteEntry {
   const changedAt = { ...state.changedAt, incarnation: subject.now };
   return { kind: "delete", name, state: { ...state, changedAt }, ...entryBase(subject) };
 }
-
-/** The entry that deletes an expired log. */
-export function expiry(subject: Subject): DeleteEntry {
-  const entry = deletion(subject);
-  return { ...entry, state: { ...entry.state, ...expiredOf(subject.incarnation, subject.view) } };
-}
-
-/**
- * The range of expired records to carry into the next state of a name, so that handlers can report what they
- * missed. `last` must be deleted or expired. Adjacent ranges are merged.
- */
-export function expiredOf(last: Incarnation | null, view: LogView): Pick<LogState, "expired"> {
-  if (last === null) return {};
-  const { start, expired } = last.state;
-  const { seq: until, timestamp: lastUsedAt } = view.tail(last.id);
-  // A deleted log adds nothing. Either somebody deleted it on purpose, or `expiry` has already added its
-  // range.
-  if (last.deleted || until === start) return expired === undefined ? {} : { expired };
-  return {
-    expired: { log: last.id, from: expired?.until === start ? expired.from : start, until, lastUsedAt },
-  };
-}

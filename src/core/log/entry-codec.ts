@@ -67,7 +67,7 @@ const codecs = {
   create: tuple({ name: toText, start: toPosition, bytes: toNatural, state, ...appended }),
   delete: tuple({ name: toText, ...position, state }),
   alter: tuple({ name: toText, ...position, trims: toBoolean, state, ...appended }),
-  metadata: tuple({ ...position, key: toText, value: nullable(toBytes) }),
+  metadata: tuple({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
   archive: tuple({ name: toText, ...position, state, segment }),
 };
 
@@ -89,7 +89,7 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
     case "delete":
       return codecs.delete.write(entry);
     case "metadata":
-      return codecs.metadata.write(entry);
+      return codecs.metadata.write({ ...entry, due: entry.due ?? null });
     case "archive":
       return codecs.archive.write(entry);
   }
@@ -136,8 +136,10 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
       return { kind, timestamp, ...codecs.alter.read(fields) };
     case "delete":
       return { kind, timestamp, ...codecs.delete.read(fields) };
-    case "metadata":
-      return { kind, timestamp, ...codecs.metadata.read(fields) };
+    case "metadata": {
+      const { due, ...metadata } = codecs.metadata.read(fields);
+      return { kind, timestamp, ...metadata, ...(due !== null && { due }) };
+    }
     case "archive":
       return { kind, timestamp, ...codecs.archive.read(fields) };
   }

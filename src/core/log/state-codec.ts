@@ -20,7 +20,7 @@ import {
 } from "./packed.ts";
 import { isSame, type Settings } from "./settings.ts";
 import { plainSettings } from "./state.ts";
-import type { ChangeTimes, Expired, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
+import type { ChangeTimes, FencedAt, Fork, LogState, ProducerTuple } from "./types.ts";
 
 /** Most appends have a producer, so this is coded by hand, and leaves out the fields that are not set. */
 export const producerCodec: Codec<ProducerTuple, unknown[]> = {
@@ -50,7 +50,7 @@ const forkCodec = tuple<Fork>({
 });
 
 /** The fields that few states have. They follow the settings, and are stored only if they are needed. */
-type RareField = "slot" | "fencedAt" | "isAutoCreated" | "expired";
+type RareField = "slot" | "fencedAt" | "isAutoCreated";
 
 /**
  * `changedAt` is stored as null while all its times equal `createdAt`. Most logs never change their state,
@@ -77,12 +77,6 @@ const layout: Layout<StoredState> = {
 };
 
 const stateCodec = tuple<StoredState>(layout);
-const expiredCodec = tuple<Expired>({
-  log: toRaftIndex,
-  from: toPosition,
-  until: toPosition,
-  lastUsedAt: toNatural,
-});
 const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, closed: toBoolean });
 
 /**
@@ -91,13 +85,7 @@ const fencedAtCodec = tuple<FencedAt>({ tail: toPosition, earliest: toPosition, 
  * Every unknown key counts as a setting. Suppose that a newer version adds one, and after a rollback this
  * version trims the log. The trim rewrites the whole state, and must not drop that setting.
  */
-export function settingsOf({
-  slot,
-  fencedAt,
-  isAutoCreated,
-  expired,
-  ...state
-}: LogState): Partial<Settings> {
+export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState): Partial<Settings> {
   const settings = Object.entries(state).filter(([key]) => !(key in layout));
   return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
 }
@@ -106,27 +94,20 @@ export function settingsOf({
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
-  const { slot = null, fencedAt = null, isAutoCreated = null, expired = null } = state;
-  const rare = [
-    slot,
-    fencedAt && fencedAtCodec.write(fencedAt),
-    isAutoCreated,
-    expired && expiredCodec.write(expired),
-  ];
+  const { slot = null, fencedAt = null, isAutoCreated = null } = state;
+  const rare = [slot, fencedAt && fencedAtCodec.write(fencedAt), isAutoCreated];
   const lastUsed = rare.findLastIndex((field) => field !== null);
   return pack([fields, settingsOf(state), ...rare.slice(0, lastUsed + 1)]);
 }
 
 /** The inverse of `encodeLogState`. Throws `CodecError`. */
 export function decodeLogState(bytes: Uint8Array): LogState {
-  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null, expired = null] =
-    unpack(bytes);
+  const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null] = unpack(bytes);
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
   const state = Object.assign(stateCodec.read(fields), plainSettings, settings);
   if (slot !== null) Object.assign(state, { slot: toNatural(slot) });
   if (isAutoCreated !== null) Object.assign(state, { isAutoCreated: toBoolean(isAutoCreated) });
   if (fencedAt !== null) Object.assign(state, { fencedAt: fencedAtCodec.read(fencedAt) });
-  if (expired !== null) Object.assign(state, { expired: expiredCodec.read(expired) });
   const { createdAt: at, changedAt } = state;
   return Object.assign(state, {
     changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },

@@ -4,7 +4,7 @@
  * gone.
  */
 import { keepsForgotten } from "./decide-append.ts";
-import { alteration, expiry, type Subject, trimmed } from "./decision.ts";
+import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
 import { isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, LogView } from "./view.ts";
@@ -12,7 +12,7 @@ import type { BatchPosition, LogView } from "./view.ts";
 /** The entry that deletes an expired log or applies its retention, or null if there is nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
   const { incarnation, tail, now } = subject;
-  if (isExpired(incarnation.state, tail, now)) return expiry(subject);
+  if (isExpired(incarnation.state, tail, now)) return deletion(subject);
   const earliest = firstRetained(subject);
   if (earliest <= incarnation.state.earliest) return trimOfProducers(subject);
   // Retention does not count as a use of the log, so its time to live keeps running.

@@ -71,18 +71,6 @@ export interface LogState extends Settings {
   readonly fencedAt?: FencedAt;
   /** Set if an append created this incarnation, which implies that it is the first of its name. */
   readonly isAutoCreated?: true;
-  /** Absent unless this incarnation, or an earlier one of its name, has expired with records. */
-  readonly expired?: Expired;
-}
-
-/** The latest expired records of a name. Their rows are gone, but a handler must learn what it missed. */
-export interface Expired {
-  /** The incarnation that had the last of them. */
-  readonly log: LogId;
-  readonly from: Seq;
-  readonly until: Seq;
-  /** The time of that incarnation's last entry, in ms since the epoch. */
-  readonly lastUsedAt: number;
 }
 
 /** The log at the moment when its fencing token took effect. A repeated fence answers with this. */
@@ -355,26 +343,18 @@ export interface AppSnapshotStep extends AppSnapshot {
   readonly kind: "snapshot";
 }
 
-/** Restores a handler's state for the log: first its dead letters, then its cursor. */
-export type HandlerStep = LetterStep | CursorStep;
-
-interface LetterStep {
-  readonly kind: "letter";
+/** Restores what a handler had in the log. Its cursor comes last. */
+export type HandlerStep = {
   readonly handler: string;
-  /** An encoded `Letter`. */
+  /** An encoded list of `CallResult`, list of `Letter`, `Timer` or `Cursor`. */
   readonly value: Uint8Array;
-}
-
-interface CursorStep {
-  readonly kind: "cursor";
-  readonly handler: string;
-  /** An encoded `Cursor`. */
-  readonly value: Uint8Array;
-  /** Whether the cursor is for the incarnation that is being restored. */
-  readonly isCurrent: boolean;
-  /** Whether the outbox's targets come from the same backup, and so still know its producer. */
+  /** Whether the targets of outputs come from the same backup, and so still know their producers. */
   readonly hasTargets: boolean;
-}
+} & (
+  | { readonly kind: "results" | "letters" | "timer" }
+  /** `state` is an encoded `AppState`. A position must never be stored without its state. */
+  | { readonly kind: "cursor"; readonly state: Uint8Array | null }
+);
 
 /** Completes the restore, and sets the rest of the log's state. */
 export interface FinishStep {
@@ -397,7 +377,7 @@ export interface FinishStep {
  * The part of the state that is set last, because it could refuse or trim the records of the earlier steps.
  */
 type FinalState = Partial<Settings> &
-  Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq" | "expired">;
+  Pick<LogState, "earliest" | "closed" | "closedBy" | "fencingToken" | "writerSeq">;
 
 /** A replicated entry: a command after the leader has decided everything that could differ between nodes. */
 export type LogEntry = CreateEntry | AppendEntry | AlterEntry | DeleteEntry | SetMetadataEntry | ArchiveEntry;
@@ -456,6 +436,8 @@ export interface SetMetadataEntry extends EntryBase {
   readonly key: string;
   /** Null removes the key. */
   readonly value: Uint8Array | null;
+  /** The entry's key in the index by due time, until it is replaced or removed: see `Storage.due`. */
+  readonly due?: string;
 }
 
 /** From this entry on, some records of a log are in a segment. */

@@ -1,191 +1,196 @@
 /**
- * Finds the logs that may have work for a handler, by reading the headers of committed rows. A shard can have
- * far too many logs to check each one, so a new leader starts from a stored checkpoint.
- *
- * It reads in two places at once: the "older" rows between the checkpoint and its own start, and the "newer"
- * rows that are committed after that. So a new record does not wait for a long scan.
- *
- * Invariant: each log with work is in the queue, or has a row that this search or the next one will read.
- * Garbage collection preserves this, because it only removes a row when a later row of the same name exists.
+ * Finds the logs that have work for a handler. A shard can have far too many logs to check each one, so it
+ * looks in three places: the rows after the watermark, the index by due time, and the names that a new
+ * pattern or a replay has yet to visit. Each step reads a bounded number of rows.
  */
 
-import type { Declaration } from "../../core/handlers/invocation.ts";
+import { delayIn } from "../../core/handlers/due.ts";
+import { literalPrefix } from "../../core/handlers/pattern.ts";
 import { handles } from "../../core/handlers/plan.ts";
-import { type Checkpoint, keys } from "../../core/handlers/state.ts";
+import { keys, type Scan } from "../../core/handlers/state.ts";
+import { isInForce } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { toIndex } from "../../core/raft/types.ts";
-import type { HandlerDeps, HandlerStore } from "./store.ts";
-import type { WorkQueue } from "./work-queue.ts";
-
-/** With more rows than this after a checkpoint, it is probably faster to look at every log once. */
-const REPLAYED_ROWS_MAX = 200_000;
-
-/** The minimum time before a search for evicted logs, in election timeouts. */
-const REVISIT_TIMEOUTS = 10;
+import type { LogChange } from "../storage/contract.ts";
+import type { Cursors } from "./cursors.ts";
+import type { LoadedCursor } from "./loaded-cursor.ts";
+import type { HandlerDeps } from "./metadata.ts";
 
 /** The most log names to cache. At this limit, the whole cache is cleared. */
-const NAMES_MAX = 2_000;
+const NAMES_MAX = 10_000;
 
 export class Discovery {
-  readonly scope: string;
   readonly #deps: HandlerDeps;
-  readonly #store: HandlerStore;
-  readonly #handler: Declaration;
-  readonly #queue: WorkQueue;
-  /** Whether the logs in the older rows may have lost a call: see `callRunner` in `turn.ts`. */
-  readonly #isInDoubt: boolean;
-  /** The commit index when this search started, which separates the older rows from the newer ones. */
-  readonly #start: number;
-  /**
-   * Up to this index, any log may have work, because an earlier search or this one began without a usable
-   * checkpoint. Every log has a row with its state, so this range is searched without reading the batches.
-   */
-  readonly #rescanUntil: number;
-  /** The indexes up to which the older and the newer rows have been read. */
-  #older: number;
-  #newer: number;
-  #hasReadOlder = false;
-  /** The lowest row index of the logs that were evicted from the queue, and when to look for them again. */
-  #evicted = { index: Infinity, dueAt: Infinity };
+  readonly #cursors: Cursors;
+  readonly #pattern: string;
   readonly #names = new Map<LogId, string | null>();
+  /** The logs that a pass visited last. It goes on once each has had a turn, which bounds the progress. */
+  readonly #visited = new Set<LoadedCursor>();
 
-  constructor(
-    { deps, store, handler, queue }: DiscoveryDeps,
-    scope: string,
-    checkpoint: Checkpoint | null,
-    isInDoubt: boolean,
-  ) {
-    this.scope = scope;
-    this.#deps = deps;
-    this.#store = store;
-    this.#handler = handler;
-    this.#queue = queue;
-    this.#isInDoubt = isInDoubt;
-    this.#start = deps.raft.state.commitIndex;
-    this.#newer = this.#start;
-    const isUsable =
-      checkpoint?.scope === scope &&
-      this.#start - Math.max(checkpoint.index, checkpoint.rescanUntil) <= REPLAYED_ROWS_MAX;
-    this.#older = isUsable ? checkpoint.index : 0;
-    this.#rescanUntil = isUsable ? checkpoint.rescanUntil : this.#start;
-    // With index 0 these logs sort first, so the next checkpoint lists them again if they still have work.
-    for (const log of isUsable ? checkpoint.pending : []) queue.add(log, 0, "backlog", isInDoubt);
+  /** A new pattern gets a new watermark. The old one stays, for the logs that the pass has not visited. */
+  constructor(cursors: Cursors, pattern: string) {
+    this.#deps = cursors.store.deps;
+    this.#cursors = cursors;
+    this.#pattern = pattern;
+    const { watermarks } = cursors.progress;
+    if (watermarks.at(-1)?.pattern === pattern) return;
+    const index = this.#deps.raft.state.commitIndex;
+    cursors.update({ watermarks: [...watermarks, { pattern, index, after: "" }] });
+    cursors.scannedTo = index;
+    cursors.queue.pattern = pattern;
+    for (const log of cursors.unread.keys()) cursors.queue.remove(log);
+    cursors.unread.clear();
   }
 
-  /** Whether the queue has all logs with work. */
+  /** Whether each log with work is in the queue or in the index by due time. */
   get isComplete(): boolean {
-    return !this.hasEvicted && this.#older >= this.#start && this.#newer >= this.#deps.raft.state.commitIndex;
-  }
-
-  get hasEvicted(): boolean {
-    return this.#evicted.index !== Infinity;
-  }
-
-  /**
-   * When to start a new search for the evicted logs. It is Infinity until this one has read its older rows.
-   */
-  get revisitAt(): number {
-    return this.#older < this.#start ? Infinity : this.#evicted.dueAt;
-  }
-
-  /**
-   * Evicts logs that are only waiting for a retry or an operator. Suppose that one tenant has a bad record in
-   * each of 20,000 logs. They would otherwise fill the queue, and no other log would be found.
-   */
-  makeRoom(): void {
-    const { host, options } = this.#deps;
-    const { queuedMax, pendingMax } = options.discovery;
-    if (this.#queue.waitingCount <= Math.max(pendingMax, queuedMax / 4)) return;
-    const { index, dueAt } = this.#queue.evict(pendingMax);
-    const earliest = host.now() + REVISIT_TIMEOUTS * options.electionTimeoutMs;
-    this.#evicted = {
-      index: Math.min(this.#evicted.index, index),
-      dueAt: Math.min(this.#evicted.dueAt, Math.max(dueAt, earliest)),
-    };
+    return this.#rowsBehind <= 0 && !this.#hasPass;
   }
 
   /** Whether `step` would read anything. */
   get hasNext(): boolean {
-    return this.#hasOlder || this.#hasNewer;
+    return this.#hasRows || this.#mayVisit;
   }
 
-  get #hasOlder(): boolean {
-    const { queuedMax } = this.#deps.options.discovery;
-    // Older rows stop being read once the queue is half full, which leaves room for logs with new records.
-    if (this.#older >= this.#start || this.#queue.size >= queuedMax / 2) return false;
-    // Stop after one step for a paused handler. Its checkpoint falls behind, so otherwise the node would read
-    // all rows since the pause each time it wakes up.
-    return !this.#hasReadOlder || !this.#store.control(this.#handler.name)?.value.isPaused;
+  get #control() {
+    return this.#cursors.store.controlOf(this.#cursors.handler);
   }
 
-  get #hasNewer(): boolean {
-    const { queuedMax } = this.#deps.options.discovery;
-    return this.#newer < this.#deps.raft.state.commitIndex && this.#queue.size < queuedMax;
+  /** How many cursors a step loads. */
+  get #pageSize(): number {
+    return Math.ceil(this.#deps.options.discovery.rowsMax / 4);
   }
 
   step(): void {
-    if (this.#hasOlder) {
-      const upTo = this.#older < this.#rescanUntil ? this.#rescanUntil : this.#start;
-      this.#older = this.#read(this.#older, upTo, "backlog");
-      this.#hasReadOlder = true;
+    if (this.#hasRows) {
+      this.#makeRoom();
+      this.readRows();
     }
-    if (this.#hasNewer) this.#newer = this.#read(this.#newer, this.#deps.raft.state.commitIndex, "fresh");
+    if (this.#mayVisit) this.#visitNames();
   }
 
-  /** Queues the logs of the next rows, and returns the index that it reached. */
-  #read(after: number, upTo: number, lane: "fresh" | "backlog"): number {
-    const { rowsMax } = this.#deps.options.discovery;
-    const rescan = upTo <= this.#rescanUntil ? { metadataOf: this.#store.log } : null;
-    const range = { after: toIndex(after), upTo: toIndex(upTo), limit: rowsMax, rescan };
+  get #rowsBehind(): number {
+    return this.#deps.raft.state.commitIndex - this.#cursors.scannedTo;
+  }
+
+  get #isFull(): boolean {
+    return this.#cursors.unread.size >= this.#deps.options.discovery.queuedMax;
+  }
+
+  get #hasRows(): boolean {
+    if (this.#rowsBehind <= 0 || (this.#isFull && !this.#deps.raft.admitsTransaction)) return false;
+    // A paused handler's watermark stands still. The node would read all rows since then at each wake.
+    return !this.#control.isPaused || (this.#rowsBehind < this.#pageSize && !this.#isFull);
+  }
+
+  /** Queues the logs of the next rows. This writes nothing. */
+  readRows(): void {
+    const { host, raft, options } = this.#deps;
+    if (this.#rowsBehind <= 0 || this.#isFull) return;
+    const { rowsMax: limit } = options.discovery;
+    const upTo = raft.state.commitIndex;
     // Bypass `WriteBehind`. Reading through it would write the leader's new entries before they are sent, and
     // they would have to wait for the disk. The committed rows are all in the host's storage already.
-    const rows = this.#deps.host.storage.changes(range);
-    for (const { index, log, key } of rows) {
-      const name = key === null ? this.#sourceOf(log) : this.#cursorOf(log, key);
-      if (name !== null) this.#queue.add(name, index, lane, lane === "backlog" && this.#isInDoubt);
+    const rows = host.storage.changes({ after: toIndex(this.#cursors.scannedTo), upTo, limit });
+    for (const row of rows) {
+      const name = row.key === null ? this.#sourceOf(row) : null;
+      if (name !== null) this.#cursors.notice(name, row);
     }
-    return rows[rowsMax - 1]?.index ?? upTo;
+    this.#cursors.scannedTo = rows[limit - 1]?.index ?? upTo;
   }
 
-  /** The name of a log, or null if it does not match the handler's pattern. */
-  #sourceOf(log: LogId): string | null {
+  /** The name of a row's log, or null if it does not match the handler's pattern. */
+  #sourceOf(row: LogChange): string | null {
     if (this.#names.size >= NAMES_MAX) this.#names.clear();
-    if (!this.#names.has(log)) {
-      const name = this.#deps.logs.incarnationOf(log)?.name;
-      this.#names.set(log, name !== undefined && handles(this.#handler, name) ? name : null);
+    if (!this.#names.has(row.log)) {
+      const name = row.name ?? this.#deps.logs.incarnationOf(row.log)?.name;
+      this.#names.set(row.log, name !== undefined && handles({ pattern: this.#pattern }, name) ? name : null);
     }
-    return this.#names.get(log) ?? null;
+    return this.#names.get(row.log) ?? null;
   }
 
   /**
-   * The name of the log whose cursor has this key, if it is a cursor of this handler. The pattern is not
-   * checked, because an outbox must be delivered even if the pattern has changed since.
+   * Moves the oldest logs of a full queue to the index by due time. Suppose that one tenant has a slow job in
+   * each of 50,000 logs. No row after those would be read, and no other tenant's record would be found.
    */
-  #cursorOf(log: LogId, key: string): string | null {
-    const prefix = keys.cursor(this.#handler.name, "");
-    return key.startsWith(prefix) && log === this.#store.log ? key.slice(prefix.length) : null;
+  #makeRoom(): void {
+    const cursors = this.#cursors;
+    if (!this.#isFull) return;
+    cursors.store.save(cursors, () => {
+      for (const log of cursors.unread.keys().take(this.#pageSize)) cursors.unload(cursors.load(log));
+    });
+  }
+
+  get #hasPass(): boolean {
+    const { watermarks, replay } = this.#cursors.progress;
+    return [watermarks.at(-1), replay].some((pass) => typeof pass?.after === "string");
+  }
+
+  get #mayVisit(): boolean {
+    if (!this.#hasPass || this.#control.isPaused) return false;
+    const { queue, loaded } = this.#cursors;
+    for (const item of this.#visited) {
+      const awaitsTurn =
+        item.readAt === null && item.lane === "backlog" && queue.stateOf(item.log) === "ready";
+      if (awaitsTurn && loaded.get(item.log) === item) return false;
+      this.#visited.delete(item);
+    }
+    return true;
+  }
+
+  /** Call this when a log's turn begins. */
+  began(item: LoadedCursor): void {
+    this.#visited.delete(item);
+  }
+
+  #visitNames(): void {
+    const cursors = this.#cursors;
+    const { watermarks, replay } = cursors.progress;
+    const last = watermarks.at(-1);
+    if (last !== undefined && last.after !== null) {
+      const after = this.#visit(last);
+      const older = watermarks
+        .slice(0, -1)
+        .filter(({ pattern }) => after !== null || pattern !== last.pattern);
+      cursors.update({ watermarks: [...older, { ...last, after }] });
+    } else if (replay !== null) cursors.update({ replay: { ...replay, after: this.#visit(replay) } });
+  }
+
+  /** Loads the cursors of the next names, which fixes their positions. Returns where the pass then is. */
+  #visit(pass: Scan): string | null {
+    const { storage, raft } = this.#deps;
+    const limit = this.#pageSize;
+    const range = { prefix: literalPrefix(pass.pattern), after: pass.after, limit };
+    const names = storage.names({ ...range, upTo: raft.state.lastIndex });
+    for (const name of names.filter((one) => handles(pass, one))) {
+      const item = this.#cursors.load(name);
+      this.#cursors.wake(item);
+      this.#visited.add(item);
+    }
+    return names[limit - 1] ?? null;
   }
 
   /**
-   * Where the next search must start. The oldest logs in the queue are listed by name, so that the index can
-   * move past their rows. Otherwise a single stopped log would hold the checkpoint back forever.
+   * When the next cursor in the index is due: 0 for now, and Infinity if there is none or no room for it.
    */
-  checkpoint(): Checkpoint {
-    const { pendingMax } = this.#deps.options.discovery;
-    const items = this.#queue.oldestFirst();
-    const readTo = this.#older < this.#start ? this.#older : this.#newer;
-    return {
-      scope: this.scope,
-      index: Math.min(readTo, this.#evicted.index - 1, (items[pendingMax]?.index ?? Infinity) - 1),
-      rescanUntil: this.#rescanUntil,
-      pending: items.slice(0, pendingMax).map(({ log }) => log),
-    };
+  get dueAt(): number {
+    const { head } = this.#cursors.due;
+    const hasRoom = this.#cursors.loaded.size < this.#deps.options.discovery.loadedMax;
+    return head !== null && hasRoom ? this.#timeOf(head) : Infinity;
   }
-}
 
-export interface DiscoveryDeps {
-  readonly deps: HandlerDeps;
-  readonly store: HandlerStore;
-  readonly handler: Declaration;
-  readonly queue: WorkQueue;
+  #timeOf(key: string): number {
+    const delay = delayIn(key, this.#control);
+    return delay !== null && isInForce(delay, this.#deps.host.now()) ? delay.until : 0;
+  }
+
+  /** Loads the next cursors that are due. */
+  loadDue(): void {
+    const cursors = this.#cursors;
+    const limit = Math.min(this.#pageSize, this.#deps.options.discovery.loadedMax - cursors.loaded.size);
+    for (const { key } of cursors.due.take(limit, (due) => this.#timeOf(due) === 0)) {
+      const log = key.slice(keys.cursor(cursors.handler, "").length);
+      if (!cursors.loaded.has(log)) cursors.wake(cursors.load(log));
+    }
+  }
 }

@@ -1,56 +1,44 @@
 /**
- * The background task that runs a shard's handlers (decision 36). The leader has one `Scheduler` for each
- * handler. This file creates them for each term, and decides when the shard may sleep and when it must wake.
+ * The background task that runs a shard's handlers (decision 36). The leader has a `HandlerTerm` for each
+ * of its terms. This file creates it, and decides when the shard may sleep and when it must wake.
  *
  * Invariant: while work is left, every node has an alarm for it. Suppose that a retry is due in an hour, the
  * shard falls asleep, and its leader is lost. No client may ever send another request. So the leader
  * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
-import type { Declaration } from "../../core/handlers/invocation.ts";
 import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import type { SleepState } from "../../core/raft/types.ts";
-import type { HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
+import type {
+  HandlerAnswer,
+  HandlerRequest,
+  HandlerStatus,
+  IdleAnswer,
+} from "../../protocol/transport/handlers.ts";
 import type { FailureDetector } from "../failure-detector.ts";
+import type { NewEntry, ProposeResult } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
-import { Reporter } from "./report.ts";
-import { Scheduler, type SchedulerHints } from "./scheduler.ts";
-import { type HandlerDeps, HandlerStore } from "./store.ts";
-import type { TermContext } from "./turn-context.ts";
+import { proposeWithHandlers } from "./lifecycle.ts";
+import type { HandlerDeps } from "./metadata.ts";
+import { operate } from "./operations.ts";
+import type { HandlerStore } from "./store.ts";
+import { HandlerTerm, type TermHints } from "./term.ts";
 
 /**
- * The most subrequests that handlers may use for each request or alarm of the node. The free plan allows
- * 1,000, and Raft needs some of them.
+ * How often a sleeping leader needs an event while it waits for a runner. The platform may evict an object
+ * after 70 seconds without one, and the call's result would then be lost.
  */
-const CALLS_MAX = 200;
-
-/** Work that is due within this time keeps the shard awake. */
-const SOON_MS = 1_000;
+const KEEP_ALIVE_MS = 30_000;
 
 interface Hints {
-  readonly schedulers?: readonly (readonly [handler: string, SchedulerHints])[];
-  readonly letters?: readonly (readonly [handler: string, open: number])[];
-}
-
-/** What a leader keeps for the length of its term. */
-interface TermState extends TermContext {
-  readonly number: number;
-  readonly hints: ReadonlyMap<string, SchedulerHints>;
-  readonly schedulers: Map<string, Scheduler>;
-  readonly reporter: Reporter;
-  /** The declarations that the schedulers are using. */
-  declared: readonly Declaration[];
-  /** Whether there is work that the stored due time does not cover, so a sleeping shard must wake now. */
-  mustWake: boolean;
-  /** When the last request arrived, on Raft's clock. */
-  workedAt: number;
+  readonly handlers?: TermHints;
 }
 
 export class Handlers implements BackgroundTask {
   readonly #deps: HandlerDeps;
   readonly #detector: FailureDetector;
-  #term: TermState | null = null;
+  #term: HandlerTerm | null = null;
   /** Caches the stored due time for the current sleep. */
   #due: { readonly sleep: SleepState; readonly delay: Delay | null } | null = null;
   #isContinuing = false;
@@ -59,7 +47,7 @@ export class Handlers implements BackgroundTask {
   constructor(deps: HandlerDeps, detector: FailureDetector, hints: Hints) {
     this.#deps = deps;
     this.#detector = detector;
-    if (deps.raft.state.role.name === "leader") this.#term = this.#begin(hints);
+    if (deps.raft.state.role.name === "leader") this.#term = new HandlerTerm(deps, hints.handlers);
   }
 
   get #declared() {
@@ -67,62 +55,29 @@ export class Handlers implements BackgroundTask {
   }
 
   /** The state of the current term, created on first use. Null unless this node is the leader. */
-  get #current(): TermState | null {
+  get #current(): HandlerTerm | null {
     const { role, currentTerm } = this.#deps.raft.state;
     if (role.name !== "leader") this.#term = null;
-    else if (this.#term?.number !== currentTerm) this.#term = this.#begin({});
-    else this.#followReload(this.#term);
+    else if (this.#term?.number !== currentTerm) this.#term = new HandlerTerm(this.#deps);
+    else this.#term.followReload();
     return this.#term;
-  }
-
-  /** Picks up changed declarations. A development server reloads modules without restarting the node. */
-  #followReload(term: TermState): void {
-    const declared = this.#declared;
-    const isUnchanged =
-      declared.length === term.declared.length && declared.every((one, at) => one === term.declared[at]);
-    if (isUnchanged) return;
-    term.declared = [...declared];
-    term.mustWake = true;
-    for (const [name, scheduler] of term.schedulers) {
-      const handler = declared.find((one) => one.name === name);
-      if (handler === undefined) term.schedulers.delete(name);
-      else if (handler !== scheduler.handler) scheduler.redeclare(handler);
-    }
-  }
-
-  #begin({ schedulers, letters }: Hints): TermState {
-    const deps = this.#deps;
-    const { currentTerm, sleepState, lastIndex } = deps.raft.state;
-    const store = new HandlerStore(deps, letters);
-    const hints = new Map(schedulers);
-    const term: TermState = {
-      deps,
-      store,
-      hints,
-      number: currentTerm,
-      schedulers: new Map(),
-      reporter: new Reporter(deps, store),
-      declared: [...this.#declared],
-      progressIndex: lastIndex,
-      callsLeft: CALLS_MAX,
-      sleptAt: sleepState?.index ?? 0,
-      workedAt: 0,
-      // A deployment during the sleep may have added a handler, changed a pattern or interrupted a call.
-      mustWake: this.#declared.some(({ name, pattern }) => {
-        const known = hints.get(name);
-        return known?.pattern !== pattern || known.wasCalling;
-      }),
-      resume: () =>
-        deps.enter(() => {
-          term.mustWake = true;
-        }),
-    };
-    return term;
   }
 
   /** The store for operators' requests. Null unless this node is the leader. */
   get store(): HandlerStore | null {
     return this.#current?.store ?? null;
+  }
+
+  /** See `operate`. Returns null unless this node is the leader. */
+  operate(request: HandlerRequest): HandlerAnswer | null {
+    const term = this.#current;
+    return term && operate(term.store, term.cleanup, request);
+  }
+
+  /** Each entry that does not come from a handler passes through here: see `lifecycle.ts`. */
+  propose(proposal: NewEntry): ProposeResult {
+    const store = "state" in proposal.entry ? this.store : null;
+    return store === null ? this.#deps.propose(proposal) : proposeWithHandlers(store, proposal);
   }
 
   /** A new leader only knows the commit index once it has committed an entry of its own term. */
@@ -131,22 +86,12 @@ export class Handlers implements BackgroundTask {
     return role.name === "leader" && commitIndex >= role.termStart;
   }
 
-  #schedulers(term: TermState): readonly Scheduler[] {
-    for (const handler of this.#declared) {
-      const control = term.schedulers.has(handler.name) ? null : term.store.control(handler.name);
-      if (control === null) continue;
-      term.schedulers.set(handler.name, new Scheduler(term, handler, control, term.hints.get(handler.name)));
-    }
-    return [...term.schedulers.values()];
-  }
-
   /**
    * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
    * don't run into the platform's limit on its depth (see `object-calls.ts`).
    */
   tick(isLast: boolean): void {
-    const { raft, host } = this.#deps;
-    const { role, sleepState } = raft.state;
+    const { raft, host, options } = this.#deps;
     const term = this.#current;
     if (term === null) {
       // The leader should have woken the shard by now. If it does not answer the ping, this node campaigns.
@@ -154,13 +99,10 @@ export class Handlers implements BackgroundTask {
       return;
     }
     // The last tick before a sleep is not an alarm, so it brings no new allowance of subrequests.
-    if (!isLast) term.callsLeft = CALLS_MAX;
-    const isAwake = sleepState === null && role.name === "leader" && role.sleepRound === null;
-    for (const scheduler of term.schedulers.values()) {
-      scheduler.queue.releaseDue(host.now());
-      term.mustWake ||= sleepState === null && scheduler.queue.hasNext;
-      if (isAwake) scheduler.storeCheckpoint();
-    }
+    if (!isLast) term.subrequestsLeft = options.pool.subrequestsMax;
+    if (this.#declared.length === 0) return;
+    term.tick();
+    term.mustWake ||= raft.state.sleepState === null && term.dueAt <= host.now();
   }
 
   beforeReplication(): void {
@@ -168,17 +110,18 @@ export class Handlers implements BackgroundTask {
     const term = this.#current;
     if (term === null || !this.#knowsCommits || !this.#wakeIfNeeded(term)) return;
     const { raft, now } = this.#deps;
-    for (const handler of this.#declared) term.store.register(handler);
-    for (const scheduler of this.#schedulers(term)) if (scheduler.run()) this.#continueSoon();
-    if (raft.maySleep(now()) && !this.isBusy) this.#storeDue(term);
+    if (term.run(this.#idleWaits.size > 0)) this.#continueSoon();
+    if (!raft.maySleep(now()) || term.isBusy) return;
+    term.prepareSleep();
+    this.#storeDue(term);
   }
 
   /**
    * Wakes the shard if handlers have work, and returns whether it is awake. Unlike a client's request, this
    * does not mark the leader as busy, so it can go back to sleep as soon as the work is done.
    */
-  #wakeIfNeeded(term: TermState): boolean {
-    const { raft, now, write } = this.#deps;
+  #wakeIfNeeded(term: HandlerTerm): boolean {
+    const { raft, now, write, options } = this.#deps;
     const { role, sleepState } = raft.state;
     if (role.name !== "leader") return false;
     if (sleepState !== null || role.sleepRound !== null) {
@@ -187,7 +130,7 @@ export class Handlers implements BackgroundTask {
       write();
     }
     // Each request to the node comes with a new allowance of subrequests.
-    if (term.workedAt !== role.workedAt) term.callsLeft = CALLS_MAX;
+    if (term.workedAt !== role.workedAt) term.subrequestsLeft = options.pool.subrequestsMax;
     term.workedAt = role.workedAt;
     term.mustWake = false;
     return true;
@@ -205,15 +148,9 @@ export class Handlers implements BackgroundTask {
   afterCycle(): void {
     if (this.#idleWaits.size === 0) return;
     const term = this.#current;
-    if (term !== null && this.#isWorking(term)) return;
-    const answer = term?.reporter.idleness(this.#schedulers(term), term.progressIndex) ?? null;
+    if (term?.isWorking) return;
+    const answer = term?.reporter.idleness(term.schedulers()) ?? null;
     if (answer?.state !== "busy") for (const done of this.#idleWaits) done(answer);
-  }
-
-  /** Uncommitted outputs count as work, because another handler may receive them once they commit. */
-  #isWorking({ progressIndex, declared, schedulers }: TermState): boolean {
-    if (progressIndex > this.#deps.raft.state.commitIndex) return true;
-    return declared.some(({ name }) => schedulers.get(name)?.isWorking ?? true);
   }
 
   #continueSoon(): void {
@@ -225,18 +162,13 @@ export class Handlers implements BackgroundTask {
     });
   }
 
-  get #dueAt(): number {
-    return Math.min(...Array.from(this.#current?.schedulers.values() ?? [], ({ dueAt }) => dueAt));
-  }
-
   get isBusy(): boolean {
-    return this.#dueAt < this.#deps.host.now() + SOON_MS;
+    return this.#declared.length > 0 && this.#current?.isBusy === true;
   }
 
   /** Replicates the due time just before the shard sleeps, so that the followers can set their alarms. */
-  #storeDue({ store }: TermState): void {
+  #storeDue({ store, dueAt: until }: HandlerTerm): void {
     const now = this.#deps.host.now();
-    const until = this.#dueAt;
     const stored = store.read<Delay>(keys.due)?.value;
     const isUpToDate = stored ? stored.until === until && isInForce(stored, now) : until === Infinity;
     if (!isUpToDate) store.write(keys.due, until === Infinity ? null : { until, ms: until - now });
@@ -276,7 +208,8 @@ export class Handlers implements BackgroundTask {
     // Don't fire immediately. A follower with a wrong clock finds the work overdue every time it falls
     // asleep.
     if (this.#isOverdue) return host.now() + 5 * options.electionTimeoutMs;
-    return this.#sleepDelay?.until ?? null;
+    const until = this.#sleepDelay?.until ?? null;
+    return this.#current?.isCalling ? Math.min(until ?? Infinity, host.now() + KEEP_ALIVE_MS) : until;
   }
 
   /** Only a leader without peers needs extra ticks. Any other already has them for its heartbeats. */
@@ -284,18 +217,13 @@ export class Handlers implements BackgroundTask {
     const { raft, now, options } = this.#deps;
     const { role, sleepState } = raft.state;
     if (role.name !== "leader" || role.peers.size > 0 || sleepState !== null) return null;
-    const schedulers = [...(this.#current?.schedulers.values() ?? [])];
-    return schedulers.some(({ queue }) => queue.size > 0) ? now() + options.heartbeatMs : null;
+    const hasWork = this.#declared.length > 0 && (this.#current?.dueAt ?? Infinity) < Infinity;
+    return hasWork ? now() + options.heartbeatMs : null;
   }
 
   sleep(): Hints {
     const term = this.#current;
-    if (term === null || this.#declared.length === 0) return {};
-    term.sleptAt = this.#deps.raft.state.lastIndex;
-    return {
-      schedulers: Array.from(term.schedulers, ([name, scheduler]) => [name, scheduler.sleep()]),
-      letters: this.#declared.map(({ name }) => [name, term.store.openLetters(name)]),
-    };
+    return term === null || this.#declared.length === 0 ? {} : { handlers: term.sleep() };
   }
 
   /**
@@ -304,6 +232,6 @@ export class Handlers implements BackgroundTask {
    */
   status(): readonly HandlerStatus[] | null {
     const term = this.#current;
-    return term !== null && this.#knowsCommits ? term.reporter.report(this.#schedulers(term)) : null;
+    return term !== null && this.#knowsCommits ? term.reporter.report(term.schedulers()) : null;
   }
 }

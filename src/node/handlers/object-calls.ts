@@ -8,8 +8,8 @@
  * depth.
  */
 
-import type { Declaration, Invocation, InvocationResult } from "../../core/handlers/invocation.ts";
-import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
+import type { Declaration, Invocation, JobResult, Report } from "../../core/handlers/invocation.ts";
+import { encodeValue } from "../../core/handlers/state.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
 import { clusterNameOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
@@ -19,6 +19,7 @@ import { isInUse } from "../../protocol/http/cluster-name.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import { linkToObject, type ObjectLink } from "../../protocol/transport/calls.ts";
 import { howToBind } from "../../protocol/transport/classes.ts";
+import { PendingJobs, reportsIn } from "../../protocol/transport/reports.ts";
 import type { NodeAddress } from "../../protocol/transport/requests.ts";
 import { reach, TransportError } from "../../protocol/transport/transport-error.ts";
 import { DELIVERY_MS, type HandlerHost } from "../host.ts";
@@ -58,51 +59,61 @@ export class ObjectCalls implements HandlerHost {
     return crypto.randomUUID();
   }
 
-  invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void {
+  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
     const { until, guard } = this.#deps;
-    void until(this.#invoke(invocation, timeoutMs, true)).then((result) => {
+    const pending = new PendingJobs(invocation, (results) => {
       // Drop the stub after a failure. It may be broken, or so deep that the handler's own calls fail.
-      if (result.kind !== "handled" || result.failure !== null) this.#runners.delete(invocation.handler);
-      guard(() => done(result));
+      if (results.some(([, result]) => isFailure(result))) this.#runners.delete(runnerOf(invocation));
+      guard(() => report(results));
     });
+    void until(this.#invoke(invocation, pending, timeoutMs, true)).then((result) => pending.end(result));
   }
 
-  async #invoke(invocation: Invocation, timeoutMs: number, mayRepeat: boolean): Promise<InvocationResult> {
-    const { handler } = invocation;
+  /** Passes on the runner's reports. Returns the result for the jobs that are in none of them. */
+  async #invoke(
+    invocation: Invocation,
+    pending: PendingJobs,
+    timeoutMs: number,
+    mayRepeat: boolean,
+  ): Promise<JobResult> {
+    const runner = runnerOf(invocation);
+    const deadline = Date.now() + timeoutMs;
     let hasBegun = false;
-    const use = async (signal: AbortSignal | null): Promise<InvocationResult> => {
+    const use = async (signal: AbortSignal | null): Promise<JobResult> => {
       const init = { method: "POST", body: encodeValue(invocation), signal };
-      const { stub, origin } = this.#runner(handler);
-      const response = await stub.fetch(`${origin}/`, init);
+      const { stub, origin } = this.#runner(runner);
+      const { ok, status, body } = await stub.fetch(`${origin}/`, init);
+      if (!ok || body === null) throw new Error(`status ${status}`);
       hasBegun = true;
-      return decodeValue(new Uint8Array(await response.arrayBuffer()));
+      for await (const report of reportsIn(body)) pending.report(report);
+      return { kind: "lost" };
     };
     const limits = (ms: number, run: () => void) => {
       const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun || run())];
       return () => cancels.map((cancel) => cancel());
     };
     try {
-      return await reach(`the runner of ${handler}`, timeoutMs, use, { after: limits });
+      return await reach(`the runner of ${invocation.handler}`, timeoutMs, use, { after: limits });
     } catch (error) {
       if (hasBegun) return { kind: "lost" };
-      this.#runners.delete(handler);
+      this.#runners.delete(runner);
       // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;
-      if (wasReset && mayRepeat) return this.#invoke(invocation, timeoutMs, false);
+      if (wasReset && mayRepeat) return this.#invoke(invocation, pending, deadline - Date.now(), false);
       return { kind: "unavailable", error: messageOf(error) };
     }
   }
 
-  #runner(handler: string): ObjectLink {
-    const cached = this.#runners.get(handler);
+  #runner(name: string): ObjectLink {
+    const cached = this.#runners.get(name);
     if (cached !== undefined) return cached;
     const { env, id, address } = this.#deps;
     if (env.TIMBERLINE_RUNNERS === undefined) throw new Error(howToBind("TIMBERLINE_RUNNERS"));
     const node = address();
     const jurisdiction = id.jurisdiction as DurableObjectJurisdiction | undefined;
     const runners = jurisdiction ? env.TIMBERLINE_RUNNERS.jurisdiction(jurisdiction) : env.TIMBERLINE_RUNNERS;
-    const link = linkToObject(runners, `${node?.shard}/${node?.id}/${handler}`, node?.region);
-    this.#runners.set(handler, link);
+    const link = linkToObject(runners, `${node?.shard}/${node?.id}/${name}`, node?.region);
+    this.#runners.set(name, link);
     return link;
   }
 
@@ -118,5 +129,10 @@ export class ObjectCalls implements HandlerHost {
     return this.#send(command);
   }
 }
+
+const runnerOf = ({ handler, runner }: Invocation): string => `${handler}/${runner}`;
+
+const isFailure = (result: JobResult): boolean =>
+  result.kind === "handled" ? result.failure !== null : result.kind !== "declined";
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

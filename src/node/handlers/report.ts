@@ -1,146 +1,169 @@
 /**
- * Reports the lag and the failures of handlers. It only looks at the logs in their work queues, so idle logs
- * cost nothing. The work for one report is bounded, and `isComplete` is false if the numbers may be too low.
+ * Reports the lag and the failures of handlers. The totals come from memory and from the stored counts, and
+ * only a few logs are read. So a report costs the same however many logs wait, but its lag may be too low.
  */
 
-import { type HandlerSource, nextStep, unlessResumed } from "../../core/handlers/plan.ts";
-import { type Cursor, keys } from "../../core/handlers/state.ts";
-import type { LogView } from "../../core/log/view.ts";
+import { queues } from "../../core/handlers/due.ts";
+import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../../core/handlers/plan.ts";
+import { isReadable } from "../../core/handlers/position.ts";
+import { type Control, type Cursor, keys, noCounts } from "../../core/handlers/state.ts";
 import type { HandlerLogStatus, HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
+import { countsOf } from "./loaded-cursor.ts";
 import type { Scheduler } from "./scheduler.ts";
-import type { HandlerDeps, HandlerStore } from "./store.ts";
-import type { WorkItem } from "./work-queue.ts";
+import type { HandlerStore } from "./store.ts";
 
-/** The most logs that a report counts for each handler, and the most that it lists by name. */
-const COUNTED_MAX = 500;
-const LISTED_MAX = 20;
+/** The most logs that a report reads and lists for each handler. */
+const LISTED_MAX = 10;
 
-/** The most bytes of outboxes to read for each handler. One closed target can hold up many large outboxes. */
-const BYTES_MAX = 8_388_608;
-
-/** The most handlers that are reported although they are no longer in the code. */
-const REMOVED_MAX = 100;
-
-/**
- * How long an expensive report is cached. It can be needed often, as each new isolate asks for the status.
- */
+/** How long a large report is cached. It can be needed often, as each new isolate asks for the status. */
 const CACHE_MS = 1_000;
+const LARGE_LOGS = 500;
+
+const LACKS_STATE =
+  "The handler has stored state, but its code has no state option. It waits for that option.";
 
 const severity = { stopped: 0, failing: 1, active: 2 } as const;
 
-export class Reporter {
-  readonly #deps: HandlerDeps;
-  readonly #store: HandlerStore;
-  #last: { readonly at: number; readonly index: number; readonly report: HandlerStatus[] } | null = null;
+/** What is known about a log without reading it. */
+type Estimate = Pick<HandlerLogStatus, "name" | "lag" | "waitingSince" | "status">;
 
-  constructor(deps: HandlerDeps, store: HandlerStore) {
-    this.#deps = deps;
+const worstFirst = (a: Estimate, b: Estimate): number =>
+  severity[a.status] - severity[b.status] || a.waitingSince - b.waitingSince;
+
+const noWork = { lag: 0, waitingSince: null, failingLogs: 0, stoppedLogs: 0, logs: [] };
+
+export class Reporter {
+  readonly #store: HandlerStore;
+  #last: { readonly at: number; readonly report: HandlerStatus[] } | null = null;
+
+  constructor(store: HandlerStore) {
     this.#store = store;
   }
 
   report(schedulers: readonly Scheduler[]): readonly HandlerStatus[] {
-    const { raft, host, now } = this.#deps;
-    const { commitIndex: index, sleepState } = raft.state;
-    const last = this.#last;
-    const isCostly = schedulers.some(({ queue }) => queue.size > LISTED_MAX);
-    if (isCostly && last !== null) {
-      const isFresh = now() - last.at < CACHE_MS || last.index === sleepState?.index;
-      if (isFresh) return last.report;
-    }
+    const store = this.#store;
+    const { host, now } = store.deps;
+    const isLarge = schedulers.some(({ cursors }) => cursors.loaded.size + cursors.unread.size > LARGE_LOGS);
+    if (isLarge && this.#last !== null && now() - this.#last.at < CACHE_MS) return this.#last.report;
 
     const patterns = new Map(host.handlers.declarations.map(({ name, pattern }) => [name, pattern]));
-    const prefix = keys.control("");
-    const stored = this.#store
-      .keys(prefix, patterns.size + REMOVED_MAX)
-      .map((key) => key.slice(prefix.length));
-    const report = Array.from(new Set([...patterns.keys(), ...stored]), (name) => {
+    const report = Array.from(new Set([...patterns.keys(), ...store.handlers]), (name) => {
       const scheduler = schedulers.find(({ handler }) => handler.name === name);
-      return this.#statusOf(name, patterns.get(name) ?? null, scheduler);
+      const control = store.control(name)?.value;
+      const { letters: openLetters, timers } = control ? store.cursorsOf(name).progress.counts : noCounts;
+      const pattern = patterns.get(name) ?? null;
+      const work = scheduler ? workOf(scheduler) : { ...noWork, isComplete: pattern === null };
+      return { name, pattern, isPaused: control?.isPaused ?? false, openLetters, timers, ...work };
     });
-    this.#last = isCostly ? { at: now(), index, report } : null;
+    this.#last = isLarge ? { at: now(), report } : null;
     return report;
   }
 
   /** Whether the handlers are idle, failed or busy, once no scheduler is working. Paused ones don't count. */
-  idleness(schedulers: readonly Scheduler[], progressIndex: number): IdleAnswer {
+  idleness(schedulers: readonly Scheduler[]): IdleAnswer {
     let isIdle = true;
     for (const scheduler of schedulers) {
       const { name } = scheduler.handler;
-      if (this.#store.control(name)?.value.isPaused) continue;
-      const { logs, isComplete } = this.#logsOf(scheduler);
+      if (this.#store.controlOf(name).isPaused) continue;
+      const { logs, isComplete } = workOf(scheduler);
       const log = logs.find(({ failure }) => failure !== null);
       if (log !== undefined) return { kind: "idle", state: "failed", handler: name, log };
       isIdle &&= isComplete && logs.length === 0;
     }
+    const { progressIndex } = this.#store;
     return isIdle ? { kind: "idle", state: "idle", progressIndex } : { kind: "idle", state: "busy" };
-  }
-
-  #statusOf(name: string, pattern: string | null, scheduler: Scheduler | undefined): HandlerStatus {
-    const { logs, isComplete } = scheduler
-      ? this.#logsOf(scheduler)
-      : { logs: [], isComplete: pattern === null };
-    logs.sort((a, b) => severity[a.status] - severity[b.status] || a.waitingSince - b.waitingSince);
-    return {
-      name,
-      pattern,
-      isPaused: this.#store.control(name)?.value.isPaused ?? false,
-      openLetters: this.#store.openLetters(name),
-      lag: logs.reduce((sum, { lag }) => sum + lag, 0),
-      waitingSince: logs.length === 0 ? null : Math.min(...logs.map(({ waitingSince }) => waitingSince)),
-      failingLogs: logs.filter(({ status }) => status === "failing").length,
-      stoppedLogs: logs.filter(({ status }) => status === "stopped").length,
-      logs: logs.slice(0, LISTED_MAX),
-      isComplete,
-    };
-  }
-
-  #logsOf({ handler, queue, isComplete }: Scheduler) {
-    const { logs: view, host, raft } = this.#deps;
-    const items = queue.oldestFirst().toSorted((a, b) => Number(b.isFailing) - Number(a.isFailing));
-    const logs: HandlerLogStatus[] = [];
-    let bytes = 0;
-    for (const [at, item] of items.entries()) {
-      if (at === COUNTED_MAX || bytes > BYTES_MAX) return { logs, isComplete: false };
-      const source = this.#store.owns(item.log) ? this.#store.source(handler, item.log, view) : null;
-      const { value, version } = this.#store.cursor(handler.name, item.log);
-      const isCommitted = version <= raft.state.commitIndex;
-      const status = source && statusOfLog(item, value, source, { view, now: host.now(), isCommitted });
-      if (status !== null) logs.push(status);
-      for (const { records } of value.outbox?.outputs ?? []) bytes += records.length;
-    }
-    return { logs, isComplete };
   }
 }
 
-/** Returns null if the log has no work. */
-function statusOfLog(
-  item: WorkItem,
-  stored: Cursor,
-  source: HandlerSource,
-  { view, now, isCommitted }: { readonly view: LogView; readonly now: number; readonly isCommitted: boolean },
-): HandlerLogStatus | null {
-  const { control, incarnation, tail } = source;
-  const { kind, cursor } = nextStep(stored, source, now);
-  const outbox = stored.outbox?.index === item.delivered ? null : stored.outbox;
-  const isIdle = kind === "idle";
-  if (isIdle && isCommitted && outbox === null && stored.redrives.length === 0) return null;
-  const { position } = cursor;
-  const retry = unlessResumed(outbox?.retry ?? null, control) ?? (isIdle ? null : cursor.retry);
-  const oldest = isIdle ? null : view.batchAt(incarnation.id, Math.max(position, incarnation.state.earliest));
-  // An old record only counts as waiting since the replay, or since the handler was first deployed.
-  const recordSince = Math.max(oldest?.timestamp ?? now, cursor.replayedAt, control.createdAt);
-  const failingStatus = retry?.backoff === null ? "stopped" : "failing";
+function workOf(scheduler: Scheduler) {
+  const { cursors, discovery, lacksState } = scheduler;
+  // A paused handler reads no rows by itself.
+  discovery.readRows();
+  const stored = { ...cursors.progress.counts };
+  for (const item of cursors.loaded.values())
+    for (const name of ["waiting", "failing", "stopped"] as const)
+      stored[name] -= countsOf(item.stored)[name];
+  const estimates = [...estimatesOf(scheduler)].sort(worstFirst);
+  const sample =
+    stored.waiting === 0 ? [] : sampleOf(scheduler, Math.max(LISTED_MAX / 2, LISTED_MAX - estimates.length));
+  const listed = new Set([
+    ...sample,
+    ...estimates.slice(0, LISTED_MAX - sample.length).map(({ name }) => name),
+  ]);
+  const logs = [...listed].flatMap((name) => readStatus(scheduler, name) ?? []).sort(worstFirst);
+  const all = [...logs, ...estimates.filter(({ name }) => !listed.has(name))];
+  const unseen = stored.waiting - sample.length;
+  const having = (status: Estimate["status"]) => estimates.filter((one) => one.status === status).length;
+  const oldest = all.reduce((first, { waitingSince }) => Math.min(first, waitingSince), Infinity);
   return {
-    name: item.log,
+    // Each waiting log that was not read counts as one record.
+    lag: all.reduce((sum, { lag }) => sum + lag, unseen),
+    waitingSince: all.length === 0 ? null : oldest,
+    failingLogs: lacksState ? 0 : stored.failing + having("failing"),
+    stoppedLogs: lacksState ? all.length + unseen : stored.stopped + having("stopped"),
+    logs,
+    isComplete: discovery.isComplete && unseen === 0,
+  };
+}
+
+/** The logs in memory that may have work. */
+function* estimatesOf({ cursors, term }: Scheduler): Generator<Estimate> {
+  const control = term.store.controlOf(cursors.handler);
+  const now = term.deps.host.now();
+  for (const { log: name, cursor, tail, isIdle, waitingSince } of cursors.loaded.values()) {
+    if (isIdle && cursors.queue.stateOf(name) === null) continue;
+    const retry = unlessResumed(blockingRetry(cursor), control);
+    const since = sinceOf(cursor, control, waitingSince ?? retry?.since ?? now, now);
+    yield { name, lag: Math.max(0, tail - cursor.position), waitingSince: since, status: retryStatus(retry) };
+  }
+  for (const [name, { first, last }] of cursors.unread) {
+    const lag = last.start + last.count - first.start;
+    if (lag > 0) yield { name, lag, waitingSince: Math.min(now, first.timestamp), status: "active" };
+  }
+}
+
+/** Some of the logs that wait in the index by due time, and are not in memory. */
+function sampleOf({ cursors, term }: Scheduler, limit: number): readonly string[] {
+  const { storage, raft } = term.deps;
+  const range = { prefix: queues.cursors(cursors.handler), after: cursors.due.head, limit };
+  return storage
+    .due({ ...range, upTo: raft.state.lastIndex })
+    .map(({ key }) => key.slice(keys.cursor(cursors.handler, "").length))
+    .filter((log) => !cursors.loaded.has(log));
+}
+
+/** An old record only counts as waiting since the replay, or since the handler was first deployed. */
+const sinceOf = ({ replayedAt, outbox }: Cursor, { createdAt }: Control, timestamp: number, now: number) =>
+  Math.min(now, Math.max(timestamp, replayedAt, createdAt), outbox?.decidedAt ?? now);
+
+/** Returns null if the log has no work. */
+function readStatus(
+  { cursors, term, handler, lacksState }: Scheduler,
+  name: string,
+): HandlerLogStatus | null {
+  const source = term.store.source(handler.name, name);
+  if (source === null) return null;
+  const { control, incarnation } = source;
+  const now = term.deps.host.now();
+  const cursor = cursors.peek(source);
+  const { position } = cursor;
+  const tail = isReadable(incarnation) && handles(handler, name) ? source.tail : 0;
+  if (!hasWork(cursor, tail) && cursors.queue.stateOf(name) !== "active") return null;
+  const next = Math.max(position, incarnation.state.earliest);
+  const oldest = next < tail ? term.deps.logs.batchAt(incarnation.id, next) : null;
+  const retry = unlessResumed(blockingRetry(cursor), control);
+  const { error, at, attempts, backoff } = (!lacksState && retry) || {
+    error: LACKS_STATE,
+    at: now,
+    attempts: 0,
+  };
+  return {
+    name,
     position,
-    lag: isIdle ? 0 : Math.max(0, tail - position),
-    waitingSince: Math.min(now, recordSince, outbox?.decidedAt ?? now),
-    status: retry === null ? "active" : failingStatus,
-    failure: retry && {
-      error: retry.error,
-      at: retry.at,
-      attempts: retry.attempts,
-      retryAt: retry.backoff?.until ?? null,
-    },
+    lag: Math.max(0, tail - position),
+    waitingSince: sinceOf(cursor, control, oldest?.timestamp ?? now, now),
+    recordMs: cursors.loaded.get(name)?.recordMs ?? null,
+    status: lacksState ? "stopped" : retryStatus(retry),
+    failure: lacksState || retry ? { error, at, attempts, retryAt: backoff?.until ?? null } : null,
   };
 }

@@ -1,126 +1,200 @@
 /**
  * Runs one handler over the logs of a shard, for one term. `Discovery` finds the logs with work, `WorkQueue`
- * picks the next one, and a turn (`turn.ts`) handles its next records.
+ * picks the next one, a turn (`turn.ts`) gives its records to the `Pool`, and `commit.ts` stores the results.
  *
- * All of this is in memory, and the next leader rebuilds it from the cursors and the checkpoint. Each cycle
- * does a bounded amount of work, so a backlog does not hold up Raft.
+ * All of this is in memory, and the next leader rebuilds it from what `Cursors` has stored. Each cycle does a
+ * bounded amount of work, so a backlog does not hold up Raft.
  */
 
+import { PARKED } from "../../core/handlers/due.ts";
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import { type Checkpoint, type Control, keys, scopeOf } from "../../core/handlers/state.ts";
-import { Discovery, type DiscoveryDeps } from "./discovery.ts";
-import type { Versioned } from "./store.ts";
+import { waitOf } from "../../core/handlers/plan.ts";
+import { commitSome, type Finished } from "./commit.ts";
+import type { Cursors } from "./cursors.ts";
+import { Discovery } from "./discovery.ts";
+import type { LoadedCursor } from "./loaded-cursor.ts";
+import { Pool } from "./pool.ts";
+import type { TermContext } from "./term-context.ts";
 import { takeTurn } from "./turn.ts";
-import { type Coroutine, type TermContext, TurnContext } from "./turn-context.ts";
-import { type TurnEnd, WorkQueue } from "./work-queue.ts";
+import { type Coroutine, type HandlerParts, TurnContext } from "./turn-context.ts";
+import type { TurnEnd } from "./work-queue.ts";
 
-/** The most turns that begin in one cycle. Most turns only find that a log has no work. */
-const TURNS_MAX = 64;
+/** The most turns that begin in one cycle. None begins while this many results wait for a transaction. */
+const TURNS_MAX = 128;
 
-/** What a leader stores with its sleep state, so that it can resume after the object is evicted. */
-export interface SchedulerHints {
-  readonly pattern: string;
-  readonly checkpoint: Checkpoint;
-  /** The `index` of the last checkpoint that was replicated. */
-  readonly storedIndex: number;
-  /** Whether a long call was in flight. If the object has restarted since, that call's result is lost. */
-  readonly wasCalling: boolean;
-}
+/** The most transactions in flight. Further results wait, and then share one. */
+const TRANSACTIONS_MAX = 4;
 
-export class Scheduler {
-  readonly queue: WorkQueue;
-  readonly #leadership: TermContext;
+/** How long a change without effects may wait for a transaction, so that more can share it. */
+const LINGER_MS = 500;
+
+/** A cursor that waits longer than this leaves memory. The default retries come a little sooner. */
+const LONG_WAIT_MS = 120_000;
+
+/** So does a waiting cursor that is larger than this, because of its outbox or a state. */
+const LARGE_BYTES = 4_096;
+
+/** How many logs a new leader suspects. A record that keeps crashing it is soon among the first ones. */
+const IN_DOUBT_MAX = 256;
+
+export class Scheduler implements HandlerParts {
+  readonly term: TermContext;
+  readonly cursors: Cursors;
+  readonly pool: Pool;
+  readonly finished = new Set<Finished>();
+  readonly inDoubt = new Set<string>();
+  discovery: Discovery;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
-  #handler: Declaration;
-  #discovery: Discovery;
-  /**
-   * The version of the control that was last applied. A new declaration sets it to null, to apply it again.
-   */
-  #controlVersion: number | null;
-  #storedIndex: number;
+  /** The version of the control that was last applied. */
+  #controlVersion: number | null = null;
+  /** The last entries of the transactions in flight. */
+  #inFlight: readonly number[] = [];
+  /** The logs that have had a turn, until discovery has caught up with the calls that may have been lost. */
+  #suspected: Set<string> | null;
+  /** Whether an alarm has found cursors that are due, and some are still to be loaded. */
+  #isLoadingDue = true;
 
-  constructor(
-    leadership: TermContext,
-    handler: Declaration,
-    control: Versioned<Control>,
-    hints: SchedulerHints | undefined,
-  ) {
-    const { store, deps } = leadership;
-    const { role } = deps.raft.state;
-    this.#handler = handler;
-    this.queue = new WorkQueue(handler.maxConcurrency);
-    this.#leadership = leadership;
-    this.#controlVersion = control.version;
-    const scope = scopeOf(handler.pattern, control.value);
-    const checkpoint = hints?.checkpoint ?? store.read<Checkpoint>(keys.checkpoint(handler.name))?.value;
-    this.#storedIndex = checkpoint?.scope === scope ? (hints?.storedIndex ?? checkpoint.index) : 0;
-    // A control from before this term means that an earlier leader ran this handler, and may have lost a call
-    // without counting it (see `callRunner` in `turn.ts`). After a sleep, the hints say whether a call was in
-    // flight.
-    const isInherited = role.name === "leader" && control.version < role.termStart;
-    this.#discovery = new Discovery(this.#parts, scope, checkpoint ?? null, hints?.wasCalling ?? isInherited);
+  /** `mayHaveLostCalls` says that an earlier leader, or an earlier instance of this one, was making calls. */
+  constructor(term: TermContext, handler: Declaration, mayHaveLostCalls: boolean) {
+    this.term = term;
+    this.cursors = term.store.cursorsOf(handler.name);
+    this.pool = new Pool(term, handler);
+    this.discovery = new Discovery(this.cursors, handler.pattern);
+    this.#suspected = mayHaveLostCalls ? new Set() : null;
   }
 
   get handler(): Declaration {
-    return this.#handler;
+    return this.pool.handler;
   }
 
   /** Switches to the declaration from a reloaded module. Turns in flight finish with the old one. */
   redeclare(handler: Declaration): void {
-    this.#handler = handler;
-    this.queue.concurrency = handler.maxConcurrency;
+    this.pool.handler = handler;
+    this.discovery = new Discovery(this.cursors, handler.pattern);
     this.#controlVersion = null;
   }
 
-  get #parts(): DiscoveryDeps {
-    const { deps, store } = this.#leadership;
-    return { deps, store, handler: this.handler, queue: this.queue };
+  /** Drops the turns in flight, because a reloaded module no longer has the handler. */
+  stop(): void {
+    for (const { item } of this.#turns.keys()) this.cursors.queue.end(item.log, "again", item.lane);
   }
 
-  /** Whether the queue has all logs with work. */
-  get isComplete(): boolean {
-    return this.#discovery.isComplete;
+  get #control() {
+    return this.term.store.controlOf(this.handler.name);
   }
 
-  /** Whether a turn is in flight, or can begin without a delay. */
+  /** Code that was rolled back to before `state` would move past records without applying them. */
+  get lacksState(): boolean {
+    return this.#control.hasState && !this.handler.hasState;
+  }
+
+  get isCalling(): boolean {
+    return this.#turns.size > 0;
+  }
+
+  /** Whether anything is in flight or not stored, or can begin without a delay. */
   get isWorking(): boolean {
-    return this.#turns.size > 0 || this.#discovery.hasNext || this.queue.hasNext;
+    return this.isCalling || this.dueAt === 0 || (this.cursors.changedAt !== null && !this.lacksState);
   }
 
   /** The time until which the shard may sleep: 0 if it must stay awake, and Infinity if there is no work. */
   get dueAt(): number {
-    if (this.#discovery.hasNext || this.queue.hasNext) return 0;
-    const ofTurns = Array.from(this.#turns.keys(), ({ dueAt }) => dueAt);
-    return Math.min(this.queue.dueAt, this.#discovery.revisitAt, ...ofTurns);
+    if (this.lacksState) return Infinity;
+    if (this.discovery.hasNext || (this.#nextLog !== null && !this.pool.isFull)) return 0;
+    let first = Math.min(this.cursors.queue.dueAt, this.discovery.dueAt);
+    for (const { dueAt } of this.#turns.keys()) first = Math.min(first, dueAt);
+    return first < PARKED.until ? first : Infinity;
   }
 
-  /** Does a bounded part of the work. Returns whether more can be done immediately. */
-  run(): boolean {
+  get #nextLog(): string | null {
+    return this.cursors.queue.next(this.pool.shares);
+  }
+
+  get #mayBegin(): boolean {
+    return this.finished.size < TURNS_MAX && this.#nextLog !== null && this.pool.hasRoom;
+  }
+
+  /** Releases the retries that are due. */
+  tick(): void {
+    this.cursors.queue.releaseDue(this.term.deps.host.now());
+    this.#isLoadingDue = true;
+  }
+
+  /**
+   * Does a bounded part of the work, and returns whether more can be done immediately. With `isAwaited`, it
+   * stores each change at once.
+   */
+  run(isAwaited: boolean): boolean {
+    if (this.lacksState) return false;
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
-    if (!this.#followControl()) return false;
-    if (this.#discovery.revisitAt <= this.#leadership.deps.host.now()) this.#findEvicted();
-    this.#discovery.step();
-    for (let begun = 0; begun < TURNS_MAX; begun += 1) {
-      const item = this.queue.take();
-      if (item === null) break;
-      const turn = new TurnContext(this.#leadership, this.handler, item);
-      this.#resume(turn, takeTurn(turn));
-    }
-    this.#discovery.makeRoom();
-    return this.#discovery.hasNext || this.queue.hasNext;
+    const hasControl = this.#followControl();
+    if (hasControl) this.#beginTurns();
+    this.pool.flush();
+    this.#save(isAwaited);
+    const hasDue = this.#isLoadingDue && this.discovery.dueAt === 0;
+    return hasControl && (this.discovery.hasNext || hasDue || this.#mayBegin);
   }
 
-  #findEvicted(): void {
-    this.#discovery = new Discovery(this.#parts, this.#discovery.scope, this.#discovery.checkpoint(), false);
+  #beginTurns(): void {
+    const { cursors, discovery } = this;
+    discovery.step();
+    this.#isLoadingDue &&= discovery.dueAt === 0;
+    if (this.#isLoadingDue) discovery.loadDue();
+    for (let begun = 0; begun < TURNS_MAX && this.#mayBegin; ) {
+      const log = this.#nextLog ?? "";
+      // During a pause, a log without a cursor simply stays behind the watermark, which costs no write.
+      if (this.#control.isPaused && cursors.unread.has(log)) cursors.queue.remove(log);
+      else {
+        this.#begin(log);
+        begun += 1;
+      }
+    }
+    const hasCaughtUp = !discovery.hasNext && !this.#isLoadingDue && this.#nextLog === null;
+    if (hasCaughtUp || this.#suspected?.size === IN_DOUBT_MAX) this.#suspected = null;
+  }
+
+  #begin(log: string): void {
+    const source = this.term.store.source(this.handler.name, log);
+    const item = this.cursors.load(log, source);
+    this.cursors.queue.begin(log);
+    this.discovery.began(item);
+    const suspected = this.#suspected;
+    const isSuspect = suspected !== null && suspected.size < IN_DOUBT_MAX && !suspected.has(log);
+    if (isSuspect) this.inDoubt.add(log);
+    const turn = new TurnContext(this, item);
+    this.#resume(turn, takeTurn(turn, source));
+    if (isSuspect && !this.inDoubt.delete(log)) suspected.add(log);
   }
 
   #resume(turn: TurnContext, coroutine: Coroutine<TurnEnd>): void {
     const { done, value: end } = coroutine.next();
     if (done) {
       this.#turns.delete(turn);
-      this.queue.end(turn.item, end);
-      if (end === "again") this.#leadership.progressIndex = this.#leadership.deps.raft.state.lastIndex;
+      this.#end(turn.item, end);
     } else this.#turns.set(turn, coroutine);
+  }
+
+  #end(item: LoadedCursor, end: TurnEnd): void {
+    const { cursors } = this;
+    cursors.queue.end(item.log, end, item.lane);
+    const state = cursors.queue.stateOf(item.log);
+    if (state === null) cursors.release(item);
+    if (state !== "waiting" || end !== waitOf(item.cursor, this.#control)) return;
+    // Half of the memory stays free for the logs that can go on.
+    const isCrowded = cursors.loaded.size > this.term.deps.options.discovery.loadedMax / 2;
+    if (end.ms > LONG_WAIT_MS || isCrowded || item.listing.bytes > LARGE_BYTES) cursors.unload(item);
+  }
+
+  #save(isAwaited: boolean): void {
+    const { raft, options, now } = this.term.deps;
+    const { changedAt, frontier, progress } = this.cursors;
+    const hasLingered = changedAt !== null && (isAwaited || now() - changedAt >= LINGER_MS);
+    // The handlers' own entries don't count. Otherwise they could keep each other writing for ever.
+    const rows = frontier - (progress.watermarks.at(-1)?.index ?? 0) - 2 * this.term.store.handlers.length;
+    if (this.finished.size === 0 && !hasLingered && rows < options.discovery.checkpointRows) return;
+    this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
+    if (this.#inFlight.length < TRANSACTIONS_MAX && commitSome(this.cursors, this.finished))
+      this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
   }
 
   /**
@@ -129,39 +203,15 @@ export class Scheduler {
    * leader would choose another, and the same record would arrive with a different idempotency key.
    */
   #followControl(): boolean {
-    const { store, deps } = this.#leadership;
-    const control = store.control(this.handler.name);
-    if (control === null || control.version > deps.raft.state.commitIndex) return false;
+    const { cursors, term } = this;
+    const control = term.store.control(this.handler.name);
+    if (control === null || control.version > term.deps.raft.state.commitIndex) return false;
+    if (control.value.hasState !== this.handler.hasState) return false;
     if (control.version === this.#controlVersion) return true;
     this.#controlVersion = control.version;
-    this.queue.releaseAll();
-    const scope = scopeOf(this.handler.pattern, control.value);
-    if (scope !== this.#discovery.scope) {
-      this.#discovery = new Discovery(this.#parts, scope, null, false);
-      this.#storedIndex = 0;
-    } else if (this.#discovery.hasEvicted) this.#findEvicted();
+    this.#isLoadingDue = true;
+    for (const item of cursors.loaded.values()) cursors.wake(item);
+    for (const log of cursors.unread.keys()) cursors.queue.add(log, "backlog");
     return true;
-  }
-
-  /**
-   * Stores a checkpoint if it has advanced enough to be worth a write. It may rely on uncommitted cursors,
-   * because it comes after them in the Raft log and can't commit without them.
-   */
-  storeCheckpoint(): void {
-    const { store, deps } = this.#leadership;
-    const { checkpointRows } = deps.options.discovery;
-    if (deps.raft.state.commitIndex < this.#storedIndex + checkpointRows) return;
-    const checkpoint = this.#discovery.checkpoint();
-    if (checkpoint.index < this.#storedIndex + checkpointRows) return;
-    if (store.write(keys.checkpoint(this.handler.name), checkpoint)) this.#storedIndex = checkpoint.index;
-  }
-
-  sleep(): SchedulerHints {
-    return {
-      pattern: this.handler.pattern,
-      checkpoint: this.#discovery.checkpoint(),
-      storedIndex: this.#storedIndex,
-      wasCalling: this.#turns.size > 0,
-    };
   }
 }

@@ -6,52 +6,59 @@
  * anything may change across a `yield`, except for the term: a deposed leader drops its turns.
  */
 
-import type { Declaration } from "../../core/handlers/invocation.ts";
-import type { HandlerSource } from "../../core/handlers/plan.ts";
-import type { ResultContext } from "../../core/handlers/results.ts";
-import { type Cursor, keys } from "../../core/handlers/state.ts";
-import type { HandlerDeps, HandlerStore } from "./store.ts";
-import type { WorkItem } from "./work-queue.ts";
+import { type Declaration, invocationMs, type Job, type JobResult } from "../../core/handlers/invocation.ts";
+import type { HandlerSource } from "../../core/handlers/position.ts";
+import { isOnlyCursor, type JobEffects, type ResultContext } from "../../core/handlers/results.ts";
+import type { Cursor } from "../../core/handlers/state.ts";
+import type { Finished } from "./commit.ts";
+import type { Cursors } from "./cursors.ts";
+import type { LoadedCursor } from "./loaded-cursor.ts";
+import type { HandlerDeps } from "./metadata.ts";
+import type { Pool } from "./pool.ts";
+import type { TermContext } from "./term-context.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
 export type Coroutine<T> = Generator<void, T, void>;
 
-/** What the turns of all handlers share in one term. */
-export interface TermContext {
-  readonly deps: HandlerDeps;
-  readonly store: HandlerStore;
-  /** How many more subrequests handlers may use before the node's next request or alarm. */
-  callsLeft: number;
-  /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */
-  sleptAt: number;
-  /**
-   * Where the Raft log ended when a turn last finished some work. The handlers don't count as idle until this
-   * index is committed, because their outputs may give another handler work.
-   */
-  progressIndex: number;
-  /** Wakes the shard, and runs a cycle. */
-  readonly resume: () => void;
+/** What the turns of one handler share. */
+export interface HandlerParts {
+  readonly term: TermContext;
+  readonly cursors: Cursors;
+  readonly pool: Pool;
+  /** The steps that wait for the next transaction. */
+  readonly finished: Set<Finished>;
+  /** The logs in which an earlier leader may have lost a call without counting it: see `run`. */
+  readonly inDoubt: Set<string>;
 }
 
 /** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
 const SHORT_CALL_MS = 2_000;
 
+/** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
+const UNSAVED_SHARE = 0.1;
+
 /** What the steps of one turn share. */
 export class TurnContext {
+  readonly term: TermContext;
   readonly deps: HandlerDeps;
-  readonly store: HandlerStore;
+  readonly cursors: Cursors;
+  readonly pool: Pool;
   readonly handler: Declaration;
-  readonly item: WorkItem;
-  readonly #leadership: TermContext;
+  readonly item: LoadedCursor;
+  readonly #parts: HandlerParts;
+  readonly #generation: number;
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
   #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
-  constructor(leadership: TermContext, handler: Declaration, item: WorkItem) {
-    this.deps = leadership.deps;
-    this.store = leadership.store;
-    this.handler = handler;
+  constructor(parts: HandlerParts, item: LoadedCursor) {
+    this.term = parts.term;
+    this.deps = parts.term.deps;
+    this.cursors = parts.cursors;
+    this.pool = parts.pool;
+    this.handler = parts.pool.handler;
     this.item = item;
-    this.#leadership = leadership;
+    this.#parts = parts;
+    this.#generation = item.generation;
   }
 
   /** The time until which the shard may sleep, or 0 if it must stay awake. */
@@ -60,40 +67,46 @@ export class TurnContext {
     return calls !== null && this.deps.now() - calls.beganAt >= SHORT_CALL_MS ? calls.endsAt : 0;
   }
 
-  get cursor() {
-    return this.store.cursor(this.handler.name, this.item.log);
+  resultContext({ control, incarnation }: HandlerSource): ResultContext {
+    const { host } = this.deps;
+    return { handler: this.handler, control, incarnation, now: host.now(), random: () => host.random() };
   }
 
-  /** The committed part of the turn's log, or null if this shard does not have the log. */
-  source(): HandlerSource | null {
-    const { storage, raft } = this.deps;
-    if (!this.store.owns(this.item.log)) return null;
-    return this.store.source(this.handler, this.item.log, storage.view(raft.state.commitIndex));
-  }
-
-  resultContext(source: HandlerSource): ResultContext {
-    const { host, raft } = this.deps;
-    return {
-      ...source,
-      now: host.now(),
-      random: () => host.random(),
-      lastIndex: raft.state.lastIndex,
-      openLetters: this.store.openLetters(this.handler.name),
-    };
+  /** Like `apply`, unless a replay or the log's end has moved the cursor since the turn began. */
+  *finish(rule: (latest: Cursor) => JobEffects | null): Coroutine<void> {
+    yield* this.apply((latest) => (this.item.generation === this.#generation ? rule(latest) : null));
   }
 
   /**
-   * Applies a change to the latest cursor, which an operator may have written since the turn began. Returns
-   * false if a split has moved the log. Its new shard has the cursor as of the split, and repeats any later
-   * work.
+   * Applies a rule to the latest cursor, and usually waits for the commit. Otherwise a partitioned leader
+   * would run the handler through the whole backlog, and the real leader would repeat all those side effects.
+   * The rule may be called twice.
    */
-  *update(change: (latest: Cursor) => Cursor): Coroutine<boolean> {
-    const key = keys.cursor(this.handler.name, this.item.log);
-    while (this.store.owns(this.item.log)) {
-      if (this.store.write(key, change(this.cursor.value))) return true;
-      yield;
+  *apply(rule: (latest: Cursor) => JobEffects | null): Coroutine<void> {
+    const { item, cursors } = this;
+    const effects = rule(item.cursor);
+    if (effects === null) return;
+    item.unsavedRecords += effects.cursor.position - item.cursor.position;
+    if (this.#mayStoreLater(effects)) {
+      cursors.set(item, effects.cursor);
+      return;
     }
-    return false;
+    const step = { item, decide: () => rule(item.cursor) };
+    this.#parts.finished.add(step);
+    while (this.#parts.finished.has(step)) yield;
+    yield* this.committed(item.savedAt);
+  }
+
+  /**
+   * A log that has caught up needs no write of its own. Its next job needs a newly committed record, which
+   * proves that this node still leads. A lost call must be counted before the next one can crash this node.
+   */
+  #mayStoreLater(effects: JobEffects): boolean {
+    const { cursor: before, tail, unsavedRecords } = this.item;
+    const { position, lostCalls } = effects.cursor;
+    if (!isOnlyCursor(effects) || lostCalls !== before.lostCalls) return false;
+    const hasCaughtUp = position >= tail && unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
+    return hasCaughtUp || position === before.position;
   }
 
   *committed(index: number): Coroutine<void> {
@@ -105,35 +118,39 @@ export class TurnContext {
    * asleep, and its successor handles an hour of records. Then its alarm fires for a retry. Without this
    * check, it would pass that old record to the handler again, long after the newer ones.
    */
-  *confirmed(): Coroutine<void> {
+  *#confirmed(): Coroutine<void> {
     const { raft, write } = this.deps;
-    while (raft.state.commitIndex <= this.#leadership.sleptAt) {
+    while (raft.state.commitIndex <= this.term.sleptAt) {
       // Any new entry will do, so add one only if there is none.
-      if (raft.state.lastIndex === this.#leadership.sleptAt) raft.appendNoop();
+      if (raft.state.lastIndex === this.term.sleptAt) raft.appendNoop();
       write();
       yield;
     }
   }
 
-  /** Makes calls concurrently and waits for all of them. Each must call `done` once, within `timeoutMs`. */
-  *call<T>(timeoutMs: number, starts: readonly ((done: (result: T) => void) => void)[]): Coroutine<T[]> {
-    const leadership = this.#leadership;
-    while (leadership.callsLeft <= 0) yield;
-    leadership.callsLeft -= starts.length;
+  /**
+   * Gives a job to a runner, unless an earlier call may have been lost without being counted.
+   *
+   * A runner may share its isolate with the leader. A record that exhausts the memory then restarts both, and
+   * nobody is left to count the lost call, so the record would crash them forever. That is why a new leader
+   * counts one lost call for each of the first logs in which it finds work.
+   */
+  *run(job: Job): Coroutine<JobResult> {
+    if (this.#parts.inDoubt.delete(job.log)) return { kind: "lost" };
+    if (this.deps.raft.state.commitIndex <= this.term.sleptAt) {
+      yield* this.#confirmed();
+      return { kind: "declined" };
+    }
+    const results: JobResult[] = [];
+    this.pool.submit(job, (result) => results.push(result));
+    yield* this.until(() => results.length > 0, invocationMs(this.handler));
+    return results[0] ?? { kind: "lost" };
+  }
+
+  /** Waits for calls that end within `timeoutMs`, and that then resume the term. */
+  *until(isDone: () => boolean, timeoutMs: number): Coroutine<void> {
     this.#calls = { beganAt: this.deps.now(), endsAt: this.deps.host.now() + timeoutMs };
-    const results: T[] = [];
-    let left = starts.length;
-    let isWaiting = false;
-    for (const [at, start] of starts.entries())
-      start((result) => {
-        results[at] = result;
-        left -= 1;
-        // If the calls finish synchronously, this turn is still running and must not be resumed.
-        if (left === 0 && isWaiting) leadership.resume();
-      });
-    isWaiting = true;
-    while (left > 0) yield;
+    while (!isDone()) yield;
     this.#calls = null;
-    return results;
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Decides which log a handler works on next, like the work queue of a Kubernetes controller. Ready logs are
- * in one of three lanes, which are served round-robin: fresh records, backlogs and retries. So a new record
- * does not wait behind all backlogs, and neither waits behind all retries.
+ * in one of three lanes, which are served round-robin: fresh records, backlogs and retries. Within a lane,
+ * tenants take turns. So a new record waits neither behind all backlogs, nor behind another tenant's logs.
  *
  * Invariants:
  * - Each log in the queue is either in one lane, or active, or waiting. So it has at most one turn at a time,
@@ -9,136 +9,118 @@
  * - A log that changes during its turn gets another one, because the turn may have missed the change.
  */
 
+import { tenantOf } from "../../core/handlers/pattern.ts";
 import type { Delay } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 
-/** A log that may have work for a handler. Items are not stored: the next leader discovers the log again. */
-export interface WorkItem {
-  readonly log: string;
-  /**
-   * A row through which discovery finds this log. A checkpoint may only pass it if it lists the log by name.
-   */
-  index: number;
-  /**
-   * Whether an invocation may have been lost without the cursor counting it: see `callRunner` in `turn.ts`.
-   */
-  isInDoubt: boolean;
-  isFailing: boolean;
-  /** The `index` of an outbox that is delivered, although the cursor still has it. */
-  delivered: number | null;
-  /** How many records the handler is expected to finish in one time slice, or 0 if that is not known yet. */
-  batchSize: number;
+export type Lane = "fresh" | "backlog" | "retries";
+
+/** What a log needs after its turn: nothing, another turn, or a delay. */
+export type TurnEnd = "idle" | "again" | Delay;
+
+/** The most turns at once for failing logs, and for one tenant. Their calls may hang and block the others. */
+export interface Shares {
+  readonly retries: number;
+  readonly tenant: number;
 }
 
-/** What a log needs after its turn: nothing, another turn, a delay, or an operator. */
-export type TurnEnd = "idle" | "again" | Delay | "parked";
+interface Place {
+  readonly lane: Lane;
+  readonly tenant: string;
+}
 
 export class WorkQueue {
-  readonly #items = new Map<string, WorkItem>();
-  readonly #fresh = new Set<WorkItem>();
-  readonly #backlog = new Set<WorkItem>();
-  readonly #retries = new Set<WorkItem>();
-  #lanes = [this.#fresh, this.#backlog, this.#retries];
-  /** The logs whose turn is running. The value says whether the log has changed since the turn began. */
-  readonly #active = new Map<WorkItem, boolean>();
-  /** The logs that are waiting for a delay to end, or for an operator if the value is null. */
-  readonly #waiting = new Map<WorkItem, Delay | null>();
-  /** The most turns that run at the same time. */
-  concurrency: number;
-
-  constructor(concurrency: number) {
-    this.concurrency = concurrency;
-  }
+  /** The pattern that says which tenant a log belongs to. */
+  pattern = "";
+  /** The ready logs by lane and tenant. Whichever was served last is moved to the end. */
+  readonly #lanes = new Map<Lane, Map<string, Set<string>>>();
+  readonly #ready = new Map<string, Place>();
+  readonly #active = new Map<string, Place & { hasChanged: boolean }>();
+  readonly #waiting = new Map<string, Delay>();
+  readonly #activeByTenant = new Map<string, number>();
+  #activeRetries = 0;
 
   get size(): number {
-    return this.#items.size;
+    return this.#ready.size + this.#active.size + this.#waiting.size;
   }
 
-  /** All logs, those with the oldest rows first. */
-  oldestFirst(): readonly WorkItem[] {
-    return [...this.#items.values()].sort((a, b) => a.index - b.index);
+  stateOf(log: string): "ready" | "active" | "waiting" | null {
+    if (this.#active.has(log)) return "active";
+    if (this.#ready.has(log)) return "ready";
+    return this.#waiting.has(log) ? "waiting" : null;
   }
 
-  /** Records that the row at `index` has changed a log. */
-  add(log: string, index: number, lane: "fresh" | "backlog", isInDoubt = false): void {
-    const known = this.#items.get(log);
-    const item = known ?? { log, index, isInDoubt, isFailing: false, delivered: null, batchSize: 0 };
-    item.index = index;
-    this.#items.set(log, item);
-    if (this.#active.has(item)) this.#active.set(item, true);
-    else if (known === undefined || this.#waiting.has(item))
-      this.#enqueue(item, lane === "fresh" ? this.#fresh : this.#backlog);
+  /** Gives a log a turn, because something about it has changed. */
+  add(log: string, lane: Lane): void {
+    const active = this.#active.get(log);
+    if (active !== undefined) active.hasChanged = true;
+    if (active !== undefined || this.#ready.has(log)) return;
+    const tenant = tenantOf(this.pattern, log);
+    const tenants = this.#lanes.get(lane) ?? new Map<string, Set<string>>();
+    this.#lanes.set(lane, tenants.set(tenant, (tenants.get(tenant) ?? new Set<string>()).add(log)));
+    this.#waiting.delete(log);
+    this.#ready.set(log, { lane, tenant });
   }
 
-  #enqueue(item: WorkItem, lane = this.#backlog): void {
-    this.#waiting.delete(item);
-    (item.isFailing ? this.#retries : lane).add(item);
+  /** Removes a log that is not active. Its lane and its tenant go to the end of their lines. */
+  remove(log: string): void {
+    this.#waiting.delete(log);
+    const place = this.#ready.get(log);
+    const tenants = place && this.#lanes.get(place.lane);
+    const logs = place && tenants?.get(place.tenant);
+    if (!place || !tenants || !logs) return;
+    this.#ready.delete(log);
+    logs.delete(log);
+    tenants.delete(place.tenant);
+    if (logs.size > 0) tenants.set(place.tenant, logs);
+    this.#lanes.delete(place.lane);
+    this.#lanes.set(place.lane, tenants);
   }
 
-  get hasNext(): boolean {
-    return this.#nextLane() !== undefined;
+  /** The log whose turn is next, or null if none may begin. */
+  next(shares: Shares): string | null {
+    for (const [lane, tenants] of this.#lanes) {
+      if (lane === "retries" && this.#activeRetries >= shares.retries) continue;
+      for (const [tenant, [log = null]] of tenants)
+        if ((this.#activeByTenant.get(tenant) ?? 0) < shares.tenant) return log;
+    }
+    return null;
   }
 
-  /**
-   * Failing logs get only half of the concurrency, because their calls may hang and block the healthy logs.
-   */
-  #nextLane(): Set<WorkItem> | undefined {
-    if (this.#active.size >= this.concurrency) return undefined;
-    const mayRetry = (): boolean =>
-      [...this.#active.keys()].filter(({ isFailing }) => isFailing).length < this.concurrency / 2;
-    return this.#lanes.find((lane) => lane.size > 0 && (lane !== this.#retries || mayRetry()));
+  begin(log: string): void {
+    const place = this.#ready.get(log);
+    if (place === undefined) return;
+    this.remove(log);
+    this.#active.set(log, { ...place, hasChanged: false });
+    this.#count(place, 1);
   }
 
-  /** Starts the next turn. Returns null if no log is ready, or the concurrency limit is reached. */
-  take(): WorkItem | null {
-    const lane = this.#nextLane();
-    const [item] = lane ?? [];
-    if (lane === undefined || item === undefined) return null;
-    lane.delete(item);
-    this.#lanes = [...this.#lanes.filter((other) => other !== lane), lane];
-    this.#active.set(item, false);
-    return item;
+  /** `lane` is where the log goes if it needs another turn now. */
+  end(log: string, end: TurnEnd, lane: Lane): void {
+    const active = this.#active.get(log);
+    if (active === undefined) return;
+    this.#active.delete(log);
+    this.#count(active, -1);
+    if (active.hasChanged || end === "again") this.add(log, lane);
+    else if (end !== "idle") this.#waiting.set(log, end);
   }
 
-  end(item: WorkItem, end: TurnEnd): void {
-    const hasChanged = this.#active.get(item);
-    this.#active.delete(item);
-    if (hasChanged || end === "again") this.#enqueue(item);
-    else if (end === "idle") this.#items.delete(item.log);
-    else this.#waiting.set(item, end === "parked" ? null : end);
+  #count({ lane, tenant }: Place, change: number): void {
+    if (lane === "retries") this.#activeRetries += change;
+    const count = (this.#activeByTenant.get(tenant) ?? 0) + change;
+    if (count > 0) this.#activeByTenant.set(tenant, count);
+    else this.#activeByTenant.delete(tenant);
   }
 
   /** Queues the logs whose delay has ended. `now` is in ms since the epoch. */
   releaseDue(now: number): void {
-    for (const [item, delay] of this.#waiting) if (delay && !isInForce(delay, now)) this.#enqueue(item);
-  }
-
-  /** Gives each log another turn, because an operator has changed the handler. */
-  releaseAll(): void {
-    for (const item of this.#waiting.keys()) this.#enqueue(item);
-    for (const item of this.#active.keys()) this.#active.set(item, true);
-  }
-
-  get waitingCount(): number {
-    return this.#waiting.size;
-  }
-
-  /** Evicts all waiting logs except the `kept` oldest. Returns their lowest index and earliest due time. */
-  evict(kept: number): { readonly index: number; readonly dueAt: number } {
-    const evicted = [...this.#waiting].sort(([a], [b]) => a.index - b.index).slice(kept);
-    let dueAt = Infinity;
-    for (const [item, delay] of evicted) {
-      this.#waiting.delete(item);
-      this.#items.delete(item.log);
-      dueAt = Math.min(dueAt, delay?.until ?? dueAt);
-    }
-    return { index: evicted[0]?.[0].index ?? Infinity, dueAt };
+    for (const [log, delay] of this.#waiting) if (!isInForce(delay, now)) this.add(log, "retries");
   }
 
   /** When the first delay ends, in ms since the epoch, or Infinity if there is none. */
   get dueAt(): number {
     let first = Infinity;
-    for (const delay of this.#waiting.values()) first = Math.min(first, delay?.until ?? first);
+    for (const { until } of this.#waiting.values()) first = Math.min(first, until);
     return first;
   }
 }

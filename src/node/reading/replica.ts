@@ -96,6 +96,11 @@ export class Replica {
     return isOver || !holds(this.#deps.splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
   }
 
+  /** The next sequence number of a log that was created by the committed entry `upTo`, or earlier. */
+  tail(log: LogId, upTo: Index): number {
+    return this.#reading(upTo).view.tail(log).seq;
+  }
+
   /** Reads a page, as `result` does. */
   page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | BlocksMissing | null {
     return this.result({ kind: "page", ...query, waitMs: 0 }, upTo);

@@ -1,6 +1,6 @@
 // Counts the logs and bytes under a prefix, for tenants' quotas and for reports of their usage.
 
-import { type Cursor, decodeValue, keys } from "../../core/handlers/state.ts";
+import { keys } from "../../core/handlers/state.ts";
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../core/log/limits.ts";
 import { ITEM_BYTES } from "../../core/log/metadata.ts";
@@ -38,7 +38,7 @@ export function usageOf(
   const needed = new Map<LogId, number>();
   const names = usages.map(({ incarnation }) => incarnation.name);
   let logs = 0;
-  let bytes = ownAliases.length * ITEM_BYTES + refusedOutputBytes(names, storage, upTo);
+  let bytes = ownAliases.length * ITEM_BYTES + letterBytes(names, storage, upTo);
   for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
     if (systemLogs.includes(head.incarnation.name)) continue;
     const { id, deleted } = head.incarnation;
@@ -57,11 +57,11 @@ export function usageOf(
 }
 
 /**
- * The size of the outputs that handlers have emitted for these logs, but that their target logs refuse. They
+ * The size of the dead letters of these logs. They include the outputs that a target has refused, which
  * are charged to the source. Otherwise a tenant could delete the target, append to the source and delete it,
  * over and over, and fill the shard with outputs that count against nobody.
  */
-function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: Index): number {
+function letterBytes(names: readonly string[], storage: Storage, upTo: Index): number {
   const view = storage.view(upTo);
   const log = view.incarnation(HANDLERS_LOG)?.id;
   if (log === undefined) return 0;
@@ -69,8 +69,13 @@ function refusedOutputBytes(names: readonly string[], storage: Storage, upTo: In
   let bytes = 0;
   for (const control of storage.presentKeys({ log, prefix, after: null, limit: NAMES_MAX, upTo }))
     for (const name of names) {
-      const cursor = view.metadata(log, keys.cursor(control.slice(prefix.length), name));
-      if (cursor !== null && decodeValue<Cursor>(cursor.value).outbox?.retry) bytes += cursor.value.length;
+      const range = {
+        log,
+        prefix: keys.letters(control.slice(prefix.length), `${name} `),
+        after: null,
+        upTo,
+      };
+      for (const { value } of storage.listMetadata({ ...range, limit: NAMES_MAX })) bytes += value.length;
     }
   return bytes;
 }

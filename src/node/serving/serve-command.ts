@@ -10,7 +10,6 @@ import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-a
 import { isHandlerStep } from "../../core/log/decide-restore.ts";
 import type { Proposal } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
-import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
 import { autoCreates } from "../../core/log/state.ts";
@@ -26,6 +25,7 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
+import { restoreHandler } from "../handlers/restore.ts";
 import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";
@@ -108,20 +108,26 @@ function serveAs(
   const { lastIndex } = deps.raft.state;
   const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
   const decision = decide(command, deps.logs, deps.host.now(), beganAt, scope);
-  if (decision.kind === "propose") {
-    const isOfHandler = command.kind === "restore" && isHandlerStep(command.step);
-    if (isOfHandler) deps.handlers.store?.forgetLetterCounts();
-    return serveProposal(deps, isOfHandler ? HANDLERS_LOG : command.name, decision, recipients);
-  }
-  const lack =
-    decision.unwritten && lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? []);
+  if (decision.kind === "propose") return serveProposal(deps, command.name, decision, recipients);
+  const lack = decision.unwritten
+    ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])
+    : serveHandlerStep(deps, command, decision.outcome);
   if (lack) return failAll(deps, lack, recipients);
   const answer = toAnswer(decision.outcome);
   // This answer has no entry whose commit would prove that this node still leads. A deposed leader could
   // refuse an append because of a stale tail, so the answer is confirmed like a read (decision 1).
   for (const { pending } of recipients.map(({ caller }) => caller))
-    confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));
+    confirmLeadership(deps, deps.raft.state.lastIndex, pending, () => pending.answer(answer));
   return isRefused(decision.outcome) ? answer : null;
+}
+
+/** Carries out a handler's step of a restore, if that is what was accepted. Returns why it can't. */
+function serveHandlerStep(deps: CommandDeps, command: Command, outcome: Outcome): FailureReason | null {
+  const isIncomplete = outcome.kind === "restored" && !outcome.whole;
+  if (command.kind !== "restore" || !isHandlerStep(command.step) || !isIncomplete) return null;
+  if (deps.storageLimit.isFull) return "storage-full";
+  const { store } = deps.handlers;
+  return store !== null && restoreHandler(store, command.name, command.step) ? null : "busy";
 }
 
 /** Returns why the entry of a dry run would not fit, or null if it would. */

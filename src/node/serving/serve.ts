@@ -18,7 +18,6 @@ import type {
   RequestHeader,
   SplitRequest,
 } from "../../protocol/transport/requests.ts";
-import { operate } from "../handlers/operations.ts";
 import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import {
@@ -258,7 +257,7 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
 function serveHandler(deps: ServeDeps, request: HandlerRequest, pending: PendingRequest): void {
   const { raft, handlers } = deps;
   const before = raft.state.lastIndex;
-  const answer = handlers.store && operate(deps, handlers.store, request);
+  const answer = handlers.operate(request);
   const { lastIndex } = raft.state;
   pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
   const fail = (): void => pending.answer(pending.ifLate());

@@ -90,6 +90,10 @@ export interface Storage extends LogReader {
   presentKeys(range: MetadataRange): readonly string[];
   /** The next rows that belong to any log, in order. */
   changes(range: ChangeRange): readonly LogChange[];
+  /** The metadata entries whose keys in the index by due time are in a range, in the order of those keys. */
+  due(range: NameRange): readonly DueEntry[];
+  /** The end of a log's last batch up to `upTo` that still has its row, or 0. `upTo` may be compacted. */
+  endAt(log: LogId, upTo: Index): number;
   /** The steps of all splits, committed or not. Throws `StorageError` if one is missing or has changed. */
   steps(): readonly MetadataEntry[];
   /**
@@ -148,19 +152,27 @@ export interface ChangeRange {
   readonly after: Index;
   readonly upTo: Index;
   readonly limit: number;
-  /**
-   * If set, the result has only the rows that hold a log's state, and the metadata of the log `metadataOf`.
-   * These can be found through indexes, without a scan of all appends. Each key appears with its first row in
-   * the range, but its later rows may be left out.
-   */
-  readonly rescan: { readonly metadataOf: LogId | null } | null;
 }
 
 export interface LogChange {
   readonly index: Index;
   readonly log: LogId;
+  /** Null unless the row has the log's state. */
+  readonly name: string | null;
   /** Null unless the row sets or removes a metadata entry. */
   readonly key: string | null;
+  /** The records that the row appends. */
+  readonly start: Seq;
+  readonly count: number;
+  readonly timestamp: number;
+}
+
+/** A metadata entry in the index by due time. */
+export interface DueEntry {
+  /** `SetMetadataEntry.due`, a space, and a unique suffix. */
+  readonly due: string;
+  readonly log: LogId;
+  readonly key: string;
 }
 
 export interface NameRange {

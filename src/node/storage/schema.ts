@@ -52,6 +52,7 @@ const NODE_TABLE = `
  * - `log` is the index of the row that created the log. A log ends at `start + count` of its last row.
  * - `name` and `state` are set if an incarnation begins, changes or ends.
  * - `key` is set if a metadata entry changes.
+ * - `due` is that entry's key in the index by due time. The row's index is added to make it unique.
  * - `fingerprint` and `nonce` belong to the producer's numbers: see `ProducerTuple`.
  * - `source` is set in the state of a fork, and identifies the log that it was forked from.
  * - `until` is set for a segment of the archive, and is the position at which the segment ends.
@@ -79,6 +80,7 @@ const ENTRIES_TABLE = `
     log INTEGER,
     name TEXT,
     key TEXT,
+    due TEXT,
     start INTEGER,
     count INTEGER,
     bytes INTEGER,
@@ -105,6 +107,7 @@ const ENTRIES_TABLE = `
   CREATE INDEX entries_by_source ON entries (source) WHERE source IS NOT NULL;
   CREATE INDEX entries_by_segment ON entries (log, until) WHERE until IS NOT NULL;
   CREATE INDEX entries_to_sweep ON entries (idx) WHERE swept = 1;
+  CREATE INDEX entries_by_due ON entries (due) WHERE due IS NOT NULL;
   CREATE INDEX entries_by_configuration ON entries (idx) WHERE kind = 'configuration';
   CREATE INDEX entries_with_states ON entries (idx) WHERE name IS NOT NULL;
   CREATE INDEX entries_that_free ON entries (idx) WHERE frees = 1;

@@ -3,6 +3,7 @@
  * that queries can search. Both checksums are verified before a row is returned as an entry.
  */
 
+import { sortable } from "../../core/handlers/state.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { encodeLogState } from "../../core/log/state-codec.ts";
 import type { LogEntry, LogState } from "../../core/log/types.ts";
@@ -112,6 +113,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     timestamp: logged.timestamp,
     name,
     key: metadata?.key ?? null,
+    due: metadata?.due === undefined ? null : `${metadata.due} ${sortable(index)}`,
     producer: producer?.id ?? null,
     producer_epoch: producer?.epoch ?? null,
     producer_seq: producer?.seq ?? null,

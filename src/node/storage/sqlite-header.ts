@@ -27,6 +27,7 @@ export interface Header {
   readonly timestamp: number;
   readonly name: string | null;
   readonly key: string | null;
+  readonly due: string | null;
   readonly producer: string | null;
   readonly producer_epoch: number;
   readonly producer_seq: number;
@@ -51,7 +52,7 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 export const HEADER_COLUMNS =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
   "producer_seq, fingerprint, nonce, source, until, swept, frees, obsolete, removes, previous, run, " +
-  "producer_run, state, header_checksum";
+  "producer_run, due, state, header_checksum";
 
 /** `HEADER_COLUMNS` of one table in a join. */
 export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);

@@ -9,10 +9,11 @@ import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts";
-import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
+import type { Entry, Index } from "../../core/raft/types.ts";
 import type {
   BatchRange,
   ChangeRange,
+  DueEntry,
   LogChange,
   LogHead,
   LogUsage,
@@ -23,17 +24,16 @@ import { column, firstValue, limitTo, type Sql } from "./database.ts";
 import { IS_FREEING, kindIn } from "./row.ts";
 import {
   isKeyAnchor,
-  isMetadataAnchor,
   type KeyChange,
+  lastBatchOf,
   lastChangeOfKey,
   lastRowOf,
   lastRowOfKey,
-  RUN_SPAN,
 } from "./sparse-index.ts";
 import {
   HEADER_LENGTH,
-  type Header,
   headerColumnsOf,
+  readHeader,
   readHeaders,
   rowsOf,
   toHeader,
@@ -58,6 +58,8 @@ const isNewest = (upTo: string): string =>
 
 /** The headers of two rows: `named` has the state of an incarnation, and `last` has its tail. */
 const HEAD_COLUMNS = ["named", "last"].map(headerColumnsOf).join();
+
+const LAST_BATCH = `WHERE idx = ${lastBatchOf("?1", "?2")}`;
 
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
@@ -100,27 +102,36 @@ export class SqliteReads {
     return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
   }
 
-  changes(range: ChangeRange): readonly LogChange[] {
-    const rows = range.rescan
-      ? this.#rescan(range, range.rescan.metadataOf)
-      : this.#next("+log IS NOT NULL", range);
-    return rows.map(({ idx, log, key }) => ({ index: idx, log, key }));
+  changes({ after, upTo, limit }: ChangeRange): readonly LogChange[] {
+    const next = `WHERE +log IS NOT NULL AND idx > ?1 AND idx <= ?2 ORDER BY idx ${limitTo(3)}`;
+    return readHeaders(this.sql, next, after, upTo, limit).map(
+      ({ idx: index, log, name, key, start, count, timestamp }) => ({
+        index,
+        log,
+        name,
+        key,
+        start,
+        count,
+        timestamp,
+      }),
+    );
   }
 
-  #rescan(range: ChangeRange, log: LogId | null): Header[] {
-    const states = this.#next("name IS NOT NULL", range);
-    if (log === null) return states;
-    // The index would miss a run whose anchor comes before the range. Such a run ends within `RUN_SPAN` rows,
-    // so scan those, and use the index for the rest.
-    const scannedTo = toIndex(Math.min(range.upTo, range.after + RUN_SPAN));
-    const scanned = this.#next("+log = ?4 AND key IS NOT NULL", { ...range, upTo: scannedTo }, log);
-    const anchors = this.#next(isMetadataAnchor("?4"), { ...range, after: scannedTo }, log);
-    return [...states, ...scanned, ...anchors].sort((a, b) => a.idx - b.idx).slice(0, range.limit);
+  /** A replaced entry stays in the index until garbage collection removes its row, so this skips those. */
+  due({ prefix, after, limit, upTo }: NameRange): readonly DueEntry[] {
+    const next = `
+      AS it INDEXED BY entries_by_due
+      WHERE due > max(?1, ?2) AND due < ?1 || CAST(x'FF' AS TEXT)
+        AND +it.idx <= ?4 AND +it.idx >= ${lastRowOfKey("it.log", "it.key", "?4")}
+      ORDER BY due ${limitTo(3)}`;
+    return readHeaders(this.sql, next, prefix, after ?? "", limit, upTo).flatMap(({ due, log, key }) =>
+      due === null || key === null ? [] : { due, log, key },
+    );
   }
 
-  #next(condition: string, { after, upTo, limit }: ChangeRange, ...bindings: readonly LogId[]): Header[] {
-    const next = `AS anchor WHERE ${condition} AND idx > ?1 AND idx <= ?2 ORDER BY idx ${limitTo(3)}`;
-    return readHeaders(this.sql, next, after, upTo, limit, ...bindings);
+  endAt(log: LogId, upTo: Index): number {
+    const last = readHeader(this.sql, LAST_BATCH, log, upTo);
+    return last === null ? 0 : last.start + last.count;
   }
 
   batchEntries(range: BatchRange): readonly Entry[] {

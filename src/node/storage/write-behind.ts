@@ -75,6 +75,8 @@ export class WriteBehind implements Storage {
   readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
   readonly presentKeys: Storage["presentKeys"] = (...args) => this.#current.presentKeys(...args);
   readonly changes: Storage["changes"] = (...args) => this.#current.changes(...args);
+  readonly due: Storage["due"] = (...args) => this.#current.due(...args);
+  readonly endAt: Storage["endAt"] = (...args) => this.#current.endAt(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
   readonly claimed: Storage["claimed"] = (...args) => this.#current.claimed(...args);
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);

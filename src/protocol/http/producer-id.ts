@@ -12,7 +12,8 @@ export function isProducerId(value: unknown): boolean {
  * Whether this is a producer id of `emit`. These ids contain spaces, which a client's id can't, so no client
  * can append as a handler.
  */
-export const isEmitProducerId = (id: string): boolean => /^handler [\w.-]{1,64} [\d.]{1,64}$/.test(id);
+export const isEmitProducerId = (id: string): boolean =>
+  /^(handler|timer) [\w.-]{1,64} [\w.]{1,64}$/.test(id);
 
 /** Whether a log can have this producer. Only a restore or an import accepts both kinds of id. */
 export const isStoredProducerId = (id: string): boolean => isProducerId(id) || isEmitProducerId(id);

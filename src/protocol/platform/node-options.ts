@@ -81,14 +81,25 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly archive: ArchiveOptions;
   readonly split: SplitOptions;
   readonly discovery: DiscoveryOptions;
+  readonly pool: PoolOptions;
 }
 
 export const defaultDiscovery: DiscoveryOptions = {
   rowsMax: 500,
   queuedMax: 20_000,
-  pendingMax: 200,
+  loadedMax: 5_000,
+  progressBytesMax: 32_768,
   checkpointRows: 256,
 };
+
+/**
+ * The pool of runners on each plan. Cloudflare charges all subrequests of an object to its newest request,
+ * and the free plan allows only 50. So there, each waiting job has a runner to itself.
+ */
+export const pools = {
+  paid: { connections: 6, waitsMax: 200, runnersMax: 256, jobsMax: 192, subrequestsMax: 4_000 },
+  free: { connections: 1, waitsMax: 1, runnersMax: 24, jobsMax: 8, subrequestsMax: 200 },
+} as const satisfies Record<string, PoolOptions>;
 
 /** A new node takes about 100 kB. */
 const STORAGE_BYTES_MIN = 1_000_000;
@@ -165,6 +176,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
       afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
     },
     discovery: defaultDiscovery,
+    pool: isPaid ? pools.paid : pools.free,
   };
 }
 
@@ -271,10 +283,25 @@ export interface DiscoveryOptions {
   readonly rowsMax: number;
   /** The maximum number of logs in a queue. Further ones are found when there is room. */
   readonly queuedMax: number;
-  /** The maximum number of logs that a checkpoint names. */
-  readonly pendingMax: number;
-  /** A checkpoint is stored once it saves the next leader this many rows. */
+  /** How many cursors a leader keeps in memory. Further ones wait in the index by due time. */
+  readonly loadedMax: number;
+  /** The maximum size of the cursors in a handler's progress. Further ones get keys of their own. */
+  readonly progressBytesMax: number;
+  /** An idle handler's watermark is stored once that saves the next leader this many rows. */
   readonly checkpointRows: number;
+}
+
+/** The runners of each handler in each shard. */
+export interface PoolOptions {
+  /** How many jobs may wait for I/O in one runner. */
+  readonly connections: number;
+  /** How many calls with I/O a runner makes for each invocation. Each can count on about 50 subrequests. */
+  readonly waitsMax: number;
+  readonly runnersMax: number;
+  /** How many jobs run at once without `maxConcurrency`. Jobs that seem to hang don't count. */
+  readonly jobsMax: number;
+  /** The subrequests that all handlers may use for each request or alarm of the node. Raft needs the rest. */
+  readonly subrequestsMax: number;
 }
 
 /** When a shard splits by itself. */

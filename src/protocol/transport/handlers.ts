@@ -1,4 +1,5 @@
-import type { Control, Letter, Replay } from "../../core/handlers/state.ts";
+import type { Letter } from "../../core/handlers/letters.ts";
+import type { Control, Replay } from "../../core/handlers/state.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
@@ -25,10 +26,11 @@ export type HandlerOperation =
       readonly from: Replay["from"];
       readonly after: string | null;
     }
-  /** Lists open dead letters by their ids: see `letterPrefix`. */
+  /** Lists open dead letters by their ids: all, those of a log, or those of one of its records. */
   | {
       readonly kind: "letters";
-      readonly prefix: string;
+      readonly log: string | null;
+      readonly seq: number | null;
       readonly after: string | null;
       readonly limit: number;
     }
@@ -74,6 +76,10 @@ export type HandlerRefusal =
   | "handler-in-use"
   /** Too many earlier requests still wait to retry letters of the same log. */
   | "too-many-redrives"
+  /** An earlier replay has not finished. */
+  | "replay-in-progress"
+  /** The replay would not begin at a log's first record, so it can't rebuild the handler's state. */
+  | "state-needs-all-records"
   /** A request with a later `at` came first. */
   | "overtaken";
 
@@ -97,6 +103,8 @@ export interface HandlerStatus {
   readonly pattern: string | null;
   readonly isPaused: boolean;
   readonly openLetters: number;
+  /** The timers that have not fired yet. */
+  readonly timers: number;
   /** Unhandled records in all logs. */
   readonly lag: number;
   /** Since when the oldest unhandled record or undelivered output has waited. Null if nothing waits. */
@@ -114,6 +122,8 @@ export interface HandlerLogStatus {
   readonly position: number;
   readonly lag: number;
   readonly waitingSince: number;
+  /** How long the last job took for each record, or null if that is not known. */
+  readonly recordMs: number | null;
   readonly status: "active" | "failing" | "stopped";
   /** Null while the log is active. `retryAt` is null once it has stopped. */
   readonly failure: {

@@ -35,14 +35,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: "a handler's replay emits again",
-    file: "src/runner/runner.ts",
-    original: "if (invocation.emits) run.outputs.addAll(emitted);",
-    fault: "run.outputs.addAll(emitted);",
+    file: "src/runner/job.ts",
+    original: "if (this.#job.emits) this.#outputs.addAll(call.emitted);",
+    fault: "this.#outputs.addAll(call.emitted);",
   },
   {
     name: "a handler's outputs have no producer",
-    file: "src/core/handlers/results.ts",
-    original: "producer: { id, epoch: output.epoch, seq: 0 },",
+    file: "src/core/handlers/outputs.ts",
+    original: "producer: producer && { ...producer, seq: 0 },",
     fault: "",
   },
 ];

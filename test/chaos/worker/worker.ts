@@ -56,7 +56,7 @@ function objectAt(query: URLSearchParams, { TIMBERLINE_NODES, TIMBERLINE_RUNNERS
   const node = `${shard}/${query.get("place")}`;
   if (TIMBERLINE_RUNNERS === undefined) throw new Error("the runners are not bound");
   return query.has("runner")
-    ? TIMBERLINE_RUNNERS.getByName(`${node}/${query.get("runner")}`)
+    ? TIMBERLINE_RUNNERS.getByName(`${node}/${query.get("runner")}/0`)
     : TIMBERLINE_NODES.getByName(node);
 }
 

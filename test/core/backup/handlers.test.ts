@@ -4,7 +4,7 @@ import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import type { Declaration } from "../../../src/core/handlers/invocation.ts";
-import { firstControl, nextStep } from "../../../src/core/handlers/plan.ts";
+import { firstControl } from "../../../src/core/handlers/plan.ts";
 import { controlAt, restoredControl } from "../../../src/core/handlers/restore.ts";
 import {
   blankCursor,
@@ -16,31 +16,34 @@ import {
 import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
 import { pack, unpack } from "../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../src/core/log/records.ts";
-import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command, RestoreCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
-import { appendTo, begun, lastIndex, run } from "../../node/storage/fixture.ts";
+import { appendTo, begun, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { fileOf, nameIn, stepsIn } from "./files.ts";
-import { backUp, inPieces, stepsFrom, take } from "./rounds.ts";
+import { backUp, inPieces, stepsFrom } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
 
-const handler = { name: "h", pattern: "*", from: 0, maxBatchSize: 10 } as Declaration;
+const handler = { name: "h", pattern: "*", from: 0, hasState: false } as Declaration;
 const control = firstControl(handler, "secret", 0);
 const records = encodeRecords([{ format: "text", headers: [], value: Uint8Array.of(0x61) }]);
-const output = { log: "out", isJson: false, epoch: 7, count: 1, records };
+const output = { log: "out", isJson: false, seq: 0, count: 1, records };
 const producer = "handler h 1.2.3";
-const outbox = { index: 50, decidedAt: 1, producer, outputs: [output], letters: [], retry: null };
+const outbox = { decidedAt: 1, producer, outputs: [{ ...output, epoch: 7 }], retry: null };
+const timer = { handler: "h", log: "a", createdAt: 1, id: "1", at: 1, output };
 const letter = {
   log: "a",
   seq: 0,
   count: 1,
   timestamp: 1,
+  origin: "1",
   record: records,
+  output: null,
   error: "no",
   attempts: 1,
   failedAt: 1,
@@ -53,7 +56,7 @@ function set(key: string, value: object): Command {
 
 /** The cursor for the first log of `shardWith`. */
 const cursorOf = (log: string, fields: Partial<Cursor>): Command =>
-  set(keys.cursor("h", log), { ...blankCursor, log: 3, ...fields });
+  set(keys.cursor("h", log), { cursor: { ...blankCursor, log: 3, ...fields }, due: null });
 
 function shardWith(...commands: readonly Command[]): Storage {
   const storage = begun(memoryStorage());
@@ -61,49 +64,32 @@ function shardWith(...commands: readonly Command[]): Storage {
   return storage;
 }
 
-/** The state of the log `a` in a restored shard, where it has the id 4. */
-async function restored(original: Storage, until = theEnd) {
-  const copy = shardWith(createCommand("other"));
-  take(copy, await stepsFrom(await backUp(new SmallArchive(original)), { until }));
-  const [log, upTo] = [toIndex(1), lastIndex(copy)];
-  const view = copy.view(upTo);
-  const [stored, incarnation] = [view.metadata(log, keys.cursor("h", "a")), view.incarnation("a")];
-  if (incarnation === null) throw new Error("the log is not restored");
-  const cursor = stored === null ? blankCursor : decodeValue<Cursor>(stored.value);
-  const source = { handler, control, incarnation, tail: view.tail(incarnation.id).seq, seek: () => 0 };
-  const letters = copy.presentKeys({ log, prefix: keys.letter("h", ""), after: null, limit: 9, upTo });
-  return { cursor, letters, next: nextStep(cursor, source, 9_000) };
-}
-
-test("a cursor gets the log's new id, and keeps nothing about records after the restore point", async () => {
+test("nothing about the records after the restore point is restored", async () => {
   const original = shardWith(createCommand("a"), appendTo("a", { count: 2 }));
-  const letters = [0, 3].map((seq) => [`a ${seq}`, { ...letter, seq }] as const);
-  const cursor = cursorOf("a", { position: 4, emitsFrom: 4, outbox: { ...outbox, letters } });
-  run(original, [appendTo("a", { count: 2 }), cursor], { now: 2_000 });
-  expect(await restored(original)).toMatchObject({
-    cursor: {
-      log: 4,
-      position: 4,
-      outbox: { index: 4, decidedAt: 9_000, producer, outputs: [{ epoch: 7 }] },
-    },
-    letters: { length: 2 },
-  });
-  expect(await restored(original, { ...theEnd, time: 1_500 })).toMatchObject({
-    cursor: { log: 4, position: 2, emitsFrom: 2, outbox: null },
-    letters: { length: 1 },
-  });
+  const later = [
+    appendTo("a", { count: 2 }),
+    set(keys.letters("h", "a 0"), [letter, { ...letter, seq: 3 }]),
+    ...[1, 2].map((seq) => set(keys.timer("h", `a ${seq}`), { ...timer, output: { ...output, seq } })),
+    cursorOf("a", { position: 4, outbox }),
+  ];
+  run(original, later, { now: 2_000 });
+  const file = await backUp(new SmallArchive(original));
+  const valuesAt = async (time: number) =>
+    (await stepsFrom(file, { until: { ...theEnd, time } })).flatMap(({ step }) =>
+      "handler" in step ? [decodeValue(step.value)] : [],
+    );
+  const [first, second] = [{ output: { seq: 1 } }, { output: { seq: 2 } }];
+  const cursor = { position: 4, outbox: { producer } };
+  expect(await valuesAt(2_000)).toMatchObject([[{ seq: 0 }, { seq: 3 }], first, second, cursor]);
+  expect(await valuesAt(1_500)).toMatchObject([[{ seq: 0 }], first, { position: 2, outbox: null }]);
 });
 
 test.each([
-  [null, { kind: "gap", cursor: { position: 0 }, until: 3 }],
-  [1, { kind: "gap", cursor: { position: 1 }, until: 3 }],
-  [3, { kind: "invoke", cursor: { position: 3 }, until: 4 }],
-])("a handler with the position %s still learns what has expired", async (position, next) => {
-  const brief = createCommand("a", { settings: { ...plainSettings, ttlS: 1 } });
-  const original = shardWith(brief, appendTo("a", { count: 3 }));
-  if (position !== null) run(original, [cursorOf("a", { position })]);
-  run(original, [createCommand("a"), appendTo("a")], { now: 900_000 });
-  expect(await restored(original)).toMatchObject({ next });
+  [HANDLERS_LOG, "novelty h a"],
+  ["a", "h:h novelty"],
+])("an unknown key in %s is an error", async (name, key) => {
+  const original = shardWith(createCommand("a"), { ...set(key, {}), name });
+  await expect(stepsFrom(await backUp(new SmallArchive(original)))).rejects.toThrow("newer version");
 });
 
 test.each([0, 1])("after a split, only the cursor and the keys in a log's own half %i count", async (own) => {
@@ -118,7 +104,7 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
     sectionsOf(inPieces((await Promise.all(halves)).flat())),
     theEnd,
   );
-  expect(logs.map(({ handlers }) => handlers.get("h")?.cursor.position)).toEqual([own]);
+  expect(logs.map(({ handlers }) => handlers[0]?.cursor?.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],
     [0x4000, "0 16384"],
@@ -139,31 +125,35 @@ test.each([false, true])(
   },
 );
 
-test("all logs have begun before a request brings an outbox", async () => {
+test("all logs have begun before a request brings a timer or an outbox", async () => {
   const original = shardWith(createCommand("a"), cursorOf("a", { outbox }), createCommand("out"));
+  run(original, [set(keys.timer("h", "a 1"), timer)]);
   const file = fileOf(Buffer.concat(await backUp(new SmallArchive(original))));
   const requests: string[] = [];
   const json = ({ body }: { body: Uint8Array }) => {
     requests.push((unpack(body) as RestoreCommand[]).map(({ step }) => step.kind).join(" "));
   };
   await sendSteps({ json } as unknown as Connection, await stepsIn([file]), () => undefined, 0);
-  expect(requests).toEqual(["begin begin", "cursor finish finish"]);
+  expect(requests).toEqual(["begin begin", "timer cursor finish finish"]);
 });
 
 test("state that a leader could not work with is refused", () => {
   const parsing = (command: object) => () => restoreCommands(new Uint8Array(pack([command])));
-  const withStep = (step: object) => parsing({ kind: "restore", name: "a", from: "file", step });
+  const withStep = (step: object) =>
+    parsing({ kind: "restore", name: "a", from: "file", step: { handler: "h", hasTargets: true, ...step } });
   const withLetter = (fields: object) =>
-    withStep({ kind: "letter", handler: "h", value: encodeValue({ ...letter, ...fields }) });
+    withStep({ kind: "letters", value: encodeValue([{ ...letter, ...fields }]) });
+  const withTimer = (fields: object) =>
+    withStep({ kind: "timer", value: encodeValue({ ...timer, ...fields }) });
   const withCursor = (fields: object) => {
     const value = encodeValue({ ...blankCursor, ...fields });
-    return withStep({ kind: "cursor", handler: "h", value, isCurrent: true, hasTargets: true });
+    return withStep({ kind: "cursor", value, state: null });
   };
   const withOutput = (fields: object) =>
-    withCursor({ outbox: { ...outbox, outputs: [{ ...output, ...fields }] } });
+    withCursor({ outbox: { ...outbox, outputs: [{ ...output, epoch: 7, ...fields }] } });
   const withControl = (fields: object) =>
     parsing({ kind: "control", handler: "h", control: { ...control, ...fields } });
-  for (const sound of [withLetter, withOutput, withControl]) expect(sound({})).not.toThrow();
+  for (const sound of [withLetter, withTimer, withOutput, withControl]) expect(sound({})).not.toThrow();
   for (const damaged of [
     withLetter({ record: Uint8Array.of(0xff) }),
     withCursor({ redrives: null }),
@@ -172,8 +162,9 @@ test("state that a leader could not work with is refused", () => {
     withOutput({ log: HANDLERS_LOG }),
     withOutput({ count: 2 }),
     withControl({ secrets: [] }),
-    withControl({ replay: { at: 1 } }),
-    withStep({ kind: "letter", handler: "h", value: Uint8Array.of(0xc1) }),
+    withTimer({ id: "a b" }),
+    withCursor({ replay: { until: 1, emits: false, state: "{" } }),
+    withStep({ kind: "letters", value: Uint8Array.of(0xc1) }),
   ])
     expect(damaged).toThrow(ProblemError);
 });

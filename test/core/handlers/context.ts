@@ -20,6 +20,7 @@ export const handler: Declaration = {
   retryDelayMs: 1_000,
   timeoutMs: 60_000,
   onFailure: "dead-letter",
+  hasState: false,
 };
 
 export const control = firstControl(handler, "key", now);
@@ -29,17 +30,13 @@ export function incarnationWith(state: Partial<LogState> = {}): Incarnation {
   return { id, index: id, name: "in/a", deleted: false, state: { ...plainState(toSeq(0), now), ...state } };
 }
 
-/** The log `in/a` has 500 records, and is newer than its handler. */
+/** The log `in/a` is newer than its handler. */
 export const context: ResultContext = {
   handler,
   control,
   incarnation: incarnationWith(),
-  tail: 500,
-  seek: () => 50,
   now,
   random: () => 0.5,
-  lastIndex: 90,
-  openLetters: 0,
 };
 
 export const cursorAt = (position: number, fields: Partial<Cursor> = {}): Cursor => ({

@@ -1,22 +1,15 @@
 import { describe, expect, it } from "vitest";
-import type { Handled, Invocation, RecordFailure } from "../../../src/core/handlers/invocation.ts";
-import {
-  afterGap,
-  afterInvocation,
-  afterLostCall,
-  appendOf,
-  failedAgain,
-  type ResultContext,
-  whyUndelivered,
-} from "../../../src/core/handlers/results.ts";
-import { type Cursor, LETTERS_MAX, letterPrefix, type RetryState } from "../../../src/core/handlers/state.ts";
-import { type AppendCommand, toSeq } from "../../../src/core/log/types.ts";
+import type { Handled, Job, RecordFailure } from "../../../src/core/handlers/invocation.ts";
+import { letterPrefix } from "../../../src/core/handlers/letters.ts";
+import { appendOf, outboxOf, verdictOn } from "../../../src/core/handlers/outputs.ts";
+import { afterGap, afterJob, afterLostCall, failedAgain } from "../../../src/core/handlers/results.ts";
+import type { Cursor, RetryState } from "../../../src/core/handlers/state.ts";
+import { toSeq } from "../../../src/core/log/types.ts";
 import { outcomeAfter } from "../log/deciding.ts";
-import { context, cursorAt, handler, now } from "./context.ts";
+import { context, cursorAt, handler, incarnationWith, now } from "./context.ts";
 import { batchOf, range } from "./records.ts";
 
-const invocation: Invocation = {
-  handler: "bill",
+const job: Job = {
   log: "in/a",
   batches: [
     { ...batchOf([10, 11]), start: toSeq(10), timestamp: 1 },
@@ -26,12 +19,16 @@ const invocation: Invocation = {
   emits: true,
   skipsMax: 16,
   secret: "key",
+  omitted: [],
+  state: null,
 };
 
-function after(cursor: Cursor, result: Partial<Handled>, others: Partial<ResultContext> = {}): Cursor {
-  const plain = { kind: "handled", next: cursor.position, outputs: [], skipped: [], failure: null } as const;
-  return afterInvocation(cursor, invocation, { ...plain, ...result }, { ...context, ...others });
+function effectsOf(cursor: Cursor, result: Partial<Handled>) {
+  const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [], failure: null };
+  return afterJob(cursor, job, { kind: "handled", next: cursor.position, ...nothing, ...result }, context);
 }
+
+const after = (cursor: Cursor, result: Partial<Handled>): Cursor => effectsOf(cursor, result).cursor;
 
 const failing = (cause: RecordFailure["cause"]) => ({ failure: { error: "no", cause, delayMs: null } });
 const atLastRetry = cursorAt(10, { retry: { ...failedAgain(null, "no", context), attempts: 20 } });
@@ -70,7 +67,7 @@ describe("at a record's last retry,", () => {
   });
 
   it("the two lost calls of a deployment count for nothing, and a result forgets them", () => {
-    const lost = afterLostCall(afterLostCall(atLastRetry, invocation, context), invocation, context);
+    const lost = afterLostCall(afterLostCall(atLastRetry, job, context).cursor, job, context).cursor;
     expect(lost).toEqual({ ...atLastRetry, lostCalls: 2 });
     expect(after(lost, { next: 14 })).toEqual(cursorAt(14));
   });
@@ -79,56 +76,49 @@ describe("at a record's last retry,", () => {
 describe("dead letters", () => {
   it("have a copy of the right record", () => {
     const result = { ...failing("permanent"), next: 13, skipped: [{ seq: 11, error: "no" }] };
-    expect(after(cursorAt(10), result).outbox?.letters.map(([, letter]) => letter)).toMatchObject([
+    expect(effectsOf(cursorAt(10), result).letters.map(([, letter]) => letter)).toMatchObject([
       { seq: 11, timestamp: 1, record: batchOf([11]).records },
       { seq: 13, timestamp: 2, record: batchOf([13]).records },
     ]);
   });
 
-  it("are bounded: beyond the limit a log waits and says why, until there is room", () => {
-    const full = { ...context, openLetters: LETTERS_MAX };
-    const retry = { error: expect.stringContaining("open dead letters"), backoff: { ms: 1_000 } };
-    const waiting = after(cursorAt(10), failing("permanent"), full);
-    for (const cursor of [waiting, afterGap(cursorAt(10), 20, "trimmed", full)])
-      expect(cursor).toMatchObject({ position: 10, outbox: null, retry });
-    expect(after(waiting, failing("permanent"), { openLetters: LETTERS_MAX - 1 }).position).toBe(11);
-  });
-
   it("are not written for a gap with onFailure stop", () => {
-    const cursor = afterGap(cursorAt(10), 20, "trimmed", {
+    const effects = afterGap(cursorAt(10), {
       ...context,
+      incarnation: incarnationWith({ earliest: toSeq(20) }),
       handler: { ...handler, onFailure: "stop" },
     });
-    expect(cursor).toMatchObject({ position: 10, outbox: null, retry: { backoff: null } });
+    expect(effects).toMatchObject({ cursor: { position: 10, retry: { backoff: null } }, letters: [] });
   });
 
   it("sort by log and position", () => {
-    const ids = [letterPrefix("a", 9), letterPrefix("a", 10), letterPrefix("a-b", 0), letterPrefix("a/b", 0)];
+    const ids = [
+      letterPrefix("a", 99),
+      letterPrefix("a", 200),
+      letterPrefix("a-b", 0),
+      letterPrefix("a/b", 0),
+    ];
     expect(ids.toSorted()).toEqual(ids);
   });
 });
 
-describe("the append of an output", () => {
-  function appendsOf(others: Partial<ResultContext>): readonly AppendCommand[] {
-    const output = { ...batchOf([1]), log: "out", isJson: true };
-    const { outbox } = after(cursorAt(10), { next: 14, outputs: [output, output] }, others);
-    return outbox?.outputs.map((one) => appendOf(outbox, one)) ?? [];
-  }
-  const sent = [...appendsOf({}), ...appendsOf({ lastIndex: 91 })];
+describe("an output in an outbox", () => {
+  const output = { ...batchOf([1]), log: "out", isJson: true, seq: 0 };
+  const appendsAt = (index: number) =>
+    outboxOf([output, output], "p", index, now).outputs.map((one) =>
+      appendOf(one, { id: "p", epoch: one.epoch }),
+    );
+  const sent = [...appendsAt(90), ...appendsAt(91)];
 
   it("counts as delivered when it is sent again, even if its target is trimmed and closed by then", () => {
     const trim = { kind: "trim", name: "out", before: 4 } as const;
     const close = { kind: "close", name: "out", producer: null } as const;
-    const repeats = sent.map((append) => whyUndelivered(outcomeAfter([...sent, trim, close], append)));
-    expect(repeats).toEqual([null, null, null, null]);
+    const repeats = sent.map((append) => verdictOn(outcomeAfter([...sent, trim, close], append)).kind);
+    expect(repeats).toEqual(Array(4).fill("stored"));
   });
 
-  it.each<[string, Partial<ResultContext>]>([
-    ["a later outbox", { lastIndex: 92 }],
-    ["another handler", { handler: { ...handler, name: "other" } }],
-    ["a log with the same id in another shard", { incarnation: { ...context.incarnation, name: "in/b" } }],
-  ])("of %s is not taken for a repeat", (_, others) => {
-    expect(appendsOf(others).map((append) => outcomeAfter(sent, append))).toMatchObject([
+  it("is not taken for a repeat of an earlier outbox", () => {
+    expect(appendsAt(92).map((append) => outcomeAfter(sent, append))).toMatchObject([
       { start: 4 },
       { start: 4 },
     ]);

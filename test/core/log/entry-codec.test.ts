@@ -71,18 +71,12 @@ const withoutSlot: fc.Arbitrary<LogState> = fc.record({
 
 const fenced = fc.option(fc.record({ tail: seq, earliest: seq, closed: fc.boolean() }), { freq: 2 });
 
-const expiry = fc.option(
-  fc.record({ log: fc.nat().map(toIndex), from: seq, until: seq, lastUsedAt: fc.maxSafeNat() }),
-  { freq: 2 },
-);
-
-const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean(), expiry).map(
-  ([rest, slot, fencedAt, isAutoCreated, expired]): LogState => ({
+const state = fc.tuple(withoutSlot, fc.option(fc.nat(0xffff)), fenced, fc.boolean()).map(
+  ([rest, slot, fencedAt, isAutoCreated]): LogState => ({
     ...rest,
     ...(slot !== null && { slot }),
     ...(fencedAt && { fencedAt }),
     ...(isAutoCreated && { isAutoCreated }),
-    ...(expired && { expired }),
   }),
 );
 

@@ -108,13 +108,17 @@ describe("a record that restarts the leader at each call", () => {
 });
 
 describe("a batch", () => {
-  async function deployBatches(app: HandlerApp, run: (values: readonly unknown[]) => void): Promise<void> {
+  async function deployBatches(
+    app: HandlerApp,
+    run: (values: readonly unknown[]) => void,
+    maxRetries = 0,
+  ): Promise<void> {
     const summarize = (records: readonly HandlerRecord[], { emit }: HandlerContext): void => {
       const values = records.map(({ json }) => json);
       emit("out", { json: values });
       run(values);
     };
-    await app.deployAll([define("bill", { logs: "in/*", maxRetries: 0 }, { form: "batch", run: summarize })]);
+    await app.deployAll([define("bill", { logs: "in/*", maxRetries }, { form: "batch", run: summarize })]);
   }
 
   it("that comes back longer after a restart has one output, which covers all of its records", async () => {
@@ -129,7 +133,19 @@ describe("a batch", () => {
     expect(app.read()).toEqual([[0, 1, 2, 3]]);
   });
 
-  it("that fails comes again one by one, so only its bad record is given up", async () => {
+  it("that fails once comes again as a whole", async () => {
+    const app = new HandlerApp();
+    const sizes: number[] = [];
+    const failOnce = ({ length }: readonly unknown[]): void => {
+      if (sizes.push(length) === 1) throw new Error("503");
+    };
+    await deployBatches(app, failOnce, 20);
+    app.append("in/a", ...range(0, 100));
+    await app.untilIdle();
+    expect(sizes).toEqual([100, 100]);
+  });
+
+  it("that keeps failing is halved, so only its bad record is given up", async () => {
     const app = new HandlerApp();
     await deployBatches(app, (values) => {
       if (values.includes("bad")) throw new Error("no");
@@ -137,7 +153,7 @@ describe("a batch", () => {
     app.append("in/a", 0, "bad", 2);
     app.append("in/a", 3, 4);
     await app.untilIdle();
-    expect(app.read()).toEqual([[0], [2], [3, 4]]);
+    expect(app.read()).toEqual([[0], [2, 3, 4]]);
     expect(app.letters()).toMatchObject([{ seq: 1 }]);
   });
 });
@@ -153,7 +169,7 @@ describe("a new record does not wait", () => {
     app.append("t/small/orders/0", "mine");
     await app.pass(700);
     expect(app.read()).toContain("mine");
-    expect(app.status()?.lag).toBeGreaterThan(2_000);
+    expect(app.status()?.lag).toBeGreaterThan(1_000);
     expect(app.status()?.waitingSince).toBe(beganAt);
   });
 

@@ -1,11 +1,12 @@
 import { expect } from "vitest";
-import type { Invocation, InvocationResult } from "../../../src/core/handlers/invocation.ts";
-import { letterId } from "../../../src/core/handlers/state.ts";
+import type { Invocation, JobResult, Report } from "../../../src/core/handlers/invocation.ts";
+import { letterId } from "../../../src/core/handlers/letters.ts";
+import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../src/node/host.ts";
-import { type NodeOptions, optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { type NodeOptions, optionsFrom, pools } from "../../../src/protocol/platform/node-options.ts";
 import type { HandlerOperation } from "../../../src/protocol/transport/handlers.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import {
@@ -21,6 +22,7 @@ import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import type { ScriptedMachine } from "../../simulation/scripted/machine.ts";
 import type { MemoryBucket } from "../memory-bucket.ts";
 import { asking, doing, split } from "../splitting.ts";
+import { everything } from "../storage/fixture.ts";
 
 type Run = (record: HandlerRecord, context: HandlerContext) => unknown;
 
@@ -31,7 +33,7 @@ interface Setting {
 }
 
 export const minuteMs = 60_000;
-export const deployed = optionsFrom({});
+export const deployed = { ...optionsFrom({}), pool: pools.paid };
 
 export const appending = (log: string, values: readonly unknown[]): Command =>
   appendCommand(log, batchOf(values), { creates: "untyped" });
@@ -49,18 +51,23 @@ export class HandlerApp {
   readonly cluster: ScriptedCluster;
   /** Each call of the handler's function. */
   readonly calls: { log: string; seq: number; id: string; at: number }[] = [];
+  readonly invocations: Invocation[] = [];
   /** Nodes that no other node reaches. */
   readonly down = new Set<string>();
   /** How many calls and answers nodes have sent to each other. */
   messages = 0;
-  /** While it is set, each invocation ends with this result, and reaches no runner. */
-  runnerFault: InvocationResult | null = null;
+  /** While it is set, each job ends with this result, and reaches no runner. */
+  runnerFault: JobResult | null = null;
   /** Whether the answers to appends in other shards get lost. */
   losesAnswers = false;
+  readonly #runners = new Map<string, Runner>();
+  readonly #pool: NodeOptions["pool"];
   #definitions: readonly Definition[] = [];
   #isSplit = false;
+  #computedMs = 0;
 
   constructor({ nodes = 3, options, archive }: Setting = {}) {
+    this.#pool = options?.pool ?? deployed.pool;
     this.cluster = new ScriptedCluster({
       options: { ...deployed, ...options },
       archive,
@@ -118,6 +125,11 @@ export class HandlerApp {
   /** What a handler awaits in place of I/O. */
   io(ms: number): Promise<void> {
     return this.cluster.world.sleep(ms);
+  }
+
+  /** Delays the runner's next report, as code does that computes for so long. */
+  computes(ms: number): void {
+    this.#computedMs += ms;
   }
 
   /** Lets time pass, without any request. */
@@ -182,7 +194,7 @@ export class HandlerApp {
   }
 
   letters(shard = "main") {
-    const answer = this.operate({ kind: "letters", prefix: "", after: null, limit: 500 }, shard);
+    const answer = this.operate({ kind: "letters", log: null, seq: null, after: null, limit: 500 }, shard);
     if (answer.kind === "handler" && answer.result && "letters" in answer.result)
       return answer.result.letters;
     throw new Error(JSON.stringify(answer));
@@ -194,6 +206,18 @@ export class HandlerApp {
 
   status(shard = "main") {
     return this.cluster.node(this.leader(shard)).handlers?.[0];
+  }
+
+  /** How many entries the shard's Raft log has had. */
+  get entries(): number {
+    return this.cluster.node(this.leader()).status()?.lastIndex ?? 0;
+  }
+
+  /** The keys with a prefix in the metadata of a log. */
+  keys(prefix: string, name = HANDLERS_LOG, shard = "main"): readonly string[] {
+    const { storage } = this.cluster.machine(this.leader(shard));
+    const log = storage.view(everything).incarnation(name)?.id;
+    return log ? storage.presentKeys({ log, prefix, after: null, limit: 1e6, upTo: everything }) : [];
   }
 
   get #up(): readonly string[] {
@@ -211,11 +235,16 @@ export class HandlerApp {
         return definitions();
       },
       secret: () => `${machine.name} ${this.now}`,
-      invoke: (invocation, _, done) => {
+      invoke: (invocation, _, report) => {
         const back = machine.wayBack();
-        this.cluster.world.spawn(
-          this.#invoke(machine, invocation).then((result) => back(() => done(result))),
-        );
+        this.invocations.push(invocation);
+        const send = (results: Report): void => {
+          const arrive = () => back(() => report(results));
+          if (this.#computedMs === 0) arrive();
+          else this.cluster.world.spawn(this.io(this.#computedMs).then(arrive));
+          this.#computedMs = 0;
+        };
+        this.cluster.world.spawn(this.#invoke(machine, invocation, send));
       },
       append: (command, done) => {
         const to = { shard: machine.shard === "main" ? "main~8" : "main", id: 2, region: "enam" };
@@ -226,12 +255,25 @@ export class HandlerApp {
     };
   }
 
-  async #invoke(machine: ScriptedMachine, invocation: Invocation): Promise<InvocationResult> {
+  async #invoke(machine: ScriptedMachine, invocation: Invocation, send: (report: Report) => void) {
     const handler = this.#definitions.find(({ name }) => name === invocation.handler);
     if (handler === undefined) throw new Error(`${invocation.handler} is not declared`);
+    const runner = this.#runnerOf(machine, invocation);
+    // The function must not run inside the node's cycle.
+    await null;
+    const fault = this.runnerFault;
+    if (fault === null) await runner.invoke(handler, invocation.jobs, send);
+    else send(invocation.jobs.map((_, at) => [at, fault]));
+  }
+
+  /** A runner lasts until it resets itself, or its node restarts. */
+  #runnerOf(machine: ScriptedMachine, invocation: Invocation): Runner {
+    const name = `${machine.name} ${machine.workingInstance} ${invocation.handler} ${invocation.runner}`;
+    const known = this.#runners.get(name);
+    if (known?.needsReset === false) return known;
     const runner = new Runner({
       env: null,
-      waitsMax: 1_000,
+      pool: this.#pool,
       after: (ms, run) =>
         machine.after(ms, () => {
           this.cluster.world.runPromises();
@@ -241,9 +283,8 @@ export class HandlerApp {
       outages: () => 0,
       logError: () => {},
     });
-    // The function must not run inside the node's cycle.
-    await null;
-    return this.runnerFault ?? runner.run(handler, invocation);
+    this.#runners.set(name, runner);
+    return runner;
   }
 }
 

@@ -1,7 +1,8 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { range } from "../../core/handlers/records.ts";
-import { deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";
+import { appending, deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
 /** Much other work, so that checkpoints are stored and old rows are removed. Then a new leader is evicted. */
 async function moveOn(app: HandlerApp): Promise<void> {
@@ -14,7 +15,7 @@ async function moveOn(app: HandlerApp): Promise<void> {
   app.restart();
 }
 
-it.each(["stopped", "paused"])("more %s logs than a checkpoint can name lose nothing", async (state) => {
+it.each(["stopped", "paused"])("more %s logs than the progress can list lose nothing", async (state) => {
   const service = new Service();
   const app = new HandlerApp({ options: { trailingEntries: 10 } });
   await app.deploy({ onFailure: "stop", maxRetries: 0 }, service.failing());
@@ -28,7 +29,9 @@ it.each(["stopped", "paused"])("more %s logs than a checkpoint can name lose not
   expect(app.read().toSorted()).toEqual(range(0, 550).sort());
 });
 
-const smallQueue = { discovery: { ...deployed.discovery, rowsMax: 10, queuedMax: 40, pendingMax: 4 } };
+const smallQueue = {
+  discovery: { ...deployed.discovery, rowsMax: 10, queuedMax: 40, loadedMax: 20, progressBytesMax: 200 },
+};
 
 it("more logs than the queue holds lose nothing, and let the shard sleep during a pause", async () => {
   const count = 300;
@@ -61,4 +64,92 @@ it("more failing logs than the queue holds don't hold up a healthy one, and are 
   isDown = false;
   await app.untilIdle(5 * minuteMs);
   expect(app.read().slice(1).toSorted()).toEqual(range(0, 100).sort());
+});
+
+it("a backlog of healthy logs shares invocations and entries, and leaves no cursor", async () => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy();
+  app.operate({ kind: "pause", at: app.now });
+  app.fill(range(0, 1_000));
+  const before = app.entries;
+  app.operate({ kind: "resume", at: app.now });
+  await app.untilIdle();
+  expect(app.read()).toEqual(range(0, 1_000));
+  expect(app.invocations.length).toBeLessThan(15);
+  expect(app.entries - before).toBeLessThan(40);
+  expect(app.keys("cursor ")).toEqual([]);
+});
+
+it("logs that fail for ten minutes are stored once, and counted without reading them", async () => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy({}, new Service().failing());
+  app.fill(range(0, 200));
+  const before = app.entries;
+  await app.pass(10 * minuteMs);
+  expect(app.calls.length).toBeGreaterThan(200 * 13);
+  expect(app.entries - before).toBeLessThan(220);
+  app.restart();
+  app.append("other", 0);
+  expect(app.status()?.failingLogs).toBe(200);
+});
+
+it("one tenant's garbage takes few entries, and leaves room for another's dead letter", async () => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy({}, ({ json }) => {
+    if (json === "bad") throw new NonRetryableError("invalid");
+  });
+  for (let round = 0; round < 10; round += 1) app.append("in/mallory", ...Array(1_000).fill("bad"));
+  await app.untilIdle();
+  app.append("in/bob", "bad", "good");
+  await app.untilIdle();
+  expect([app.read(), app.status()?.openLetters]).toEqual([["good"], 10_001]);
+  expect(app.entries).toBeLessThan(700);
+});
+
+describe("the pool", () => {
+  const runnersOf = (app: HandlerApp) => new Set(app.invocations.map(({ runner }) => runner)).size;
+
+  it.each([
+    [6, {}, 6, 1],
+    [96, {}, 96, 16],
+    [96, { maxConcurrency: 10 }, 10, 2],
+  ])("with %i slow logs and %o runs %i jobs in %i runners", async (logs, options, jobs, runners) => {
+    const app = new HandlerApp({ nodes: 1 });
+    await app.deploy(options, () => app.io(5_000));
+    app.fill(range(0, logs));
+    await app.pass(4_000);
+    expect([app.calls.length, runnersOf(app)]).toEqual([jobs, runners]);
+  });
+
+  it.each([50, 500])("has room for a healthy log while %i others hang", async (count) => {
+    const app = new HandlerApp({ nodes: 1 });
+    await app.deploy({}, ({ json }) => app.io(json === "healthy" ? 200 : 2 * minuteMs));
+    app.fill(range(0, count));
+    app.append("in/healthy", "healthy");
+    await app.pass(3_000);
+    expect(app.read()).toEqual(["healthy"]);
+  });
+
+  it("keeps half for the others, if one tenant hangs in more logs than the queue holds", async () => {
+    const app = new HandlerApp({
+      nodes: 1,
+      options: { ...smallQueue, pool: { ...deployed.pool, runnersMax: 2 } },
+    });
+    await app.deploy({ logs: "t/*/*" }, ({ json }) => app.io(json === "healthy" ? 200 : 2 * minuteMs));
+    app.ask({ kind: "commands", commands: range(0, 200).map((at) => appending(`t/big/${at}`, [at])) });
+    await app.pass(5_000);
+    app.append("t/small/0", "healthy");
+    await app.pass(1_000);
+    expect(app.read()).toEqual(["healthy"]);
+  });
+
+  it("gives a handler few records at a time, until it knows that they are quick", async () => {
+    const app = new HandlerApp({ nodes: 1 });
+    // The runner's clock stands still, but its leader sees the 30 ms that each record takes.
+    await app.deploy({}, () => app.computes(30));
+    for (const at of range(0, 3)) app.append(`in/${at}`, ...range(0, 100));
+    await app.untilIdle();
+    const sizes = app.invocations.map(({ jobs }) =>
+      jobs.flatMap(({ batches }) => batches).reduce((sum, { count }) => sum + count, 0),
+    );
+    expect(app.calls).toHaveLength(300);
+    expect(30 * Math.max(...sizes)).toBeLessThan(deployed.electionTimeoutMs / 2);
+  });
 });

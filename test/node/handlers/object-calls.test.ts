@@ -1,11 +1,10 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import type { InvocationResult } from "../../../src/core/handlers/invocation.ts";
-import { encodeValue } from "../../../src/core/handlers/state.ts";
+import type { Report } from "../../../src/core/handlers/invocation.ts";
 import { declarations } from "../../../src/isolate/declarations.ts";
 import { ObjectCalls } from "../../../src/node/handlers/object-calls.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
-import { handler } from "../../core/handlers/context.ts";
-import { invocationOf } from "../../runner/invoking.ts";
+import { frameOf } from "../../../src/protocol/transport/reports.ts";
+import { eachRecord, jobOf } from "../../runner/invoking.ts";
 
 const callsOf = (shard: string, env: object) =>
   new ObjectCalls({
@@ -17,6 +16,7 @@ const callsOf = (shard: string, env: object) =>
   });
 
 it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
+  const handler = eachRecord(() => {});
   declarations.push(handler);
   onTestFinished(() => void declarations.pop());
   const runs = (shard: string) =>
@@ -25,24 +25,48 @@ it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
 });
 
 describe("a call to a runner", () => {
-  function resultOf(fetch: () => Promise<Response>): Promise<InvocationResult> {
-    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get: () => ({ fetch }) } });
-    return new Promise((resolve) => calls.invoke(invocationOf([0]), 60_000, resolve));
+  const first: Report = [[1, { kind: "declined" }]];
+  const second: Report = [[0, { kind: "declined" }]];
+  const bytes = Buffer.concat([[], first, second].map(frameOf));
+
+  function reportsOf(fetch: () => Promise<Response>, idFromName = (name: string) => name): Promise<Report[]> {
+    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName, get: () => ({ fetch }) } });
+    const reports: Report[] = [];
+    return new Promise((resolve) =>
+      calls.invoke({ handler: "bill", runner: 3, jobs: [jobOf([0]), jobOf([1])] }, 60_000, (report) => {
+        reports.push(report);
+        if (reports.flat().length >= 2) resolve(reports);
+      }),
+    );
   }
 
-  it("that breaks after its headers is lost, so a record may be to blame", async () => {
-    const body = new ReadableStream({ pull: (controller) => controller.error(new Error("reset")) });
-    expect(await resultOf(async () => new Response(body))).toEqual({ kind: "lost" });
+  /** Sends one byte at a time. */
+  function trickling(sent: Uint8Array, end: "close" | "error") {
+    const chunks = Array.from(sent, (byte) => Uint8Array.of(byte));
+    const pull = (controller: ReadableStreamDefaultController) =>
+      chunks.length > 0 ? controller.enqueue(chunks.shift()) : controller[end]("reset");
+    return async () => new Response(new ReadableStream({ pull }, { highWaterMark: 0 }));
+  }
+
+  it("goes to its object in the pool, and passes on each report, even an empty one", async () => {
+    const idFromName = vi.fn((name: string) => name);
+    expect(await reportsOf(trickling(bytes, "close"), idFromName)).toEqual([[], first, second]);
+    expect(idFromName).toHaveBeenCalledWith("main/1/bill/3");
   });
 
-  it("that breaks before them is made once more, and then blames no record", async () => {
-    const handled = { kind: "handled", next: 11, outputs: [], skipped: [], failure: null };
+  it.each(["close", "error"] as const)("loses the unreported jobs at an early %s", async (end) => {
+    expect(await reportsOf(trickling(bytes.subarray(0, -1), end))).toEqual([
+      [],
+      first,
+      [[0, { kind: "lost" }]],
+    ]);
+  });
+
+  it("that breaks before its headers is made once more, and then blames no record", async () => {
     const broken = Object.assign(new Error("Network connection lost."), { retryable: true });
-    const fetch = vi
-      .fn()
-      .mockRejectedValueOnce(broken)
-      .mockResolvedValue(new Response(encodeValue(handled)));
-    expect(await resultOf(fetch)).toEqual(handled);
-    expect(await resultOf(() => Promise.reject(broken))).toMatchObject({ kind: "unavailable" });
+    const fetch = vi.fn().mockRejectedValueOnce(broken).mockResolvedValue(new Response(bytes));
+    expect(await reportsOf(fetch)).toEqual([[...first, ...second]]);
+    const unavailable = [0, 1].map((job) => [job, { kind: "unavailable" }]);
+    expect(await reportsOf(() => Promise.reject(broken))).toMatchObject([unavailable]);
   });
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, Service } from "./handler-app.ts";
 
 const earliest = { timestamp: 0 };
@@ -60,14 +61,35 @@ describe.each([
   });
 });
 
-it("a replay of one log is not lost if a replay of all logs came just before it", async () => {
-  const app = await handled();
-  const { now } = app;
-  app.append("in/a", 3);
-  app.operate({ kind: "replay", log: null, from: earliest, at: now, emits: false });
-  app.operate({ kind: "replay", log: "in/a", from: { seq: 2 }, at: now + 1, emits: true });
+it.each([null, "in/a"])("a second replay is refused until that of %s has ended", async (first) => {
+  const app = await new HandlerApp().deploy({}, () => app.io(100));
+  app.append("in/a", ...range(0, 52));
   await app.untilIdle();
-  expect(app.read()).toEqual([0, 1, 2, 3, 2, 3]);
+  app.operate({ kind: "replay", log: first, from: earliest, at: app.now, emits: false });
+  await app.pass(1_000);
+  const lastTwo = { log: "in/a", from: { seq: 50 } };
+  for (const second of [lastTwo, { log: null, from: earliest }]) {
+    const refused = { reason: "replay-in-progress" };
+    expect(app.operate({ kind: "count", ...second, after: null })).toMatchObject(refused);
+    expect(app.operate({ kind: "replay", ...second, at: app.now, emits: true })).toMatchObject(refused);
+  }
+  await app.untilIdle();
+  app.operate({ kind: "replay", ...lastTwo, at: app.now, emits: true });
+  await app.untilIdle();
+  expect(app.read()).toEqual([...range(0, 52), 50, 51]);
+  expect(app.calls).toHaveLength(52 + 52 + 2);
+});
+
+it("a replay of all logs does not reach logs that the pattern gains later", async () => {
+  const app = new HandlerApp();
+  app.append("in/deep/a", "before the handler");
+  await app.pass(120_000);
+  await app.deploy({ from: "tail" });
+  app.operate({ kind: "replay", log: null, from: earliest, at: app.now, emits: true });
+  await app.deploy({ logs: "in/**" });
+  app.append("in/deep/a", "new");
+  await app.untilIdle();
+  expect(app.read()).toEqual(["new"]);
 });
 
 it("a replay from the next record moves a stopped log past its bad one", async () => {

@@ -7,13 +7,14 @@ import {
   LOG_NAME_LENGTH_MAX,
 } from "../../../src/core/log/limits.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import type { Command } from "../../../src/core/log/types.ts";
+import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { define, type HandlerContext } from "../../../src/runner/definition.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/runner/outputs.ts";
 import { range } from "../../core/handlers/records.ts";
 import { asking, doing, newNodes } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
-import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
+import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 
 const source = nameIn("main", "in/");
 const moving = nameIn("main~8", "in/");
@@ -33,6 +34,13 @@ function recreate(app: HandlerApp, name: string): void {
   app.do(createCommand(name));
 }
 
+/** Begins a restore. Outputs for the log must wait until it ends. */
+function restoring(name: string): Command {
+  const start = toSeq(0);
+  const step = { kind: "begin", start, beyond: start, createdAt: 1, contentType: null, fork: null } as const;
+  return { kind: "restore", name, from: "file", step };
+}
+
 const errorOf = (app: HandlerApp) => app.status()?.logs[0]?.failure?.error;
 
 describe.each([
@@ -45,20 +53,33 @@ describe.each([
     ["is closed", [createCommand(name, { closed: true })], /closed/],
     ["is deleted", [createCommand(name), { kind: "delete", name }], /not-found/],
     ["has another type", [createCommand(name, { settings })], /content-type/],
-  ])("that %s makes its source wait and say why, and gets all once repaired", async (_, commands, why) => {
+  ])("that %s leaves a dead letter, and holds up no other output", async (_, commands, why) => {
     const app = await twoShards(name);
+    await app.deploy({}, ({ json }, { emit }) => emit(json === "ann" ? name : "bob", { json }), null);
     for (const command of commands) app.do(command);
-    app.append(source, 0);
-    app.append(source, 1);
-    await app.pass(5_000);
-    expect(errorOf(app)).toContain(name);
-    expect(errorOf(app)).toMatch(why);
-    expect(app.seqs).toEqual([0]);
-    recreate(app, name);
+    app.append(source, 0, "ann", 1);
+    app.append(source, 2);
     await app.untilIdle();
-    expect(app.read(name)).toEqual([0, 1]);
-    expect(app.seqs).toEqual([0, 1]);
+    expect(app.read("bob")).toEqual([0, 1, 2]);
+    app.redrive();
+    await app.untilIdle();
+    expect(app.letters()).toMatchObject([
+      { seq: 1, output: { log: name }, error: expect.stringMatching(why) },
+    ]);
+    recreate(app, name);
+    app.redrive();
+    await app.untilIdle();
+    expect([app.read(name), app.letters(), app.seqs]).toEqual([["ann"], [], [0, 1, 2, 3]]);
   });
+});
+
+it("outputs of two handlers and two sources for another shard are not taken for repeats", async () => {
+  const app = await twoShards(far);
+  const run = (_: unknown, { emit }: HandlerContext) => emit(far, { json: 1 });
+  await app.deployAll(["a", "b"].map((name) => define(name, { logs: "in/*" }, { form: "record", run })));
+  app.ask({ kind: "commands", commands: [source, `${source}~2`].map((log) => appending(log, [0])) });
+  await app.untilIdle();
+  expect(app.read(far)).toHaveLength(4);
 });
 
 it("outputs go on within 5 s after an outage of their shard, whatever the handler's retryDelay", async () => {
@@ -106,7 +127,7 @@ describe("decided outputs are delivered once", () => {
     ["the handler is paused", (app) => app.operate({ kind: "pause", at: app.now })],
   ])("if %s", async (_, happen) => {
     const app = await new HandlerApp({ options: { trailingEntries: 2 } }).deploy({}, () => {}, near);
-    app.do(createCommand(near, { closed: true }));
+    app.do(restoring(near));
     app.append(moving, 0, 1);
     await app.pass(100);
     await happen(app);
@@ -131,9 +152,9 @@ describe("decided outputs are delivered once", () => {
     expect(app.read(far)).toEqual([0, 1]);
   });
 
-  it("to one target while another refuses", async () => {
+  it("to one target while another is being restored", async () => {
     const app = await new HandlerApp().deploy({}, ({ json }, { emit }) => emit(near, { json }));
-    app.do(createCommand(near, { closed: true }));
+    app.do(restoring(near));
     app.append(source, 0);
     await app.pass(5_000);
     expect(app.read()).toEqual([0]);
@@ -197,23 +218,31 @@ it("the largest legal result fits into an entry", async () => {
     {},
     ({ json }, { emit }) => {
       if (json === "almost")
-        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_638) });
+        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_300) });
       else if (json === "most")
         for (const at of range(0, BATCH_RECORDS_MAX))
           emit(logOf(json, at % EMIT_LOGS_MAX), { json: largest, headers });
-      else
+      else if (json !== "nothing")
         throw Object.assign(new NonRetryableError("€".repeat(9_000)), { stack: ` at ${"€".repeat(9_000)}` });
     },
     null,
   );
+  // All outputs then have to wait in the outbox.
+  for (const call of ["almost", "most"])
+    for (const at of range(0, EMIT_LOGS_MAX)) app.do(restoring(logOf(call, at)));
+  app.append("in/warm-up", "nothing");
+  await app.untilIdle();
   const write = vi.spyOn(app.cluster.machine("main/1").storage, "write");
   app.append(logOf("in/a", 0), ...Array(16).fill("x".repeat(8_170)), "almost", "most");
-  await app.untilIdle();
+  await app.pass(1_000);
   const sizes = write.mock.calls.flatMap(([{ append }]) => append.map(({ data }) => data.length));
   expect(Math.max(...sizes)).toBeLessThan(ENTRY_BYTES_MAX);
-  expect(Math.max(...sizes)).toBeGreaterThan(1_650_000);
+  expect(Math.max(...sizes)).toBeGreaterThan(1_500_000);
   expect(app.letters()).toHaveLength(16);
-  expect(app.read(logOf("most", EMIT_LOGS_MAX - 1))).toEqual(Array(10).fill(largest));
+  const last = logOf("most", EMIT_LOGS_MAX - 1);
+  recreate(app, last);
+  await app.pass(5_000);
+  expect(app.read(last)).toEqual(Array(10).fill(largest));
 });
 
 it("refused outputs count for the tenant of their source, even if that is deleted", async () => {

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
+import { pools } from "../../../src/protocol/platform/node-options.ts";
 import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
@@ -53,7 +54,11 @@ describe("without any request,", () => {
   });
 
   it.each([1, 3])("%i nodes work off more batches than one invocation may make calls", async (nodes) => {
-    const app = await new HandlerApp({ nodes }).deploy({ maxBatchSize: 1 }, () => {}, null);
+    const app = await new HandlerApp({ nodes, options: { pool: pools.free } }).deploy(
+      { maxBatchSize: 1 },
+      () => {},
+      null,
+    );
     await app.untilIdle();
     app.append("in/a", ...range(0, 250));
     await app.pass(10);
@@ -121,6 +126,18 @@ describe("nodes send no message", () => {
     await app.pass(5_000);
     expect(app.messages).toBe(0);
   });
+});
+
+it("a sleeping leader has an event often enough to stay in memory during a call of 170 s", async () => {
+  const app = new HandlerApp();
+  await app.deploy({ timeout: "3m" }, () => app.io(170_000));
+  app.append("in/a", 0);
+  for (let seconds = 0; seconds < 160; seconds += 20) {
+    await app.pass(20_000);
+    expect(app.cluster.machine("main/1").alarm.at ?? Infinity).toBeLessThan(app.now + 35_000);
+  }
+  await app.untilIdle();
+  expect([app.seqs, app.read()]).toEqual([[0], [0]]);
 });
 
 it("an evicted leader still reports the work that waits", async () => {

@@ -5,7 +5,7 @@ import { range } from "../../core/handlers/records.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
 import { forkOf } from "../storage/fixture.ts";
-import { appending, deployed, HandlerApp, minuteMs } from "./handler-app.ts";
+import { appending, deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
 const creating = (settings: Partial<Settings>) =>
   createCommand("in/a", { settings: { ...plainSettings, ...settings } });
@@ -51,7 +51,7 @@ describe("a handler gets", () => {
     expect(app.read()).toEqual(["own", "own"]);
   });
 
-  it("the records of a log that is deleted and created again during a call", async () => {
+  it("only the new records of a log that is deleted and created again during a call", async () => {
     const app = await new HandlerApp().deploy();
     app.append("in/a", "called");
     app.append("in/a", "deleted");
@@ -59,7 +59,7 @@ describe("a handler gets", () => {
     app.do(createCommand("in/a"));
     app.append("in/a", "new");
     await app.untilIdle();
-    expect([app.read(), app.letters()]).toEqual([["called", "new"], []]);
+    expect([app.read(), app.letters()]).toEqual([["new"], []]);
   });
 
   it.each([0, 7])(
@@ -131,6 +131,43 @@ describe.each<[string, Partial<Settings>, string]>([
     await lapse(app);
     expect([app.read("in/a"), app.read(), app.letters()]).toEqual([[], [0], []]);
   });
+});
+
+it.each(["paused", "stopped", "removed"])(
+  "a %s handler gets a letter for each log of a name that expires",
+  async (how) => {
+    const app = await new HandlerApp().deploy(
+      { onFailure: "stop", maxRetries: 0 },
+      new Service().failing("old"),
+    );
+    if (how === "paused") app.operate({ kind: "pause", at: app.now });
+    if (how === "removed") await app.deployAll([]);
+    for (let round = 0; round < 2; round += 1) {
+      app.do(creating({ ttlS: 20 }));
+      app.append("in/a", "old", "old");
+      await app.pass(minuteMs);
+    }
+    app.do(creating({}));
+    app.append("in/a", "new");
+    await app.deploy();
+    app.operate({ kind: "resume", at: app.now });
+    await app.untilIdle();
+    expect(app.letters()).toMatchObject([
+      { seq: 0, count: 2 },
+      { seq: 2, count: 2 },
+    ]);
+    expect([app.read(), app.keys("cursor ")]).toEqual([["new"], []]);
+  },
+);
+
+it("a pattern that drops a log and gains it again goes on where it was", async () => {
+  const app = await new HandlerApp().deploy();
+  for (const [at, logs] of ["other", "in/*", "in/**"].entries()) {
+    app.append("in/a", at);
+    await app.deploy({ logs });
+  }
+  await app.untilIdle();
+  expect(app.seqs).toEqual([0, 1, 2]);
 });
 
 it("a log that is older than its handler gets a letter for a record that is trimmed before its turn", async () => {

@@ -144,18 +144,17 @@ export function viewsContract(withStorage: WithStorage): void {
       expect([2, 3, 5].map((upTo) => listed(null, 9, upTo))).toEqual([[], ["k 2"], ["k 1", "k 2"]]);
     }));
 
-  it("lists the rows of logs between two indexes, with or without plain appends", () =>
+  it("lists the rows of logs between two indexes", () =>
     withStorage((storage) => {
       begun(storage).write(persist({ append: [noop(1)] }));
       run(storage, [createCommand("a"), appendTo("a"), set("k", 1), set("k", null)]);
       run(storage, [appendTo("b", { creates: "untyped" }), { kind: "delete", name: "a" }]);
-      const listed = (after: number, upTo: number, limit: number, isRescan = false) =>
+      const listed = (after: number, upTo: number, limit: number) =>
         storage
           .changes({
             after: toIndex(after),
             upTo: toIndex(upTo),
             limit,
-            rescan: isRescan ? { metadataOf: toIndex(2) } : null,
           })
           .map(({ index, log, key }) => `${index}: ${log} ${key}`);
       expect(listed(0, 9, 9)).toEqual([
@@ -166,12 +165,7 @@ export function viewsContract(withStorage: WithStorage): void {
         "6: 6 null",
         "7: 2 null",
       ]);
-      expect(listed(0, 9, 9, true)).toEqual(listed(0, 9, 9).toSpliced(1, 1));
-      expect([listed(2, 3, 9), listed(0, 9, 1), listed(2, 9, 1, true)]).toEqual([
-        ["3: 2 null"],
-        ["2: 2 null"],
-        ["4: 2 k"],
-      ]);
+      expect([listed(2, 3, 9), listed(0, 9, 1)]).toEqual([["3: 2 null"], ["2: 2 null"]]);
     }));
 
   it("lists logs that time may change, in the order in which they last changed", () =>

@@ -26,7 +26,7 @@ export function compareWithScan(storage: Storage, sql: Sql, upTo: Index): void {
     compareBatches(scanned);
     compareProducers(scanned);
     compareMetadata(scanned);
-    compareRescan(scanned, all);
+    compareEnds(scanned);
   }
 }
 
@@ -113,16 +113,9 @@ function compareMetadata({ storage, log, upTo, rows }: Scanned): void {
     if (incarnation.id === log) deepStrictEqual(metadataKeys, keys.length);
 }
 
-function compareRescan({ storage, log, upTo, rows }: Scanned, all: readonly Header[]): void {
-  const isFirstOfKey = ({ key }: Pick<Header, "key">, at: number, list: readonly Pick<Header, "key">[]) =>
-    key === null || list.findIndex((other) => other.key === key) === at;
-  const wanted = all.filter((row) => row.name !== null || (row.log === log && row.key !== null));
-  for (const { idx: after } of sample(rows).slice(0, 3)) {
-    const changes = storage.changes({ after, upTo, limit: 1e6, rescan: { metadataOf: log } });
-    const expected = wanted.filter(({ idx }) => idx > after).filter(isFirstOfKey);
-    deepStrictEqual(
-      changes.filter(isFirstOfKey).map(({ index }) => index),
-      expected.map(({ idx }) => idx),
-    );
+function compareEnds({ storage, log, rows }: Scanned): void {
+  for (const { idx: upTo } of sample(rows)) {
+    const last = rows.findLast(({ idx, key, run }) => idx <= upTo && key === null && run !== null);
+    deepStrictEqual(storage.endAt(log, upTo), last ? last.start + last.count : 0);
   }
 }

@@ -6,15 +6,14 @@
 import { isDeepStrictEqual } from "node:util";
 import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
-import {
-  type AlterEntry,
-  type ArchiveEntry,
-  type Batch,
-  type CreateEntry,
-  type LogEntry,
-  type ProducerTuple,
-  type SetMetadataEntry,
-  toSeq,
+import type {
+  AlterEntry,
+  ArchiveEntry,
+  Batch,
+  CreateEntry,
+  LogEntry,
+  ProducerTuple,
+  SetMetadataEntry,
 } from "../../../src/core/log/types.ts";
 import type { Entry, Index } from "../../../src/core/raft/types.ts";
 import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
@@ -107,9 +106,6 @@ export class Replay {
     const old = incarnations.at(-1) ?? null;
     require(old === null || !state.isAutoCreated, "replay", () => `the append ${index} brings ${name} back`);
     if (old !== null) requireOver(old, index, madeAt);
-    const expired = old === null || old.isDeleted ? old?.state.expired : withExpiry(old).expired;
-    require(isDeepStrictEqual(state.expired, expired), "expiry", () =>
-      `entry ${index} is wrong about the expired records of ${name}`);
     const source = this.#sourceOf(index, state.fork?.source ?? null, madeAt);
     const beyond = Math.max(0, ...incarnations.map(({ tail }) => tail));
     const from = source === null ? beyond : start;
@@ -142,7 +138,6 @@ export class Replay {
     if (logged.kind === "delete") {
       const isRight = isDeletable(incarnation.name) || madeAt >= end;
       require(isRight, "expiry", () => `entry ${index} ends ${incarnation.name} at ${madeAt}, before ${end}`);
-      if (madeAt >= end) incarnation.state = withExpiry(incarnation);
       this.#alter(index, incarnation, logged.state);
       incarnation.isDeleted = true;
       incarnation.endedAt = index;
@@ -273,13 +268,6 @@ export class Replay {
       throw new Finding("replay", `entry ${index} is of log ${id}, which is not there`);
     return incarnation;
   }
-}
-
-/** The state of an incarnation that has expired. It names the records that are gone, for handlers. */
-function withExpiry({ id, state, tail, timestamp }: ReplayedIncarnation): ReplayedIncarnation["state"] {
-  if (tail === state.start) return state;
-  const from = state.expired?.until === state.start ? state.expired.from : state.start;
-  return { ...state, expired: { log: id, from, until: toSeq(tail), lastUsedAt: timestamp } };
 }
 
 function noteChanges(

@@ -42,7 +42,8 @@ export function drawClusterPlan(seed: number): SplitPlan {
       discovery: {
         rowsMax: random.pick([3, discovery.rowsMax]),
         queuedMax: random.chance(0.2) ? 2 : discovery.queuedMax,
-        pendingMax: random.pick([0, 1, discovery.pendingMax]),
+        loadedMax: random.pick([4, discovery.loadedMax]),
+        progressBytesMax: random.pick([0, 100, discovery.progressBytesMax]),
         checkpointRows: random.pick([4, 4, 16, discovery.checkpointRows]),
       },
     },

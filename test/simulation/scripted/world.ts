@@ -1,4 +1,4 @@
-import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { defaultDiscovery, type NodeOptions, pools } from "../../../src/protocol/platform/node-options.ts";
 import { drawSplitPlan } from "../splits/plan.ts";
 import { SplitWorld } from "../splits/world.ts";
 import { Random } from "../world/random.ts";
@@ -34,6 +34,7 @@ export const testOptions: NodeOptions = {
     orphanScanMs: 10_000,
   },
   discovery: defaultDiscovery,
+  pool: pools.paid,
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };
 

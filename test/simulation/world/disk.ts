@@ -331,6 +331,8 @@ export class Disk extends BaseDisk implements Storage {
   }
 
   readonly presentKeys: Storage["presentKeys"] = (range) => this.#inner.presentKeys(range);
+  readonly due: Storage["due"] = (range) => this.#inner.due(range);
+  readonly endAt: Storage["endAt"] = (log, upTo) => this.#inner.endAt(log, upTo);
   readonly changes: Storage["changes"] = (range) => this.#inner.changes(range);
 
   claimed(after: Index, upTo: Index): readonly string[] {

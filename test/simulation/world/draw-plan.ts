@@ -5,7 +5,7 @@
  * that tests use may no longer reach the cases they expect. Add new draws at the end.
  */
 
-import { defaultDiscovery, type NodeOptions } from "../../../src/protocol/platform/node-options.ts";
+import { defaultDiscovery, type NodeOptions, pools } from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
 
@@ -209,6 +209,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     tenantQuota: 0.25,
     readersMax: random.pick([1, 1_000, 1_000]),
     discovery: defaultDiscovery,
+    pool: pools.paid,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),
     followWriters: random.chance(on),

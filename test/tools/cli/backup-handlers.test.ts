@@ -61,7 +61,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-// Both files have a letter and undelivered outputs. The second adds a pause, and a log without a cursor.
+// Both files have letters for a record and for outputs. The second adds a pause, and a log without a cursor.
 beforeAll(async () => {
   const { client, handler, reaches, run } = original;
   for (const name of ["calls", "closed"]) await client.log(name).create();
@@ -69,19 +69,20 @@ beforeAll(async () => {
   await client.log(low).append([{ data: "out" }, { data: "broken" }]);
   await client.log(high).append({ data: "out" });
   for (const name of ["in/deleted", "in/stuck"]) await client.log(name).append({ data: "closed" });
-  await reaches({ lag: 0, deadLetters: 1, failingLogs: 2, logs: { length: 2 } });
+  await reaches({ lag: 0, deadLetters: 3 });
   await client.log("in/deleted").delete();
   await client.log("in/stuck").append({ data: "out" });
+  await reaches({ lag: 0, logs: [] });
   await run("backup", first);
   await handler.pause();
   await client.log("in/new").append({ data: "out" });
   await run("backup", second, "--since", first);
 }, 90_000);
 
-test("a handler keeps its start, pause, cursors, letters, outputs and ids in fewer shards", async () => {
+test("a handler keeps its start, pause, cursors, letters and ids in fewer shards", async () => {
   await using copy = await start({ TIMBERLINE_SHARDS: "1", FIXED: "yes" });
   await copy.run("restore", first, second);
-  await copy.reaches({ status: "paused", lag: 2, deadLetters: 1 });
+  await copy.reaches({ status: "paused", lag: 1, deadLetters: 3 });
   await copy.client.log("closed").delete();
   await copy.client.log("closed").create();
   await copy.handler.resume();
@@ -102,16 +103,16 @@ test("a handler waits during an interrupted restore, and a repeated one undoes n
   await using copy = await start({ TIMBERLINE_SHARDS: "4", FIXED: "yes" });
   const interrupted = await copy.program.run("restore", first, "--url", await interrupting(copy.url));
   expect(interrupted.code).not.toBe(0);
-  await copy.reaches({ status: "paused", lag: 1, deadLetters: 1 });
+  await copy.reaches({ status: "paused", deadLetters: 3 });
   // This call would fail now, because the log `calls` is incomplete.
   await copy.client.log(high).append({ data: "out" });
   await copy.run("restore", first);
   await copy.handler.retryDeadLetters();
-  await copy.reaches({ deadLetters: 0, logs: { length: 2 } });
+  await copy.reaches({ deadLetters: 2, logs: [] });
   await copy.run("restore", first);
-  await copy.reaches({ status: "failing", lag: 1, deadLetters: 0, logs: { length: 2 } });
-  expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, `${high} 1`].sort());
-  expect(await copy.texts("calls")).toHaveLength(6);
+  await copy.reaches({ status: "active", lag: 0, deadLetters: 2 });
+  expect(await copy.texts("out")).toEqual([`${low} 0`, `${high} 0`, `${high} 1`, "in/stuck 1"].sort());
+  expect(await copy.texts("calls")).toHaveLength(7);
 });
 
 test("a copy of one log from a salvage gets the position, but not the letter", async () => {
@@ -120,12 +121,12 @@ test("a copy of one log from a salvage gets the position, but not the letter", a
   await original.run("restore", file, "--log", low, "--as", "in/copy");
   await original.client.log("in/copy").append({ data: "out" });
   const copy = expect.objectContaining({ name: "in/copy", position: 2, lag: 1 });
-  await original.reaches({ deadLetters: 1, logs: expect.arrayContaining([copy]) });
+  await original.reaches({ deadLetters: 3, logs: expect.arrayContaining([copy]) });
 });
 
 test("emitted records are exported and imported", async () => {
   const file = join(directory, "out.ndjson");
   await original.run("export", "out", "-o", file);
   await original.run("import", "imported", file);
-  expect(await original.texts("imported")).toEqual([`${low} 0`, `${high} 0`].sort());
+  expect(await original.texts("imported")).toEqual([`${low} 0`, `${high} 0`, "in/stuck 1"].sort());
 });

@@ -4,6 +4,7 @@
  */
 
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
+import { handlerWithLostState, hasLaterState } from "../../../core/backup/handler-steps.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
 import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
@@ -38,6 +39,7 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
   if (selection === null)
     throw new CliError(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
+  assertStatesKnown(selection);
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, momentText(until, contents)), ...warnings].join("\n");
@@ -58,6 +60,20 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await printOutput(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
+}
+
+/** Throws `CliError` if a handler would go on with a state that does not match the restored records. */
+function assertStatesKnown({ targets }: Selection): void {
+  for (const { log, name } of targets) {
+    const handler = handlerWithLostState(log, name);
+    if (handler === undefined) continue;
+    throw new CliError(
+      `Nothing was done: the state of the handler ${handler} in ${log.name} changed after that point, and ` +
+        "the records to rebuild it are trimmed. Use an earlier backup. To get only the records, use --log " +
+        "and --as with a name that the handler does not read.",
+      exitCodes.refused,
+    );
+  }
 }
 
 /** The logs that exist after a restore. Expired logs are deleted immediately. */
@@ -119,7 +135,11 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
     const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
     return !options.keepAll && !log.deleted && firstLoss <= Date.now();
   });
+  const rebuilt = targets.filter(({ log }) => log.handlers.some((one) => hasLaterState(log, one)));
   return [
+    rebuilt.length > 0 &&
+      `The state of ${count(rebuilt.length, "log")} changed after that point, and is left out. Handlers ` +
+        "rebuild it from the records.",
     incomplete.length > 0 &&
       "These logs were still incomplete when the backup was taken, and refuse appends: " +
         `${incomplete.join(", ")}. Delete them, and restore them from their original file.`,

@@ -6,7 +6,7 @@ import { pause } from "../../../client/pause.ts";
 import type { Timberline } from "../../../client/timberline.ts";
 import { controlAt } from "../../../core/handlers/restore.ts";
 import type { Control } from "../../../core/handlers/state.ts";
-import { stepBytes } from "../../../core/log/decide-restore.ts";
+import { isHandlerStep, stepBytes } from "../../../core/log/decide-restore.ts";
 import { RESTORE_STEPS_MAX } from "../../../core/log/limits.ts";
 import { pack } from "../../../core/log/packed.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
@@ -81,7 +81,7 @@ const callWith = (commands: readonly object[]): ApiCall => ({
 /**
  * Groups steps into requests. Shards apply the steps of one request concurrently. Suppose that a request
  * begins log B and finishes log A, whose handler emits to B. The output could arrive first and create B as an
- * ordinary log. So `cursor` and `finish` steps never share a request with an earlier `begin`.
+ * ordinary log. So a handler's steps and `finish` never share a request with an earlier `begin`.
  */
 async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator<readonly RestoreCommand[]> {
   let commands: RestoreCommand[] = [];
@@ -90,7 +90,7 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
     const { step } = command;
     const more = stepBytes(step);
     const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > BYTES_MAX);
-    const mayEmit = step.kind === "cursor" || step.kind === "finish";
+    const mayEmit = isHandlerStep(step) || step.kind === "finish";
     if (isFull || (mayEmit && commands.some((earlier) => earlier.step.kind === "begin"))) {
       yield commands;
       commands = [];

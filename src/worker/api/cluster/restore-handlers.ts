@@ -1,10 +1,12 @@
 // The schemas of handler state in the body of a restore. A leader trusts whatever it has stored, so every
 // field is validated here first.
 
-import { EARLIER_INCARNATION } from "../../../core/handlers/restore.ts";
-import { handlerNamePattern, LETTER_COPY_BYTES_MAX } from "../../../core/handlers/state.ts";
-import { ENTRY_BYTES_MAX } from "../../../core/log/limits.ts";
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../../core/handlers/app-state.ts";
+import { LETTER_COPY_BYTES_MAX, letterId, pageOf } from "../../../core/handlers/letters.ts";
+import { handlerNamePattern } from "../../../core/handlers/state.ts";
+import { ENTRY_BYTES_MAX, EXPIRES_AT_MAX } from "../../../core/log/limits.ts";
 import { SLOTS } from "../../../core/log/slot.ts";
+import type { Batch } from "../../../core/log/types.ts";
 import { logName } from "../../../protocol/http/parameters.ts";
 import { isEmitProducerId } from "../../../protocol/http/producer-id.ts";
 import * as z from "../../../protocol/http/zod.ts";
@@ -12,12 +14,6 @@ import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts
 
 const handler = z.string().regex(handlerNamePattern);
 const error = z.string().max(16_384);
-
-const replay = z.strictObject({
-  at: timeSchema,
-  from: z.strictObject({ timestamp: z.number() }).or(z.strictObject({ seq: natural })),
-  emits: z.boolean(),
-});
 
 const control = z.strictObject({
   createdAt: timeSchema,
@@ -27,7 +23,7 @@ const control = z.strictObject({
     .min(1)
     .max(256),
   isPaused: z.boolean(),
-  replay: replay.nullable(),
+  hasState: z.boolean(),
   resumedAt: timeSchema,
   changedAt: timeSchema,
 });
@@ -45,24 +41,85 @@ const retry = z.strictObject({
   resumedAt: timeSchema,
 });
 
-const output = z
-  .strictObject({
-    log: logName,
-    isJson: z.boolean(),
-    epoch: natural,
-    count: z.int().min(1),
-    records: z.instanceof(Uint8Array),
-  })
-  .refine(({ records, count }) => isBatch(records, count), "has damaged records");
+const outputFields = {
+  log: logName,
+  isJson: z.boolean(),
+  seq,
+  count: z.int().min(1),
+  records: z.instanceof(Uint8Array),
+};
+
+const hasBatch = ({ records, count }: Batch): boolean => isBatch(records, count);
+const output = z.strictObject(outputFields).refine(hasBatch);
 
 const outbox = z.strictObject({
-  index: natural,
   decidedAt: timeSchema,
-  producer: z.string().refine(isEmitProducerId, "must be the producer of a handler"),
-  outputs: z.array(output).max(1_024),
-  letters: z.tuple([]),
+  producer: z.string().refine(isEmitProducerId),
+  outputs: z.array(z.strictObject({ ...outputFields, epoch: natural }).refine(hasBatch)).max(1_024),
   retry: retry.nullable(),
 });
+
+function isJson(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const json = (lengthMax: number) => z.string().max(lengthMax).refine(isJson).nullable();
+const state = json(STATE_BYTES_MAX);
+const bound = z.string().regex(/^[ -~]{1,512}$/);
+
+const cursor = z.strictObject({
+  log: natural,
+  position: seq,
+  notBefore: z.number(),
+  suspects: z.strictObject({ until: seq, size: z.int().min(1) }).nullable(),
+  lostCalls: natural,
+  retry: retry.nullable(),
+  replay: z
+    .strictObject({ until: seq, emits: z.boolean(), state, isRebuild: z.literal(true).optional() })
+    .nullable(),
+  replayedAt: timeSchema,
+  outbox: outbox.nullable(),
+  redrives: z.array(z.strictObject({ after: bound, last: bound })),
+});
+
+const letter = z.strictObject({
+  log: logName,
+  seq,
+  origin: z.string().regex(/^~?[\w.]{1,128}$/),
+  count: z.int().min(1),
+  timestamp: timeSchema.nullable(),
+  record: z
+    .instanceof(Uint8Array)
+    .refine((copy) => copy.length <= LETTER_COPY_BYTES_MAX && isBatch(copy, 1))
+    .nullable(),
+  output: output.nullable(),
+  error,
+  attempts: natural,
+  failedAt: timeSchema,
+  emits: z.boolean(),
+});
+
+const letters = z.array(letter).refine((all) => new Set(all.map(letterId).map(pageOf)).size === 1);
+
+const timer = z.strictObject({
+  handler,
+  log: logName,
+  createdAt: timeSchema,
+  id: z.string().regex(/^[\w.]{1,64}$/),
+  at: z.number().min(0).max(EXPIRES_AT_MAX),
+  output,
+});
+
+const results = z.array(
+  z
+    .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX) })
+    .or(z.strictObject({ seq, at: timeSchema, error })),
+);
 
 /** Leaves room in the entry, because the leader may later add an error to the cursor. */
 const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
@@ -75,49 +132,13 @@ const encoded = (schema: z.ZodType) =>
       "is damaged or too large",
     );
 
-const letterId = z.string().regex(/^[ -~]{1,512}$/);
+const step = <Kind extends string>(kind: Kind, value: z.ZodType) =>
+  z.strictObject({ kind: z.literal(kind), handler, value: encoded(value), hasTargets: z.boolean() });
 
-const cursor = z.strictObject({
-  log: natural,
-  position: seq,
-  emitsFrom: seq,
-  singlyUntil: seq,
-  lostCalls: natural,
-  retry: retry.nullable(),
-  replayedAt: timeSchema,
-  outbox: outbox.nullable(),
-  replay: replay.extend({ log: natural }).nullable(),
-  redrives: z.array(z.strictObject({ after: letterId, last: letterId })),
-});
-
-export const cursorStep = z.strictObject({
-  kind: z.literal("cursor"),
-  handler,
-  value: encoded(cursor),
-  isCurrent: z.boolean(),
-  hasTargets: z.boolean(),
-});
-
-const letter = z.strictObject({
-  log: logName,
-  seq,
-  count: z.int().min(1),
-  timestamp: timeSchema.nullable(),
-  record: z
-    .instanceof(Uint8Array)
-    .refine((copy) => copy.length <= LETTER_COPY_BYTES_MAX && isBatch(copy, 1), "is damaged or too large")
-    .nullable(),
-  error,
-  attempts: natural,
-  failedAt: timeSchema,
-  emits: z.boolean(),
-});
-
-export const letterStep = z.strictObject({ kind: z.literal("letter"), handler, value: encoded(letter) });
-
-export const expired = z.strictObject({
-  log: z.literal(EARLIER_INCARNATION),
-  from: seq,
-  until: seq,
-  lastUsedAt: timeSchema,
-});
+/** The kinds of `HandlerStep`. */
+export const handlerStepInputs = [
+  step("results", results.min(1)),
+  step("letters", letters),
+  step("timer", timer),
+  step("cursor", cursor).extend({ state: encoded(z.strictObject({ state, results })).nullable() }),
+] as const;

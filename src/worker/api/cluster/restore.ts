@@ -22,7 +22,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import { binary, json, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { settingInputs } from "../logs/schemas.ts";
-import { controlInput, cursorStep, expired, letterStep } from "./restore-handlers.ts";
+import { controlInput, handlerStepInputs } from "./restore-handlers.ts";
 import { restoreControl, takeSteps } from "./restore-steps.ts";
 import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
 
@@ -155,7 +155,6 @@ const finish = z.strictObject({
     closedBy: producer,
     fencingToken: fencingToken.nullable(),
     writerSeq: text.max(WRITER_SEQ_LENGTH_MAX).nullable(),
-    expired: expired.exactOptional(),
     ...settings,
   }),
   timestamp: timeSchema,
@@ -169,16 +168,7 @@ const command = z.strictObject({
   kind: z.literal("restore"),
   name: logName,
   from: origin,
-  step: z.discriminatedUnion("kind", [
-    begin,
-    batch,
-    skip,
-    consumer,
-    snapshot,
-    letterStep,
-    cursorStep,
-    finish,
-  ]),
+  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, snapshot, ...handlerStepInputs, finish]),
 });
 const commands = z
   .array(z.discriminatedUnion("kind", [command, controlInput]))

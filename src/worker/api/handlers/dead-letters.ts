@@ -1,7 +1,7 @@
 // The routes that list, retry and dismiss dead letters: records that a handler has given up on. A retry or
 // dismissal first lists a page, and then acts on exactly those letters.
 
-import { type Letter, letterId, letterPrefix } from "../../../core/handlers/state.ts";
+import { type Letter, letterId } from "../../../core/handlers/letters.ts";
 import { toSeq } from "../../../core/log/types.ts";
 import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
@@ -31,7 +31,7 @@ const READ_MAX = 400;
 
 const selectionFields = {
   log: logName.optional().meta({ description: "Select only the dead letters of this log." }),
-  cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \d+$/)).cursor,
+  cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \S+ \d+\.\d+$/)).cursor,
 };
 
 const selectionInput = z
@@ -64,7 +64,8 @@ async function pageOf(
   const { isDeclared } = await describeHandler(ctx, handler);
   const operation = {
     kind: "letters",
-    prefix: log === undefined ? "" : letterPrefix(log, seq),
+    log: log ?? null,
+    seq: seq ?? null,
     after: cursor ?? null,
     // Only one shard has the letters of a log.
     limit: log === undefined ? Math.min(limit, Math.ceil(READ_MAX / shardsKnown(ctx).length)) : limit,

@@ -46,6 +46,16 @@ export async function send<O extends HandlerOperation>(
       "too-many-requests",
       `Too many retries are waiting in one log. Is ${handler} paused?`,
     );
+  if (answer.reason === "replay-in-progress")
+    throw new ProblemError(
+      "conflict",
+      `An earlier replay of ${handler} has not finished. Wait until it has.`,
+    );
+  if (answer.reason === "state-needs-all-records")
+    throw new ProblemError(
+      "conflict",
+      `${handler} has state, so a replay must begin at a log's first record, and that must not be trimmed.`,
+    );
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 

@@ -1,9 +1,10 @@
-import type { Handled, Invocation, InvocationResult } from "../../../../src/core/handlers/invocation.ts";
+import type { Invocation, JobResult, Report } from "../../../../src/core/handlers/invocation.ts";
 import type { Outcome } from "../../../../src/core/log/outcome.ts";
 import type { AppendCommand } from "../../../../src/core/log/types.ts";
 import { Clocks, reportingSlow } from "../../../../src/isolate/time.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../../src/node/host.ts";
 import { ProblemError } from "../../../../src/protocol/http/problem.ts";
+import { PendingJobs } from "../../../../src/protocol/transport/reports.ts";
 import { type Api, createApi } from "../../../../src/routing/context.ts";
 import { isolate } from "../../../../src/routing/isolate.ts";
 import { firstShard } from "../../../../src/routing/shard.ts";
@@ -29,25 +30,13 @@ export class SimulatedHandlerHost implements HandlerHost {
   readonly declarations: readonly Definition[];
   readonly #machine: Machine;
   readonly #deps: Deps;
-  readonly #runners = new Map<string, (invocation: Invocation) => Promise<Handled>>();
+  readonly #runners = new Map<string, Runner>();
   #routing: { readonly instance: number; readonly api: Api; readonly nodes: Nodes } | null = null;
 
   constructor(machine: Machine, deps: Deps) {
-    const { world, definitions } = deps;
-    this.declarations = definitions;
+    this.declarations = deps.definitions;
     this.#machine = machine;
     this.#deps = deps;
-    for (const definition of definitions) {
-      const runner = new Runner({
-        env: {},
-        waitsMax: 12,
-        after: world.after,
-        now: () => Date.now(),
-        outages: () => 0,
-        logError: (line, thrown) => world.say(() => `${line} ${thrown}`),
-      });
-      this.#runners.set(definition.name, (invocation) => runner.run(definition, invocation));
-    }
   }
 
   secret(): string {
@@ -55,36 +44,60 @@ export class SimulatedHandlerHost implements HandlerHost {
   }
 
   /** The runner goes on if its caller has crashed or given up. */
-  invoke(invocation: Invocation, timeoutMs: number, done: (result: InvocationResult) => void): void {
+  invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
     const { world, nemesis } = this.#deps;
+    const { handler, jobs } = invocation;
     const machine = this.#machine;
     const back = machine.wayBack();
-    const call = async (): Promise<void> => {
-      const late = Promise.withResolvers<InvocationResult>();
-      const cancel = world.after(timeoutMs, () => late.resolve({ kind: "lost" }));
-      const result = await Promise.race([late.promise, this.#run(invocation)]).finally(cancel);
-      world.say(() => `${machine.name} ran ${invocation.handler} in ${invocation.log}: ${result.kind}`);
+    const pending = new PendingJobs(invocation, (results) => {
+      for (const [job, { kind }] of results)
+        world.say(() => `${machine.name} ran ${handler} in ${jobs[job]?.log}: ${kind}`);
       back(() => {
         nemesis.ambush(machine);
-        done(result);
+        report(results.map(([job, result]) => [job, withoutStacks(result)]));
       });
-    };
-    machine.leave(() => world.spawn(call()));
+    });
+    machine.leave(() => {
+      const cancel = world.after(timeoutMs, () => pending.end({ kind: "lost" }));
+      world.spawn(this.#run(invocation, pending).finally(cancel));
+    });
   }
 
-  async #run(invocation: Invocation): Promise<InvocationResult> {
+  async #run(invocation: Invocation, pending: PendingJobs): Promise<void> {
     const { world, nemesis } = this.#deps;
     const strikes = (fault: string): boolean => world.strikes(nemesis.runnerFaults, `a runner ${fault}`);
     await world.sleep(world.random.float() * (strikes("is late") ? 3_000 : 10));
-    const run = this.#runners.get(invocation.handler);
-    if (run === undefined || strikes("has another version"))
-      return { kind: "unavailable", error: "The runner has another version of the code." };
-    if (strikes("loses a call")) return { kind: "lost" };
-    const handled = await run(invocation);
-    if (strikes("loses its answer")) return { kind: "lost" };
-    if (strikes("answers late")) await world.sleep(world.random.float() * 10_000);
-    const { skipped, failure } = handled;
-    return { ...handled, skipped: skipped.map(withoutStack), failure: failure && withoutStack(failure) };
+    if (strikes("loses a call")) return pending.end({ kind: "lost" });
+    const declared = strikes("has another version") ? [] : this.declarations;
+    const handler = declared.find(({ name }) => name === invocation.handler);
+    // Reports share a stream. A late one delays those behind it, and none follows a lost one.
+    let stream = Promise.resolve();
+    await this.#runnerOf(invocation).invoke(handler, invocation.jobs, (report) => {
+      stream = stream.then(async () => {
+        if (strikes("loses its answer")) return pending.end({ kind: "lost" });
+        if (strikes("answers late")) await world.sleep(world.random.float() * 10_000);
+        pending.report(report);
+      });
+      world.spawn(stream);
+    });
+    await stream;
+  }
+
+  #runnerOf(invocation: Invocation): Runner {
+    const { world } = this.#deps;
+    const name = `${invocation.handler}/${invocation.runner}`;
+    const known = this.#runners.get(name);
+    if (known?.needsReset === false) return known;
+    const runner = new Runner({
+      env: {},
+      pool: world.plan.options.pool,
+      after: world.after,
+      now: () => Date.now(),
+      outages: () => 0,
+      logError: (line, thrown) => world.say(() => `${line} ${thrown}`),
+    });
+    this.#runners.set(name, runner);
+    return runner;
   }
 
   append(command: AppendCommand, done: (answer: Outcome | string) => void): void {
@@ -126,6 +139,12 @@ export class SimulatedHandlerHost implements HandlerHost {
     const api = createApi({ ...isolate, nodes: () => nodes, now: () => machine.now() });
     return { instance: machine.workingInstance, api, nodes };
   }
+}
+
+function withoutStacks(result: JobResult): JobResult {
+  if (result.kind !== "handled") return result;
+  const { skipped, failure } = result;
+  return { ...result, skipped: skipped.map(withoutStack), failure: failure && withoutStack(failure) };
 }
 
 /** A stack has paths. Their length would change the size of an entry, and so the history of a seed. */

@@ -1,4 +1,4 @@
-import { type Checkpoint, type Cursor, keys } from "../../../../src/core/handlers/state.ts";
+import { type HandlerProgress, keys, type StoredCursor } from "../../../../src/core/handlers/state.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Ledger } from "../../splits/ledger.ts";
@@ -60,11 +60,12 @@ export class HandlerNemesis {
   #elected(ledger: Ledger): void {
     const { coverage } = this.#world;
     const { oracle } = this.#network;
-    for (const { pending } of valuesIn<Checkpoint>(ledger, keys.checkpoint("")))
-      coverage.count(
-        `handlers: a new leader has a checkpoint, ${pending.length > 0 ? "with" : "without"} logs`,
-      );
-    const outputs = valuesIn<Cursor>(ledger, "cursor ").flatMap(({ outbox }) => outbox?.outputs ?? []);
+    const lists = valuesIn<HandlerProgress>(ledger, keys.progress("")).map(({ cursors }) => cursors);
+    for (const { length } of lists)
+      coverage.count(`handlers: a new leader has a watermark, ${length > 0 ? "with" : "without"} cursors`);
+    const stored = valuesIn<StoredCursor>(ledger, "cursor ").map(({ cursor }) => cursor);
+    const cursors = [...stored, ...lists.flat().map(([, cursor]) => cursor)];
+    const outputs = cursors.flatMap(({ outbox }) => outbox?.outputs ?? []);
     if (
       outputs.some(({ log, records }) => !oracle.find(log)?.records.includes(decodeBatch(records)[0] ?? -1))
     )

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Timberline } from "../../../../src/client/timberline.ts";
+import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import { CRASHED } from "../../../../src/core/handlers/results.ts";
-import { type Control, keys, type Letter } from "../../../../src/core/handlers/state.ts";
+import { type Control, keys } from "../../../../src/core/handlers/state.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger } from "../../splits/ledger.ts";
 import type { Machine } from "../../splits/machine.ts";

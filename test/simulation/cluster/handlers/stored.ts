@@ -1,5 +1,6 @@
 /** Reads the committed state of handlers from the ledgers. */
-import { decodeValue, keys, type Letter } from "../../../../src/core/handlers/state.ts";
+import type { Letter } from "../../../../src/core/handlers/letters.ts";
+import { decodeValue, keys } from "../../../../src/core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
 import { hasSlot } from "../../../../src/core/log/slot.ts";
 import type { Ledger } from "../../splits/ledger.ts";
@@ -14,17 +15,17 @@ export function valuesIn<T>(ledger: Ledger, prefix: string): T[] {
 /** A split copies all letters. Only those in the shard of their log count. */
 export function openLetters(oracle: Oracle, handler: string): readonly Letter[] {
   return oracle.ledgers.flatMap((ledger) =>
-    valuesIn<Letter>(ledger, keys.letter(handler, "")).filter(({ log }) =>
-      hasSlot(ledger.slots(), oracle.find(log)?.slot ?? -1),
-    ),
+    valuesIn<Letter[]>(ledger, keys.letters(handler, ""))
+      .flat()
+      .filter(({ log }) => hasSlot(ledger.slots(), oracle.find(log)?.slot ?? -1)),
   );
 }
 
 /** Each letter that was ever written, closed or not. */
 export function allLetters(oracle: Oracle, handler: string): readonly Letter[] {
-  const prefix = keys.letter(handler, "");
+  const prefix = keys.letters(handler, "");
   const values = new Set<Uint8Array>();
   for (const { metadata } of oracle.ledgers.flatMap((ledger) => ledger.history(HANDLERS_LOG)))
     for (const [key, { value }] of metadata) if (key.startsWith(prefix)) values.add(value);
-  return Array.from(values, decodeValue<Letter>);
+  return Array.from(values, decodeValue<Letter[]>).flat();
 }

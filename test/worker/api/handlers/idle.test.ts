@@ -40,7 +40,15 @@ test("the client asks again when a request's time or its rounds are used up", as
 
 test("a failure in any shard rejects with the handler's error", async () => {
   const failure = { error: "Error: no such table", at: 0, attempts: 1, retryAt: 1 };
-  const log = { name: "orders", position: 7, lag: 1, waitingSince: 0, status: "failing", failure } as const;
+  const log = {
+    name: "orders",
+    position: 7,
+    lag: 1,
+    waitingSince: 0,
+    recordMs: null,
+    status: "failing",
+    failure,
+  } as const;
   const waiting = waitFor([idleAt(1), { kind: "idle", state: "failed", handler: "bill", log }]);
   await expect(waiting).rejects.toHaveProperty("problem.kind", "handler-failed");
   await expect(waiting).rejects.toThrow(

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from "vitest";
 import { Timberline } from "../../../../src/client/index.ts";
-import { type Letter, letterId } from "../../../../src/core/handlers/state.ts";
+import { type Letter, letterId } from "../../../../src/core/handlers/letters.ts";
 import { answerTo } from "../../../../src/protocol/transport/answers.ts";
 import type {
   HandlerOperation,
@@ -134,7 +134,17 @@ describe("a replay", () => {
 });
 
 describe("dead letters", () => {
-  const facts = { count: 1, timestamp: 5, record: null, error: "bad", attempts: 1, failedAt: 6, emits: true };
+  const facts = {
+    count: 1,
+    timestamp: 5,
+    record: null,
+    output: null,
+    origin: "0",
+    error: "bad",
+    attempts: 1,
+    failedAt: 6,
+    emits: true,
+  };
   const stored = [230, 0, 100, 7].map((length, shard) =>
     Array.from({ length }, (_, seq): Letter => ({ ...facts, log: `log${9 - shard}`, seq })),
   );

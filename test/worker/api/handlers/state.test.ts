@@ -11,6 +11,7 @@ const idle: HandlerStatus = {
   pattern: "*",
   isPaused: false,
   openLetters: 0,
+  timers: 0,
   lag: 0,
   waitingSince: null,
   failingLogs: 0,
@@ -33,6 +34,7 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
     position: 0,
     lag: 5,
     waitingSince: 300,
+    recordMs: null,
     status: "active",
     failure: null,
   } as const;
@@ -42,6 +44,7 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
     position: 7,
     lag: 1,
     waitingSince: 1_900,
+    recordMs: null,
     status: "failing",
     failure,
   } as const;

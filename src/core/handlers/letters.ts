@@ -1,0 +1,90 @@
+/**
+ * Dead letters and their ids. The letters of neighboring records share a page, which is one metadata entry.
+ * With an entry for each, one append of 1,000 invalid records would write 10,000 rows.
+ */
+import { type Output, sortable } from "./state.ts";
+
+/**
+ * An open dead letter: a record that the handler gave up on, a range of records that it never got, or an
+ * output that its target refused.
+ */
+export interface Letter {
+  readonly log: string;
+  readonly seq: number;
+  /**
+   * Keeps pages small. For records it is the log's creation time, because a fork that reuses a deleted log's
+   * name can repeat its positions any number of times. An output can be large, and gets a unique origin.
+   */
+  readonly origin: string;
+  /** More than 1 only for records that were trimmed or have expired. */
+  readonly count: number;
+  /** The record's timestamp. Null for an output, and for records that the handler never got. */
+  readonly timestamp: number | null;
+  /** A copy of the record, as a batch. Null if it is too large, in which case a retry reads the log. */
+  readonly record: Uint8Array | null;
+  /** A refused output. A retry appends it again, and does not call the handler. */
+  readonly output: Output | null;
+  readonly error: string;
+  readonly attempts: number;
+  readonly failedAt: number;
+  /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
+  readonly emits: boolean;
+}
+
+/** How many consecutive records share a page. */
+const PAGE_RECORDS = 32;
+
+/** A dead letter includes a copy of its record up to this size. */
+export const LETTER_COPY_BYTES_MAX = 8_192;
+
+/** The prefix of the pages of a log, or of those that may have a letter for the record `seq`. */
+export const letterPrefix = (log: string, seq?: number): string =>
+  seq === undefined ? `${log} ` : `${log} ${sortable(seq - (seq % PAGE_RECORDS))} `;
+
+/** An id includes the timestamp, because a position can be used again after an older backup is restored. */
+export const letterId = ({ log, seq, origin, timestamp }: Letter): string =>
+  `${letterPrefix(log, seq)}${origin} ${sortable(seq)}.${timestamp ?? 0}`;
+
+export const pageOf = (id: string): string => id.slice(0, id.lastIndexOf(" "));
+
+export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
+
+/** A letter to open or update. Null closes it. */
+export type LetterChange = readonly [id: string, letter: Letter | null];
+
+export const opening = (letter: Letter): LetterChange => [letterId(letter), letter];
+
+/** A page after some changes, in the order of its ids. */
+export function changedPage(page: readonly Letter[], changes: readonly LetterChange[]): readonly Letter[] {
+  const letters = new Map(page.map((letter) => [letterId(letter), letter]));
+  for (const [id, letter] of changes) {
+    if (letter === null) letters.delete(id);
+    // Suppose that a record becomes a dead letter, and fails again in a replay that does not emit. Its
+    // outputs were never stored, so the new letter must keep `emits`.
+    else letters.set(id, { ...letter, emits: letter.emits || letters.get(id)?.emits === true });
+  }
+  return [...letters].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, letter]) => letter);
+}
+
+const withoutRecord = { count: 1, timestamp: null, record: null, output: null, attempts: 0, emits: false };
+
+/** The letter for the records from `seq` up to `until`, which are gone. */
+export function gapLetter(
+  place: Pick<Letter, "log" | "origin" | "seq" | "failedAt">,
+  until: number,
+  what: "were trimmed" | "expired",
+): Letter {
+  const error = `Records ${place.seq} to ${until - 1} ${what} before they were handled.`;
+  return { ...withoutRecord, ...place, count: until - place.seq, error };
+}
+
+/** The letter for an output that can't be appended. */
+export function outputLetter(
+  place: Pick<Letter, "log" | "origin" | "failedAt">,
+  { log, seq, count, records, isJson }: Output,
+  why: string,
+): Letter {
+  const error = `Can't append ${count === 1 ? "an output" : `${count} outputs`} to ${log}: ${why}`;
+  const output = { log, seq, count, records, isJson };
+  return { ...withoutRecord, ...place, seq, output, error, attempts: 1, emits: true };
+}

@@ -1,0 +1,114 @@
+/**
+ * Where a handler is in one log: at its first record, at the watermark, or where a replay has moved it.
+ *
+ * Invariant (decision 43): a log without a stored cursor is exactly where `impliedCursor` says. The watermark
+ * only passes unhandled records, and those are only trimmed or archived, once their log has a cursor.
+ */
+import { isIncomplete } from "../log/state.ts";
+import type { Incarnation } from "../log/view.ts";
+import { handles } from "./plan.ts";
+import {
+  blankCursor,
+  type Control,
+  type Cursor,
+  type HandlerProgress,
+  type Replay,
+  type Scan,
+} from "./state.ts";
+
+/** One log, as a handler sees it. */
+export interface HandlerSource {
+  readonly control: Control;
+  /** The newest incarnation of the log's name, deleted or not. */
+  readonly incarnation: Incarnation;
+  readonly tail: number;
+  /** The first record of this time or later, or the tail. In the archive, it only finds a segment's start. */
+  readonly seek: (timestamp: number) => number;
+  /** The end of the last batch up to a Raft index that still has its row, or 0. */
+  readonly endAt: (index: number) => number;
+}
+
+type Passes = Pick<HandlerProgress, "watermarks" | "replay">;
+
+/** Whether a handler can get records from this incarnation. */
+export const isReadable = (log: Incarnation): boolean => !log.deleted && !isIncomplete(log);
+
+const hasVisited = ({ after }: Scan, name: string): boolean => after === null || name <= after;
+
+/** The cursor of a log that has none stored. */
+export function impliedCursor(source: HandlerSource, { watermarks }: Passes): Cursor {
+  const { id, name, state } = source.incarnation;
+  if (!isReadable(source.incarnation)) return blankCursor;
+  const covering = watermarks.filter((one) => handles(one, name) && hasVisited(one, name));
+  if (covering.length === 0) return firstCursor(source);
+  const index = Math.max(...covering.map((one) => one.index));
+  const end = index < id ? 0 : source.endAt(index);
+  return { ...blankCursor, log: id, position: Math.max(state.start, state.earliest, state.archived, end) };
+}
+
+/**
+ * Where a handler starts in a log that it has not seen before. It is owed all records of a log that is new
+ * enough, and reports those that are already trimmed. A `from` of 0 means the earliest record that still
+ * exists, so such a handler doesn't report what was lost before it was created.
+ */
+function firstCursor(source: HandlerSource): Cursor {
+  const { id, state } = source.incarnation;
+  const { from, createdAt } = source.control;
+  const isOwedWhole = state.createdAt >= (from || createdAt);
+  const start = isOwedWhole ? { position: state.start } : startOf({ timestamp: from }, source);
+  return { ...blankCursor, log: id, ...start };
+}
+
+/** Where `from` is. In a fork, a handler only gets the fork's own records, not the inherited ones. */
+function startOf(from: Replay["from"], source: HandlerSource): Pick<Cursor, "position" | "notBefore"> {
+  const { start, earliest, archived } = source.incarnation.state;
+  // The timestamp 0 means the earliest record, and needs no lookup.
+  const wanted = "seq" in from ? from.seq : from.timestamp && source.seek(from.timestamp);
+  const position = Math.min(source.tail, Math.max(wanted, start, earliest));
+  return { position, notBefore: "timestamp" in from && position < archived ? from.timestamp : 0 };
+}
+
+/** What is left of a cursor when its log has ended. */
+export const withoutLog = ({ outbox, redrives }: Cursor): Cursor => ({ ...blankCursor, outbox, redrives });
+
+/** Whether a replay of all logs has still to visit this one. */
+export const awaitsReplay = ({ replay }: Passes, name: string): boolean =>
+  replay !== null && !hasVisited(replay, name) && handles(replay, name);
+
+/** A log's cursor, for its current incarnation and with any pending replay. Returns `stored` if it can. */
+export function currentCursor(stored: Cursor | null, source: HandlerSource, passes: Passes): Cursor {
+  const { id, name, state } = source.incarnation;
+  let cursor = stored ?? impliedCursor(source, passes);
+  if (!isReadable(source.incarnation)) return cursor;
+  if (cursor.log !== id) {
+    // The watermark says nothing here. It may have passed this log's records because its name had a cursor.
+    const { position, notBefore } = state.restored
+      ? firstCursor(source)
+      : { ...blankCursor, position: state.start };
+    cursor = { ...withoutLog(cursor), log: id, position, notBefore };
+  }
+  const { replay } = passes;
+  if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;
+  // A replay of all logs only moves back. It must not skip the backlog of a log that is behind.
+  const movesBack = repeatedBy(replay.from, cursor, source) > 0 && canReplay(replay.from, source);
+  return movesBack ? replayed(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
+}
+
+/** How many records a replay would repeat. */
+export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
+  Math.max(0, position - startOf(from, source).position);
+
+/** State can only be rebuilt from a log's first record. Any later start would lose or double a record. */
+export function canReplay(from: Replay["from"], source: HandlerSource): boolean {
+  if (!source.control.hasState) return true;
+  const { position, notBefore } = startOf(from, source);
+  return position === source.incarnation.state.start && notBefore === 0;
+}
+
+/** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
+export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {
+  const start = startOf(from, source);
+  const until = cursor.position;
+  const replay = start.position < until ? { until, emits, state: null } : cursor.replay;
+  return { ...cursor, ...start, suspects: null, lostCalls: 0, retry: null, replay, replayedAt: at };
+}

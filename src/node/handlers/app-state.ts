@@ -1,0 +1,93 @@
+/** Reads and writes the application's state and the results of calls: see `core/handlers/app-state.ts`. */
+
+import {
+  type AppState,
+  appKeys,
+  type CallResult,
+  noAppState,
+  RESULT_MEMORY_MS,
+  unexpired,
+} from "../../core/handlers/app-state.ts";
+import { dueKey, timeIn } from "../../core/handlers/due.ts";
+import type { JobEffects } from "../../core/handlers/results.ts";
+import { encodeValue } from "../../core/handlers/state.ts";
+import { type Incarnation, presentIncarnation } from "../../core/log/view.ts";
+import type { Cursors } from "./cursors.ts";
+import type { HandlerMetadata } from "./metadata.ts";
+
+/** A state and its newest results share an entry up to this size. */
+const SHARED_BYTES_MAX = 4_096;
+
+/** The most pages of results that expire in one step. */
+const EXPIRED_MAX = 64;
+
+export const readAppState = ({ store, handler }: Cursors, log: string): AppState =>
+  store.read<AppState>(appKeys.state(handler), log)?.value ?? noAppState;
+
+/** The stored results of the records from `from` up to `until`, in order. */
+export function* resultsIn(
+  cursors: Cursors,
+  log: string,
+  from: number,
+  until: number,
+): Generator<CallResult> {
+  const { store, handler } = cursors;
+  const isInRange = ({ seq }: CallResult): boolean => from <= seq && seq < until;
+  const newest = readAppState(cursors, log).results;
+  let last = from === 0 ? null : appKeys.results(handler, from - 1);
+  while (from < (newest[0]?.seq ?? Infinity) && (last ?? "") < appKeys.results(handler, until - 1)) {
+    const [key] = store.keys(appKeys.results(handler), 1, last, log);
+    if (key === undefined) break;
+    yield* store.read<CallResult[]>(key, log)?.value.filter(isInRange) ?? [];
+    last = key;
+  }
+  yield* newest.filter(isInRange);
+}
+
+/** Stores a job's state and results. Must be called in a transaction of the handler. */
+export function writeAppState(
+  cursors: Cursors,
+  { name: log, state: { earliest } }: Incarnation,
+  effects: JobEffects,
+): void {
+  const { store, handler } = cursors;
+  if (effects.state === undefined && effects.results.length === 0) return;
+  const now = store.deps.host.now();
+  const before = readAppState(cursors, log);
+  const { state = before.state } = effects;
+  let results = [...unexpired(before.results, earliest, now), ...effects.results];
+  const last = results.at(-1);
+  if (last !== undefined && (state?.length ?? 0) + encodeValue(results).length > SHARED_BYTES_MAX) {
+    writeResults(store, log, appKeys.results(handler, last.seq), results);
+    results = [];
+  }
+  if (state !== before.state || results.length + before.results.length > 0)
+    store.write(appKeys.state(handler), { state, results }, null, log);
+}
+
+/** Writes or removes a page. One with old failures is looked at again once it is twice as old. */
+export function writeResults(
+  store: HandlerMetadata,
+  log: string,
+  key: string,
+  page: readonly CallResult[],
+): boolean {
+  const now = store.deps.host.now();
+  const last = page.at(-1);
+  if (last === undefined) return store.write(key, null, null, log);
+  const due = dueKey("results", now + Math.max(RESULT_MEMORY_MS, now - last.at));
+  store.results.add(due);
+  return store.write(key, page, due, log);
+}
+
+/** Removes some results that have expired. This never wakes a shard. */
+export function expireResults(store: HandlerMetadata): void {
+  const { host, logs } = store.deps;
+  const now = host.now();
+  for (const { log: id, key, due } of store.results.take(EXPIRED_MAX, (one) => timeIn(one) <= now)) {
+    const log = presentIncarnation(id, logs);
+    if (log === null || !store.owns(log.name)) continue;
+    const page = unexpired(store.read<CallResult[]>(key, log.name)?.value ?? [], log.state.earliest, now);
+    if (!writeResults(store, log.name, key, page)) store.results.add(dueKey("results", timeIn(due)));
+  }
+}

@@ -1,0 +1,105 @@
+/** Removes a handler's keys: those of logs that a split has moved, or all of them. */
+
+import { appKeys } from "../../core/handlers/app-state.ts";
+import type { Letter } from "../../core/handlers/letters.ts";
+import { blankCursor, keys } from "../../core/handlers/state.ts";
+import { isWhole } from "../../core/log/slot.ts";
+import type { Cursors } from "./cursors.ts";
+import type { HandlerStore } from "./store.ts";
+import { removeTimer } from "./timers.ts";
+
+/** The most keys or logs that one step covers. The node can do nothing else in the meantime. */
+const PAGE_MAX = 200;
+
+/** The next keys of a handler that belong to a log, in order. */
+function logKeys({ store, handler }: Cursors, after: string | null): readonly string[] {
+  const prefixes = [keys.cursor, keys.letters, keys.timer].map((key) => key(handler, ""));
+  return prefixes.flatMap((prefix) => store.keys(prefix, PAGE_MAX, after)).slice(0, PAGE_MAX);
+}
+
+const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
+
+/** The positions of these passes are in memory. A new leader starts them again. */
+export class Cleanup {
+  readonly #store: HandlerStore;
+  #moved: { readonly pass: string; readonly after: string | null } | null = null;
+  readonly #deletedTo = new Map<string, string | null>();
+
+  constructor(store: HandlerStore) {
+    this.#store = store;
+  }
+
+  /** A handler that may still have keys of the other half of a split. */
+  get #unclean(): Cursors | undefined {
+    const store = this.#store;
+    const { slots } = store;
+    const all = isWhole(slots) ? [] : store.handlers.map((handler) => store.cursorsOf(handler));
+    return all.find(({ progress }) => progress.slots !== slots.until - slots.from);
+  }
+
+  get hasMoved(): boolean {
+    return this.#unclean !== undefined;
+  }
+
+  /** Removes some keys of moved logs, which hold copies of records. Its commit brings the next step. */
+  removeMoved(): void {
+    const store = this.#store;
+    const cursors = this.#unclean;
+    if (cursors === undefined) return;
+    const slots = store.slots.until - store.slots.from;
+    const pass = `${cursors.handler} ${slots}`;
+    store.save(cursors, () => {
+      const page = logKeys(cursors, this.#moved?.pass === pass ? this.#moved.after : null);
+      for (const key of page) if (!store.owns(logOfKey(key))) removeMovedKey(cursors, key);
+      this.#moved = { pass, after: page.at(-1) ?? null };
+      if (page.length === PAGE_MAX) return;
+      for (const item of cursors.loaded.values()) if (!store.owns(item.log)) cursors.move(item, blankCursor);
+      cursors.update({ slots });
+    });
+  }
+
+  /**
+   * Deletes some keys of a handler that is no longer in the code. Returns whether all are gone, or null if
+   * the leader accepts no entry. The control goes last, so a half-deleted handler is still listed.
+   */
+  deleteSome(handler: string): boolean | null {
+    const store = this.#store;
+    if (store.control(handler) === null) return true;
+    if (this.#deletedTo.get(handler) !== null && !this.#deleteAppState(handler)) return null;
+    if (this.#deletedTo.get(handler) !== null) return false;
+    const page = logKeys(store.cursorsOf(handler), null);
+    store.timers.forgetHead();
+    if (!page.every((key) => store.write(key, null))) return null;
+    if (page.length === PAGE_MAX) return false;
+    this.#deletedTo.delete(handler);
+    return (store.write(keys.progress(handler), null) && store.writeControl(handler, null)) || null;
+  }
+
+  #deleteAppState(handler: string): boolean {
+    const store = this.#store;
+    const { storage, raft } = store.deps;
+    const after = this.#deletedTo.get(handler) ?? "";
+    const names = storage.names({ prefix: "", after, limit: PAGE_MAX, upTo: raft.state.lastIndex });
+    let room = PAGE_MAX;
+    for (const log of names) {
+      const found = store.owns(log) ? store.keys(`${appKeys.prefix}${handler} `, room, null, log) : [];
+      if (!found.every((key) => store.write(key, null, null, log))) return false;
+      room -= found.length;
+      if (room === 0) return true;
+      this.#deletedTo.set(handler, log);
+    }
+    if (names.length < PAGE_MAX) this.#deletedTo.set(handler, null);
+    return true;
+  }
+}
+
+function removeMovedKey(cursors: Cursors, key: string): void {
+  const { store, handler } = cursors;
+  // Loading the cursor of a moved log clears it.
+  if (key.startsWith(keys.cursor(handler, ""))) cursors.load(logOfKey(key));
+  else if (key.startsWith(keys.timer(handler, ""))) removeTimer(cursors, key);
+  else {
+    cursors.count({ letters: store.read<Letter[]>(key)?.value.length ?? 0 }, -1);
+    store.write(key, null);
+  }
+}

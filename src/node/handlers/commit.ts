@@ -1,0 +1,119 @@
+/**
+ * Commits the effects of finished jobs, many logs in one transaction (decision 42). So a crash can't keep a
+ * position without its outputs, state and dead letters, or any of those without the position.
+ */
+
+import { type LetterChange, opening, outputLetter } from "../../core/handlers/letters.ts";
+import { appendOf, outboxOf } from "../../core/handlers/outputs.ts";
+import type { JobEffects } from "../../core/handlers/results.ts";
+import { type Output, sortable } from "../../core/handlers/state.ts";
+import { coalesce, groupsOf } from "../../core/log/decide-append.ts";
+import { slotOfLog } from "../../core/log/slot.ts";
+import type { Incarnation } from "../../core/log/view.ts";
+import { writeAppState } from "./app-state.ts";
+import { appendHere } from "./courier.ts";
+import type { Cursors } from "./cursors.ts";
+import { changeLetters } from "./letters.ts";
+import type { LoadedCursor } from "./loaded-cursor.ts";
+import { writeTimer } from "./timers.ts";
+
+/** A step of a turn that waits for its transaction. */
+export interface Finished {
+  readonly item: LoadedCursor;
+  /** Returns the effects as of the transaction, or null if they no longer apply. */
+  readonly decide: () => JobEffects | null;
+}
+
+interface Decided {
+  readonly item: LoadedCursor;
+  readonly incarnation: Incarnation;
+  readonly effects: JobEffects;
+  /** The outputs that could not be appended here. */
+  readonly delayed: Output[];
+  readonly refused: (readonly [Output, why: string])[];
+}
+
+/** A transaction takes no further log at this weight: its bytes, and `ENTRY_WEIGHT` for each entry. */
+const WEIGHT_MAX = 1_048_576;
+const ENTRY_WEIGHT = 4_096;
+
+/** Commits the first steps in `finished`, and removes them from it. Returns false if no entry is accepted. */
+export function commitSome(cursors: Cursors, finished: Set<Finished>): boolean {
+  const { store } = cursors;
+  return store.save(cursors, () => {
+    const decided: Decided[] = [];
+    let weight = 0;
+    for (const step of finished) {
+      finished.delete(step);
+      const { item } = step;
+      const source = store.source(cursors.handler, item.log);
+      const effects = source && step.decide();
+      if (source === null || effects === null) continue;
+      decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
+      weight += weightOf(effects);
+      if (weight >= WEIGHT_MAX) break;
+    }
+    appendOutputs(cursors, decided);
+    for (const one of decided) writeRest(cursors, one);
+  });
+}
+
+function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {
+  const sizes = [
+    ...[...outputs, ...timers.map(({ output }) => output)].map(
+      ({ records }) => ENTRY_WEIGHT + records.length,
+    ),
+    ...letters.map(([, letter]) => ENTRY_WEIGHT + ((letter?.record ?? letter?.output?.records)?.length ?? 0)),
+    ...results.map((result) => ("json" in result ? result.json : result.error)?.length ?? 0),
+    ...[state, cursor.replay?.state].map((json) => (json ? ENTRY_WEIGHT + json.length : 0)),
+  ];
+  return sizes.reduce((sum, size) => sum + size, 0);
+}
+
+/** Outputs of several sources to the same log share an entry. They need no producer. */
+function appendOutputs({ store }: Cursors, decided: readonly Decided[]): void {
+  const appends = decided.flatMap((of) =>
+    of.effects.outputs.map((output) => ({ of, output, command: appendOf(output, null) })),
+  );
+  // Once an output is delayed, the later ones to its log must not overtake it.
+  const blocked = new Set<string>();
+  for (const group of groupsOf(appends)) {
+    const { log } = group[0].output;
+    const verdict = blocked.has(log) ? null : appendHere(store, coalesce(group));
+    if (verdict?.kind === "stored") continue;
+    if (verdict?.kind !== "refused") blocked.add(log);
+    for (const { of, output } of group)
+      if (verdict?.kind === "refused") of.refused.push([output, verdict.why]);
+      else of.delayed.push(output);
+  }
+}
+
+function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
+  const { handler, store, progress } = cursors;
+  const { host, raft } = store.deps;
+  const { name: log, id, state } = incarnation;
+  const now = host.now();
+  for (const { output, due } of effects.timers) {
+    const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
+    const timerId = `${sortable(at)}.${uniqueName(cursors)}`;
+    writeTimer(cursors, { handler, log, createdAt: state.createdAt, id: timerId, at, output });
+  }
+  changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
+  writeAppState(cursors, incarnation, effects);
+  const producer = () => `handler ${handler} ${progress.nonce}.${slotOfLog(incarnation)}.${id}`;
+  const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), raft.state.lastIndex, now) : null;
+  cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
+}
+
+/** A name that the handler uses at no other Raft index, in no other shard and in no restored cluster. */
+const uniqueName = ({ progress, store }: Cursors): string =>
+  `${progress.nonce}.${store.slots.from}.${sortable(store.deps.raft.state.lastIndex)}`;
+
+/** The dead letters for a log's refused outputs. They must be written in the current transaction. */
+export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {
+  const failedAt = cursors.store.deps.host.now();
+  return refused.map(([output, why], at) => {
+    const origin = `~${sortable(output.seq)}.${uniqueName(cursors)}.${sortable(at)}`;
+    return opening(outputLetter({ log, origin, failedAt }, output, why));
+  });
+}

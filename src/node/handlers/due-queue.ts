@@ -1,0 +1,68 @@
+import type { NodeDeps } from "../host.ts";
+import type { DueEntry } from "../storage/contract.ts";
+
+/**
+ * Reads one queue of the index by due time, for one term. Each entry is taken once, and the caller must then
+ * replace it, remove it or `add` it again. The next key is cached, so waiting costs no reads.
+ */
+export class DueQueue {
+  readonly #deps: Pick<NodeDeps, "raft" | "storage">;
+  readonly #prefix: string;
+  /** The entries up to this key are taken. */
+  #after: string;
+  /** Null if no entry is left, and undefined if that has to be read. */
+  #head: string | null | undefined;
+
+  /** `head` is a hint from before a sleep. No entry may come before it. */
+  constructor(deps: Pick<NodeDeps, "raft" | "storage">, prefix: string, head?: string | null) {
+    this.#deps = deps;
+    this.#prefix = prefix;
+    this.#head = head;
+    this.#after = head ?? prefix;
+  }
+
+  /** The key of the next entry, or null if there is none. */
+  get head(): string | null {
+    if (this.#head === undefined) this.#head = keyOf(this.#read(1)[0]);
+    return this.#head;
+  }
+
+  /** Takes up to `limit` entries, and stops at the first one that is not due. */
+  take(limit: number, isDue: (key: string) => boolean): readonly DueEntry[] {
+    if (this.head === null || !isDue(this.head)) return [];
+    const taken: DueEntry[] = [];
+    // Usually just one entry is due, so the pages start small.
+    for (let size = 2; ; size *= 4) {
+      const page = this.#read(size);
+      for (const entry of page) {
+        this.#head = keyOf(entry);
+        if (taken.length >= limit || !isDue(entry.due)) return taken;
+        taken.push(entry);
+        this.#after = entry.due;
+      }
+      if (page.length < size) break;
+    }
+    this.#head = null;
+    return taken;
+  }
+
+  /** Call this for each entry that is written. Taken entries with later keys are then taken again. */
+  add(key: string): void {
+    if (key < this.#after) this.#after = key;
+    if (this.#head === null || (this.#head !== undefined && key < this.#head)) this.#head = key;
+  }
+
+  /** Call this when an entry is replaced or removed. Its shard would otherwise wake up for it. */
+  forgetHead(): void {
+    if (this.#head !== null) this.#head = undefined;
+  }
+
+  #read(limit: number): readonly DueEntry[] {
+    const { storage, raft } = this.#deps;
+    return storage.due({ prefix: this.#prefix, after: this.#after, limit, upTo: raft.state.lastIndex });
+  }
+}
+
+/** An entry's key, without the suffix that the storage has added. */
+const keyOf = (entry: DueEntry | undefined): string | null =>
+  entry === undefined ? null : entry.due.slice(0, entry.due.lastIndexOf(" "));

@@ -1,0 +1,216 @@
+/**
+ * Reads and writes what a shard stores about its handlers. `core/handlers/state.ts` defines the values.
+ *
+ * Reads are as of the leader's last entry, committed or not. A store lasts for one term, in which no other
+ * node writes, so it can cache values.
+ */
+
+import { queues } from "../../core/handlers/due.ts";
+import type { Declaration } from "../../core/handlers/invocation.ts";
+import { firstControl } from "../../core/handlers/plan.ts";
+import type { HandlerSource } from "../../core/handlers/position.ts";
+import {
+  type Control,
+  decodeValue,
+  encodeValue,
+  type HandlerProgress,
+  keys,
+} from "../../core/handlers/state.ts";
+import { decide } from "../../core/log/decide.ts";
+import { metadataChange } from "../../core/log/decide-metadata.ts";
+import { HANDLERS_LOG } from "../../core/log/limits.ts";
+import { holds, isWhole } from "../../core/log/slot.ts";
+import { createCommand } from "../../core/log/state.ts";
+import { seek } from "../../core/log/sweep.ts";
+import type { LogEntry } from "../../core/log/types.ts";
+import type { Incarnation, LogView } from "../../core/log/view.ts";
+import { invariant, toIndex } from "../../core/raft/types.ts";
+import type { NodeDeps } from "../host.ts";
+import { mustProposeAgain } from "../propose.ts";
+import type { Replica } from "../reading/replica.ts";
+import type { StorageLimit } from "../tasks/storage-limit.ts";
+import { DueQueue } from "./due-queue.ts";
+
+/** What handlers need from their node. Its `propose` does not pass through `Handlers.propose`. */
+export interface HandlerDeps extends Omit<NodeDeps, "identity" | "counters"> {
+  /** The logs as of the leader's last entry, committed or not. */
+  readonly logs: LogView;
+  readonly replica: Replica;
+  readonly storageLimit: StorageLimit;
+}
+
+/** A stored value and the index of its entry. */
+export interface Versioned<T> {
+  readonly value: T;
+  readonly version: number;
+}
+
+/** The first keys of two queues in the index by due time, as they were when the shard fell asleep. */
+export interface DueHints {
+  readonly timers: string | null;
+  readonly results: string | null;
+}
+
+/** What a transaction needs from `Cursors`. */
+interface Unsettled {
+  readonly handler: string;
+  readonly changedAt: number | null;
+  settle(): HandlerProgress;
+}
+
+/** A write returns false if the leader can't accept an entry now. In a transaction it always can. */
+export class HandlerMetadata {
+  readonly deps: HandlerDeps;
+  readonly timers: DueQueue;
+  readonly results: DueQueue;
+  /**
+   * Where the Raft log ended when a handler last finished some work. The handlers don't count as idle until
+   * this index is committed, because their outputs may give another handler work.
+   */
+  progressIndex: number;
+  readonly #controls = new Map<string, Versioned<Control>>();
+  #handlers: readonly string[] | null = null;
+  /** Whether another entry of the same transaction follows the next one. */
+  #continues = false;
+
+  constructor(deps: HandlerDeps, hints?: DueHints) {
+    this.deps = deps;
+    this.timers = new DueQueue(deps, queues.timers, hints?.timers);
+    this.results = new DueQueue(deps, queues.results, hints?.results);
+    this.progressIndex = deps.raft.state.lastIndex;
+  }
+
+  /** The shard's slots. An uncommitted split already counts, because any new entry would come after it. */
+  get slots() {
+    return this.deps.splits.slotsAt(this.deps.raft.state.lastIndex);
+  }
+
+  /** Whether a log's cursor, letters and timers belong to this shard. They go with its newest incarnation. */
+  owns(name: string): boolean {
+    if (isWhole(this.slots)) return true;
+    const incarnation = this.deps.logs.incarnation(name);
+    return incarnation !== null && holds(this.slots, incarnation);
+  }
+
+  /** Reads a key in the metadata of a log. */
+  read<T>(key: string, log = HANDLERS_LOG): Versioned<T> | null {
+    const incarnation = this.deps.logs.incarnation(log);
+    const entry = incarnation && this.deps.logs.metadata(incarnation.id, key);
+    return entry && { value: decodeValue<T>(entry.value), version: entry.version };
+  }
+
+  /** The keys with a prefix, in order. */
+  keys(prefix: string, limit: number, after: string | null = null, name = HANDLERS_LOG): readonly string[] {
+    const { logs, storage, raft } = this.deps;
+    const log = logs.incarnation(name)?.id;
+    const upTo = raft.state.lastIndex;
+    return log === undefined ? [] : storage.presentKeys({ log, prefix, after, limit, upTo });
+  }
+
+  /** Proposes a new value for a key, or null to remove it. `due` puts it into the index by due time. */
+  write(key: string, value: object | null, due: string | null = null, log = HANDLERS_LOG): boolean {
+    const { logs: view, host } = this.deps;
+    const incarnation = view.incarnation(log);
+    if (incarnation === null) return false;
+    // With the time 0, the entry gets the log's last timestamp. So state renews no time to live.
+    const now = log === HANDLERS_LOG ? host.now() : 0;
+    const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
+    const entry = metadataChange(subject, key, value && encodeValue(value));
+    return this.propose(log, due === null ? entry : { ...entry, due });
+  }
+
+  propose(name: string, entry: LogEntry): boolean {
+    const writes = entry.kind === "append" ? 1 : 0;
+    const continues = this.#continues;
+    return !mustProposeAgain(this.deps.propose({ by: "handler", name, entry, writes, continues }));
+  }
+
+  /**
+   * Commits what `body` writes together with the cursors and the progress of the handlers that it returns.
+   * If it returns none, it must not write through this store.
+   */
+  transaction(body: () => Iterable<Unsettled>): boolean {
+    return this.deps.transaction(() => {
+      this.#continues = true;
+      const changed = [...body()];
+      const hasProgressed = changed.some(({ changedAt }) => changedAt !== null);
+      for (const cursors of changed) {
+        const progress = cursors.settle();
+        this.#continues = cursors !== changed.at(-1);
+        this.write(keys.progress(cursors.handler), progress);
+      }
+      this.#continues = false;
+      if (hasProgressed) this.progressIndex = this.deps.raft.state.lastIndex;
+    });
+  }
+
+  /** A transaction for one handler. */
+  save(cursors: Unsettled, body?: () => void): boolean {
+    return this.transaction(() => {
+      body?.();
+      return [cursors];
+    });
+  }
+
+  /** The names of all handlers that have a control, even if they are no longer in the code. */
+  get handlers(): readonly string[] {
+    const prefix = keys.control("");
+    this.#handlers ??= this.keys(prefix, Number.MAX_SAFE_INTEGER).map((key) => key.slice(prefix.length));
+    return this.#handlers;
+  }
+
+  control(handler: string): Versioned<Control> | null {
+    const control = this.#controls.get(handler) ?? this.read<Control>(keys.control(handler));
+    if (control !== null) this.#controls.set(handler, control);
+    return control;
+  }
+
+  /** Null removes the control, which must be the handler's last key. */
+  writeControl(handler: string, control: Control | null): boolean {
+    const { logs, host } = this.deps;
+    const creation = decide(createCommand(HANDLERS_LOG), logs, host.now());
+    if (creation.kind === "propose") this.propose(HANDLERS_LOG, creation.entry);
+    this.#controls.delete(handler);
+    this.#handlers = null;
+    return this.write(keys.control(handler), control);
+  }
+
+  /** Writes the first control of a handler, or records that it has gained state. */
+  register(handler: Declaration): boolean {
+    const { host } = this.deps;
+    const { name, hasState } = handler;
+    const control = this.control(name)?.value;
+    if (control === undefined)
+      return this.writeControl(name, firstControl(handler, host.handlers.secret(), host.now()));
+    return control.hasState || !hasState || this.writeControl(name, { ...control, hasState });
+  }
+
+  /** The control of a handler that is known to have one. */
+  controlOf(handler: string): Control {
+    const control = this.control(handler);
+    invariant(control !== null, `the handler ${handler} has no control`);
+    return control.value;
+  }
+
+  /** A log with its uncommitted records, or null if this shard does not have it. */
+  source(handler: string, name: string): HandlerSource | null {
+    const incarnation = this.deps.logs.incarnation(name);
+    const isHere = incarnation !== null && holds(this.slots, incarnation);
+    return isHere ? sourceOf(this.deps, this.controlOf(handler), incarnation) : null;
+  }
+}
+
+function sourceOf({ logs, storage }: HandlerDeps, control: Control, incarnation: Incarnation): HandlerSource {
+  const { id: log, state } = incarnation;
+  const from = Math.max(state.start, state.earliest);
+  return {
+    control,
+    incarnation,
+    // This is a getter because most callers don't need it, and it may cost a query.
+    get tail() {
+      return logs.tail(log).seq;
+    },
+    seek: (time) => seek({ log, from, until: logs.tail(log).seq }, logs, ({ timestamp }) => timestamp < time),
+    endAt: (index) => storage.endAt(log, toIndex(index)),
+  };
+}

@@ -1,0 +1,96 @@
+/**
+ * Stores what a handler had in a log that is being restored. `core/backup/handler-steps.ts` makes the steps.
+ * Each can be repeated, and then writes nothing.
+ */
+import { type AppState, appKeys, type CallResult } from "../../core/handlers/app-state.ts";
+import { type Letter, opening } from "../../core/handlers/letters.ts";
+import { type Cursor, decodeValue, type Timer } from "../../core/handlers/state.ts";
+import type { HandlerStep } from "../../core/log/types.ts";
+import type { Incarnation } from "../../core/log/view.ts";
+import { writeResults } from "./app-state.ts";
+import type { Cursors } from "./cursors.ts";
+import { changeLetters, hasLetter } from "./letters.ts";
+import type { HandlerStore } from "./store.ts";
+import { timerKey, writeTimer } from "./timers.ts";
+
+/** The log `name` must be incomplete. Returns false if the leader can't accept an entry now. */
+export function restoreHandler(store: HandlerStore, name: string, step: HandlerStep): boolean {
+  const { host, logs } = store.deps;
+  const declared = host.handlers.declarations.find((handler) => handler.name === step.handler);
+  if (declared !== undefined && !store.register(declared)) return false;
+  const log = logs.incarnation(name);
+  // A single log may be restored into a cluster that does not have this handler.
+  if (log === null || store.control(step.handler) === null) return true;
+  const cursors = store.cursorsOf(step.handler);
+  // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
+  // some that an operator has closed since.
+  if (cursors.explicit(name)?.log === log.id) return true;
+  switch (step.kind) {
+    case "results":
+      return restoreResults(cursors, name, decodeValue(step.value));
+    case "letters":
+      return restoreLetters(cursors, name, decodeValue(step.value));
+    case "timer":
+      return restoreTimer(cursors, log, step);
+    case "cursor":
+      return store.save(cursors, () => {
+        if (step.state !== null) restoreState(cursors, name, decodeValue(step.state));
+        restoreCursor(cursors, log, step);
+      });
+  }
+}
+
+function restoreResults({ store, handler }: Cursors, log: string, page: readonly CallResult[]): boolean {
+  const key = appKeys.results(handler, page.at(-1)?.seq);
+  return store.read(key, log) !== null || writeResults(store, log, key, page);
+}
+
+function restoreLetters(cursors: Cursors, log: string, page: readonly Letter[]): boolean {
+  const missing = page.map((letter) => opening({ ...letter, log })).filter(([id]) => !hasLetter(cursors, id));
+  return missing.length === 0 || cursors.store.save(cursors, () => changeLetters(cursors, missing));
+}
+
+/**
+ * The time from which an output counts as waiting. Targets from the same backup still know its producer,
+ * however old that backup is. So `mayBeForgotten` need not hold the output back.
+ */
+const waitingSince = ({ store }: Cursors, { hasTargets }: HandlerStep, stored: number): number =>
+  hasTargets ? Math.max(stored, store.deps.host.now()) : stored;
+
+function restoreTimer(cursors: Cursors, { name: log, state }: Incarnation, step: HandlerStep): boolean {
+  const { store, handler } = cursors;
+  const given = decodeValue<Timer>(step.value);
+  const at = waitingSince(cursors, step, given.at);
+  const timer = { ...given, handler, log, createdAt: state.createdAt, at };
+  return store.read(timerKey(timer)) !== null || store.save(cursors, () => writeTimer(cursors, timer));
+}
+
+function restoreState({ store, handler }: Cursors, log: string, appState: AppState): void {
+  const control = store.controlOf(handler);
+  // A single log comes without a control. Code without state must not move past its records either.
+  if (appState.state !== null && !control.hasState)
+    store.writeControl(handler, { ...control, hasState: true });
+  store.write(appKeys.state(handler), appState, null, log);
+}
+
+function restoreCursor(cursors: Cursors, { id, name }: Incarnation, step: HandlerStep): void {
+  const given = decodeValue<Cursor>(step.value);
+  const { retry, outbox, redrives } = given;
+  const { resumedAt } = cursors.store.controlOf(cursors.handler);
+  const restored = outbox && {
+    ...outbox,
+    decidedAt: waitingSince(cursors, step, outbox.decidedAt),
+    retry: null,
+  };
+  const item = cursors.load(name);
+  cursors.move(item, {
+    ...given,
+    log: id,
+    retry: retry && { ...retry, resumedAt },
+    // A replay that is running in this cluster has not counted this log.
+    replayedAt: cursors.progress.replay?.at ?? 0,
+    // A deleted log of the same name may still have outputs to deliver, or dead letters to retry.
+    outbox: item.cursor.outbox ?? restored,
+    redrives: item.cursor.redrives.length > 0 ? item.cursor.redrives : redrives,
+  });
+}

@@ -1,0 +1,16 @@
+import type { Courier } from "./courier.ts";
+import type { HandlerDeps } from "./metadata.ts";
+import type { HandlerStore } from "./store.ts";
+
+/** What the turns of all handlers share in one term. */
+export interface TermContext {
+  readonly deps: HandlerDeps;
+  readonly store: HandlerStore;
+  readonly courier: Courier;
+  /** How many more subrequests handlers may use before the node's next request or alarm. */
+  subrequestsLeft: number;
+  /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */
+  sleptAt: number;
+  /** Wakes the shard, and runs a cycle. */
+  readonly resume: () => void;
+}

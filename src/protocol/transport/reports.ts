@@ -1,0 +1,56 @@
+/** How a runner's reports reach the leader. Each is a frame in the response body, behind its length. */
+
+import type { Invocation, JobResult, Report } from "../../core/handlers/invocation.ts";
+import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
+
+const LENGTH_BYTES = 4;
+
+export function frameOf(report: Report): Uint8Array {
+  const value = encodeValue(report);
+  const frame = new Uint8Array(LENGTH_BYTES + value.length);
+  new DataView(frame.buffer).setUint32(0, value.length);
+  frame.set(value, LENGTH_BYTES);
+  return frame;
+}
+
+/** Yields the reports in a body, and joins those that arrive together. Ignores an incomplete last frame. */
+export async function* reportsIn(body: AsyncIterable<Uint8Array>): AsyncGenerator<Report> {
+  const length = new Uint8Array(LENGTH_BYTES);
+  // The part that is being filled: a length and a value in turn.
+  let part = length;
+  let filled = 0;
+  for await (const chunk of body) {
+    const reports: Report[] = [];
+    for (let at = 0; at < chunk.length; ) {
+      const piece = chunk.subarray(at, at + part.length - filled);
+      part.set(piece, filled);
+      at += piece.length;
+      filled += piece.length;
+      if (filled < part.length) break;
+      if (part !== length) reports.push(decodeValue(part));
+      part = part === length ? new Uint8Array(new DataView(length.buffer).getUint32(0)) : length;
+      filled = 0;
+    }
+    if (reports.length > 0) yield reports.flat();
+  }
+}
+
+/** Passes on the reports of an invocation, so that each job is reported once however the call ends. */
+export class PendingJobs {
+  readonly #jobs: Set<number>;
+  readonly #send: (report: Report) => void;
+
+  constructor({ jobs }: Invocation, send: (report: Report) => void) {
+    this.#jobs = new Set(jobs.keys());
+    this.#send = send;
+  }
+
+  report(report: Report): void {
+    if (this.#jobs.size > 0) this.#send(report.filter(([job]) => this.#jobs.delete(job)));
+  }
+
+  /** Gives this result to each job that has none yet. */
+  end(result: JobResult): void {
+    this.report(Array.from(this.#jobs, (job) => [job, result]));
+  }
+}

@@ -1,0 +1,279 @@
+/**
+ * Calls a handler's function with the next records of one log.
+ *
+ * Invariants:
+ * - Records are handled in order. Each one before the reported `next` has succeeded, is omitted, or is in
+ *   `skipped`.
+ * - A call's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
+ *   its retry would apply them twice.
+ */
+import { isProblem } from "../client/errors.ts";
+import { RESULT_BYTES_MAX } from "../core/handlers/app-state.ts";
+import type { Handled, Job, RecordFailure } from "../core/handlers/invocation.ts";
+import { handles } from "../core/handlers/plan.ts";
+import type { After } from "../isolate/time.ts";
+import type { PoolOptions } from "../protocol/platform/node-options.ts";
+import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
+import { failureOf } from "./errors.ts";
+import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
+import { jobRecords, validate } from "./records.ts";
+import { byteLength, JobState, resultJson } from "./state.ts";
+
+/** The runner's environment, which is either a Durable Object or the simulator. */
+export interface RunnerHost {
+  readonly env: unknown;
+  readonly pool: Pick<PoolOptions, "connections" | "waitsMax">;
+  readonly after: After;
+  /** The current time, in ms since the epoch. */
+  now(): number;
+  /** A counter that increases whenever the cluster can't serve the Worker's own client. */
+  outages(): number;
+  logError(line: string, thrown: unknown): void;
+}
+
+/** What all jobs of a runner have used of the platform's limits. */
+export interface RunnerUsage {
+  /**
+   * How many calls have waited for I/O since the newest invocation arrived. The platform charges all of the
+   * object's subrequests to its newest request.
+   */
+  waits: number;
+  /** How many calls have timed out and still not returned. */
+  abandoned: number;
+}
+
+interface Deps {
+  readonly host: RunnerHost;
+  readonly usage: RunnerUsage;
+  /** The end of the invocation's time slice. */
+  readonly endsAt: number;
+  /** Tells the runner that a call waits for I/O. */
+  onWait(): void;
+}
+
+/** A call that is still running after this many microtasks is assumed to be waiting for I/O. */
+const MICROTASKS_MAX = 256;
+
+/** A job ends once its results have this size, so that they stay within 256 KiB. */
+const ENOUGH_RESULT_BYTES = 262_144 - RESULT_BYTES_MAX;
+
+/** What a call threw. The value is wrapped because a handler can throw null too. */
+interface Thrown {
+  readonly anything: unknown;
+  readonly wasOutage: boolean;
+}
+
+export class RunningJob {
+  readonly #handler: Definition;
+  readonly #job: Job;
+  readonly #deps: Deps;
+  readonly #params: HandlerContext["params"];
+  readonly #controller = new AbortController();
+  readonly #outputs = new Outputs();
+  readonly #state: JobState | null;
+  readonly #results: Handled["results"][number][] = [];
+  readonly #skipped: Handled["skipped"][number][] = [];
+  readonly #first: number;
+  #next: number;
+  #resultBytes = 0;
+  #failure: RecordFailure | null = null;
+
+  constructor(handler: Definition, job: Job, deps: Deps) {
+    this.#handler = handler;
+    this.#job = job;
+    this.#deps = deps;
+    this.#params = handler.paramsOf(job.log);
+    this.#state = handler.initialState === null ? null : new JobState(handler.initialState, job.state);
+    this.#first = job.batches[0]?.start ?? 0;
+    this.#next = this.#first;
+  }
+
+  /** The approximate size of what the job has to report so far. */
+  get bytes(): number {
+    const errors = this.#skipped.reduce((sum, { error }) => sum + error.length, 0);
+    return this.#outputs.bytes + this.#resultBytes + byteLength(this.#state?.changed ?? "") + errors;
+  }
+
+  async run(): Promise<Handled> {
+    await this.#handleAll();
+    return {
+      kind: "handled",
+      next: this.#next,
+      outputs: this.#outputs.toBatches(),
+      timers: this.#outputs.toTimers(),
+      state: this.#state?.changed ?? null,
+      results: this.#results,
+      skipped: this.#skipped,
+      failure: this.#failure,
+    };
+  }
+
+  get #hasRoom(): boolean {
+    const { host, usage, endsAt } = this.#deps;
+    const isLarge = this.#outputs.isEnough || this.#resultBytes >= ENOUGH_RESULT_BYTES;
+    return !isLarge && usage.waits < host.pool.waitsMax && host.now() < endsAt;
+  }
+
+  /** A batch has consecutive records. One whose caller waits is alone, so that the result is its own. */
+  async #handleAll(): Promise<void> {
+    const { name, form } = this.#handler;
+    const omitted = new Set(this.#job.omitted);
+    const batch: HandlerRecord[] = [];
+    for (const { record, wantsResult } of jobRecords(this.#job, name)) {
+      const isOmitted = omitted.has(record.seq);
+      if (form === "batch" && !wantsResult && !isOmitted) {
+        if (await this.#collect(record, batch)) continue;
+        break;
+      }
+      if (batch.length > 0 && !(await this.#handleBatch(batch.splice(0)))) return;
+      if (isOmitted) this.#next += 1;
+      else if (!(await this.#handleOne(record, wantsResult))) return;
+    }
+    if (batch.length > 0) await this.#handleBatch(batch);
+  }
+
+  /**
+   * Adds a record to a batch, and returns whether the batch may grow. Invalid records at its start are
+   * skipped, and a later one ends it.
+   */
+  async #collect(record: HandlerRecord, batch: HandlerRecord[]): Promise<boolean> {
+    const { schema } = this.#handler;
+    const thrown = schema && (await this.#attempt(() => this.#withTimeout(validate(record, schema))));
+    if (thrown) return batch.length === 0 && this.#fail(thrown, 1);
+    batch.push(record);
+    return this.#hasRoom;
+  }
+
+  #handleBatch(batch: readonly HandlerRecord[]): Promise<boolean> {
+    return this.#handle(batch.length, false, async (context) => this.#handler.run(batch, context));
+  }
+
+  #handleOne(record: HandlerRecord, wantsResult: boolean): Promise<boolean> {
+    const { schema, form, run } = this.#handler;
+    return this.#handle(1, wantsResult, async (context) => {
+      if (schema !== undefined) await validate(record, schema);
+      return run(form === "batch" ? [record] : record, context);
+    });
+  }
+
+  /** Makes one call for the next `count` records, and returns whether the job goes on. */
+  async #handle(
+    count: number,
+    wantsResult: boolean,
+    body: (context: HandlerContext) => Promise<unknown>,
+  ): Promise<boolean> {
+    const call = { emitted: new Outputs(), isOver: false };
+    const context = this.#contextOf(call);
+    const thrown = await this.#attempt(async () => {
+      const returned = await this.#withTimeout(body(context));
+      // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
+      const json = wantsResult ? resultJson(returned) : null;
+      this.#state?.save(context.state);
+      if (!wantsResult) return;
+      this.#results.push({ seq: this.#next, json });
+      this.#resultBytes += byteLength(json ?? "");
+    });
+    call.isOver = true;
+    if (thrown !== null) return this.#fail(thrown, count);
+    if (this.#job.emits) this.#outputs.addAll(call.emitted);
+    this.#next += count;
+    return this.#hasRoom;
+  }
+
+  #contextOf(call: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {
+    const { host } = this.#deps;
+    const handler = this.#handler;
+    const seq = this.#next;
+    return {
+      emit: (target, record, options) => {
+        if (call.isOver) throw this.#lateOutput(seq);
+        const { name: log, schema } = targetOf(target);
+        const due = options === undefined ? null : dueOf(options, host.now());
+        if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
+          throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
+        call.emitted.add({ log, due, seq }, record, schema);
+      },
+      state: this.#state?.copy(),
+      log: this.#job.log,
+      params: this.#params,
+      attempts: 1 + (seq === this.#first ? this.#job.attempts : 0),
+      signal: this.#controller.signal,
+      env: host.env,
+    };
+  }
+
+  /** Logs the error as well. Nothing awaits the code that emitted, so nobody would see it otherwise. */
+  #lateOutput(seq: number): Error {
+    const error = invalid("the handler has already returned. Await the work that emits");
+    const line = `The handler ${this.#handler.name} lost an output at ${seq} of ${this.#job.log}:`;
+    this.#deps.host.logError(line, error);
+    return error;
+  }
+
+  async #attempt(work: () => Promise<unknown>): Promise<Thrown | null> {
+    const { host } = this.#deps;
+    const outages = host.outages();
+    try {
+      await work();
+      return null;
+    } catch (anything) {
+      // An outage of the cluster is not the record's fault. The error alone does not reveal one, because the
+      // handler may wrap it, or may time out while the client is still retrying.
+      return { anything, wasOutage: host.outages() > outages || isProblem(anything, "log-incomplete") };
+    }
+  }
+
+  /**
+   * Awaits a call until its timeout. A promise can't be cancelled, so a late call is signalled and abandoned.
+   */
+  async #withTimeout(call: Promise<unknown>): Promise<unknown> {
+    const { host, usage, onWait } = this.#deps;
+    const { timeoutMs } = this.#handler;
+    let state: "running" | "abandoned" | "settled" = "running";
+    const settle = (): void => {
+      if (state === "abandoned") usage.abandoned -= 1;
+      state = "settled";
+    };
+    call.then(settle, settle);
+    for (let turns = 0; turns < MICROTASKS_MAX && state === "running"; turns += 1) await null;
+    if (state !== "running") return call;
+    usage.waits += 1;
+    onWait();
+    const late = Promise.withResolvers<never>();
+    const cancel = host.after(timeoutMs, () => {
+      const error = new Error(`The handler took longer than ${timeoutMs} ms.`);
+      state = "abandoned";
+      usage.abandoned += 1;
+      late.reject(error);
+      this.#controller.abort(error);
+    });
+    return Promise.race([late.promise, call]).finally(cancel);
+  }
+
+  /** Notes the failure of the next `count` records, and returns whether the job goes on. */
+  #fail(thrown: Thrown, count: number): boolean {
+    const seq = this.#next;
+    const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
+    const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
+    this.#deps.host.logError(line, thrown.anything);
+    const failure = classify(thrown, count);
+    // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
+    // failed attempt.
+    if (seq > this.#first && /Too many (subrequests|API requests)/.test(failure.error)) return false;
+    if (failure.cause !== "permanent" || this.#skipped.length >= this.#job.skipsMax) {
+      this.#failure = failure;
+      return false;
+    }
+    this.#skipped.push({ seq, error: failure.error });
+    this.#next += 1;
+    return this.#hasRoom;
+  }
+}
+
+function classify({ anything, wasOutage }: Thrown, count: number): RecordFailure {
+  const failure = failureOf(anything);
+  if (failure.cause === "permanent")
+    return count === 1 ? failure : { ...failure, cause: "batch", delayMs: 0 };
+  if (wasOutage) return { ...failure, cause: "cluster" };
+  return count === 1 ? failure : { ...failure, cause: "batch" };
+}

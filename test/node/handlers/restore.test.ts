@@ -1,0 +1,206 @@
+import { describe, expect, test } from "vitest";
+import { allLogs, type Contents, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
+import { handlerWithLostState } from "../../../src/core/backup/handler-steps.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
+import { sectionsOf } from "../../../src/core/backup/sections.ts";
+import { CALL_HEADER } from "../../../src/core/handlers/app-state.ts";
+import { letterId } from "../../../src/core/handlers/letters.ts";
+import { controlAt } from "../../../src/core/handlers/restore.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { encodeRecords } from "../../../src/core/log/records.ts";
+import { appendCommand } from "../../../src/core/log/state.ts";
+import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { define, type HandlerContext, type HandlerRecord } from "../../../src/runner/definition.ts";
+import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
+import { backUp, inPieces, stepsFrom } from "../../core/backup/rounds.ts";
+import { SmallArchive } from "../../core/backup/small-archive.ts";
+import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
+
+type File = readonly Uint8Array[];
+
+/** A new cluster, some time after the original was made. */
+async function laterApp(ms = 5 * minuteMs): Promise<HandlerApp> {
+  const app = new HandlerApp();
+  await app.pass(ms);
+  return app;
+}
+
+async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> {
+  const parts = shards.map((name) => {
+    const archive = new SmallArchive(app.cluster.machine(app.leader(name)).storage);
+    return backUp(archive, undefined, toIndex(0), { shard: { name, shards: shards.length } });
+  });
+  return (await Promise.all(parts)).flat();
+}
+
+/** Sends each step twice, and restarts the nodes before any log is complete. */
+async function restore(app: HandlerApp, file: File, { until = theEnd, shards = ["main"] } = {}) {
+  const { controls } = await contentsOf(sectionsOf(inPieces(file)), until);
+  const sendControls = (phase: "begin" | "end"): void => {
+    for (const control of controls.values())
+      for (const shard of shards) app.operate({ kind: "restore", control: controlAt(phase, control) }, shard);
+  };
+  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file, { until })))) as RestoreCommand[];
+  sendControls("begin");
+  for (const command of steps) {
+    if (command.step.kind === "finish") app.restart();
+    app.do(command);
+    app.do(command);
+  }
+  sendControls("end");
+  await app.pass(10_000);
+}
+
+test("a handler goes on where it was, whether a log has a stored cursor or not", async () => {
+  const original = await new HandlerApp().deploy({ maxRetries: 99 }, new Service().failing("stuck"));
+  original.append("in/done", 1, 2);
+  original.append("in/behind", 3);
+  original.append("in/stuck", 4, "stuck");
+  await original.pass(minuteMs);
+  original.operate({ kind: "pause", at: 1 });
+  original.append("in/behind", 5);
+  original.append("in/new", 6);
+
+  const copy = await (await laterApp()).deploy();
+  await restore(copy, await fileOf(original));
+  expect(copy.calls).toEqual([]);
+  copy.operate({ kind: "resume", at: 9 });
+  await copy.untilIdle();
+  expect(copy.read().toSorted()).toEqual([1, 2, 3, 4, 5, 6, "stuck"]);
+  expect(copy.keys("cursor ")).toEqual([]);
+});
+
+test("a replay that has not reached a log yet repeats its records after the restore", async () => {
+  const original = await new HandlerApp().deploy();
+  original.append("in/a", 1);
+  await original.untilIdle();
+  const from = { timestamp: original.now };
+  original.append("in/a", 2);
+  await original.untilIdle();
+  original.operate({ kind: "pause", at: 1 });
+  original.operate({ kind: "replay", log: null, at: 2, from, emits: false });
+
+  const copy = await (await laterApp()).deploy();
+  await restore(copy, await fileOf(original));
+  copy.operate({ kind: "resume", at: 9 });
+  await copy.untilIdle();
+  expect([copy.seqs, copy.read()]).toEqual([[1], [1, 2]]);
+});
+
+test("timers fire once and not early, even from a backup that is weeks old", async () => {
+  const [source, target] = [nameIn("main", "in/"), nameIn("main~8", "out")];
+  const remind = ({ json }: HandlerRecord, { emit }: HandlerContext) =>
+    emit(target, { json }, { delay: Number(json) * 1_440 * minuteMs });
+  const original = await new HandlerApp().deploy({}, remind, null);
+  original.append(source, 0, 1, 30);
+  await original.pass(minuteMs);
+
+  const copy = await (await laterApp(20 * 1_440 * minuteMs)).deploy({}, remind, null);
+  copy.split();
+  await restore(copy, await fileOf(original), { shards: ["main", "main~8"] });
+  expect([copy.read(target), copy.keys("timer ").length]).toEqual([[0, 1], 1]);
+  await copy.pass(11 * 1_440 * minuteMs);
+  expect(copy.read(target)).toEqual([0, 1, 30]);
+});
+
+test("a retried letter emits although its log has the same Raft index as before the restore", async () => {
+  const [source, target] = [nameIn("main", "in/"), nameIn("main~8", "out")];
+  const shards = ["main", "main~8"];
+  const service = new Service();
+  const [original, copy] = [new HandlerApp(), await laterApp()];
+  for (const app of [original, copy]) {
+    await app.deploy({ maxRetries: 0 }, service.failing(), target);
+    app.split();
+    await app.untilIdle();
+  }
+  const idIn = (app: HandlerApp) =>
+    app.cluster.machine(app.leader()).storage.view(toIndex(app.entries)).incarnation(source)?.id;
+  // This entry stands for the control that begins the restore.
+  original.operate({ kind: "resume", at: 1 });
+  original.append(source, 1, 2);
+  await original.untilIdle();
+  original.do({ kind: "delete", name: source });
+  // Epochs follow the Raft index, so the next output gets a higher one than any in the restored cluster.
+  for (let at = 2; at < 50; at += 1) original.operate({ kind: "resume", at });
+  service.isDown = false;
+  original.operate({ kind: "redrive", ids: original.letters().slice(0, 1).map(letterId) });
+  await original.untilIdle();
+
+  await restore(copy, await fileOf(original, shards), { shards });
+  expect(idIn(copy)).toBe(idIn(original));
+  copy.redrive();
+  await copy.untilIdle();
+  expect([copy.read(target), copy.letters()]).toEqual([[1, 2], []]);
+});
+
+describe("state", () => {
+  function run({ json }: HandlerRecord, context: HandlerContext): string {
+    const { state } = context as HandlerContext & { state: { sum: number } };
+    state.sum += Number(json);
+    context.emit("out", { json: state.sum });
+    return "x".repeat(5_000);
+  }
+  const options = { logs: "in/*", state: { sum: 0 } };
+
+  async function summing(app: HandlerApp): Promise<HandlerApp> {
+    await app.deployAll([define("bill", options, { form: "record", run })]);
+    return app;
+  }
+
+  /** A log with the calls 1, 2 and 4, and a point before the last of them. */
+  async function lived() {
+    const original = await summing(new HandlerApp());
+    let time = 0;
+    for (const amount of ["1", "2", "4"]) {
+      time = original.now - 1;
+      const value = new TextEncoder().encode(amount);
+      const records = encodeRecords([{ format: "json", headers: [[CALL_HEADER, "bill"]], value }]);
+      original.do(appendCommand("in/a", { count: 1, records }, { creates: "untyped" }));
+      await original.untilIdle();
+    }
+    return { original, until: { ...theEnd, time } };
+  }
+
+  test("outlives a trim and a restore, and its results still expire", async () => {
+    const { original } = await lived();
+    original.do({ kind: "trim", name: "in/a", before: 3 });
+    const copy = await summing(await laterApp());
+    await restore(copy, await fileOf(original));
+    expect(copy.keys("h:bill results", "in/a")).toHaveLength(3);
+    await copy.pass(26 * 60 * minuteMs);
+    copy.append("in/a", 8);
+    await copy.untilIdle();
+    expect([copy.read(), copy.keys("h:bill results", "in/a")]).toEqual([[1, 3, 7, 15], []]);
+  });
+
+  test("is rebuilt if it includes records after the restore point", async () => {
+    const { original, until } = await lived();
+    const copy = await summing(await laterApp());
+    await restore(copy, await fileOf(original), { until });
+    copy.append("in/a", 8);
+    await copy.untilIdle();
+    expect(copy.read()).toEqual([1, 3, 11]);
+    expect(copy.keys("h:bill results", "in/a")).toHaveLength(2);
+  });
+
+  test("that can't be rebuilt only allows a name that its handler does not read", async () => {
+    const { original, until } = await lived();
+    original.do({ kind: "trim", name: "in/a", before: 1 });
+    const { logs } = await contentsOf(sectionsOf(inPieces(await fileOf(original))), until);
+    const lostAs = (name: string) => logs.flatMap((log) => handlerWithLostState(log, name) ?? []);
+    expect(["in/a", "in/b", "other"].map(lostAs)).toEqual([["bill"], ["bill"], []]);
+  });
+
+  test("comes with a copy of its log, while the handler runs", async () => {
+    const { original } = await lived();
+    const select = (contents: Contents) => oneLog(contents, "in/a", "in/b") ?? allLogs(contents);
+    for (const step of await stepsFrom(await fileOf(original), {}, select)) {
+      original.do(step);
+      await original.untilIdle();
+    }
+    original.append("in/b", 8);
+    await original.untilIdle();
+    expect(original.read()).toEqual([1, 3, 7, 15]);
+  });
+});

@@ -1,0 +1,108 @@
+import { describe, expect, it } from "vitest";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { range } from "../../core/handlers/records.ts";
+import { newNodes } from "../splitting.ts";
+import { HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+
+const source = nameIn("main", "in/");
+const near = nameIn("main", "in/target-");
+const far = nameIn("main~8", "in/target-");
+const weekMs = 7 * 86_400_000;
+
+/** A record `[target, delay]` sets a timer. The handler gets its record too, which shows when it fired. */
+function deploy(app: HandlerApp): Promise<HandlerApp> {
+  return app.deploy(
+    {},
+    ({ json }, { emit }) => Array.isArray(json) && emit(json[0], { json: json[1] }, { delay: json[1] }),
+    null,
+  );
+}
+
+async function twoShards(): Promise<HandlerApp> {
+  const app = await deploy(new HandlerApp());
+  app.split();
+  await app.untilIdle();
+  return app;
+}
+
+describe.each([
+  ["the same shard", near],
+  ["another shard", far],
+])("a timer for %s", (_, target) => {
+  it.each<[string, (app: HandlerApp) => void, number]>([
+    ["all nodes were evicted", (app) => app.restart(), 1_000],
+    ["the leader is lost", (app) => app.down.add("main/1"), 6_000],
+    ["the clocks were set back", (app) => app.cluster.jumpClocks(-30_000), 1_000],
+  ])("fires once and on time without a request, if %s", async (_, fault, lateMs) => {
+    const app = await twoShards();
+    const dueAt = app.now + minuteMs;
+    app.append(source, [target, minuteMs]);
+    await app.pass(10_000);
+    expect(app.status()).toMatchObject({ timers: 1, lag: 0, waitingSince: null });
+    fault(app);
+    await app.pass(2 * minuteMs);
+    expect(app.calls[1]?.at).toBeGreaterThanOrEqual(dueAt);
+    expect(app.calls[1]?.at).toBeLessThan(dueAt + lateMs);
+    expect([app.read(target), app.status()?.timers]).toEqual([[minuteMs], 0]);
+  });
+
+  it("is not lost if a later one overtakes it, and outlives its source", async () => {
+    const app = await twoShards();
+    for (const delay of [20_000, 5_000]) app.append(source, [target, delay]);
+    await app.pass(100);
+    app.do({ kind: "delete", name: source });
+    await app.untilIdle();
+    expect(app.read(target)).toEqual([5_000, 20_000]);
+  });
+
+  it("becomes a dead letter if its target refuses it", async () => {
+    const app = await twoShards();
+    app.do(createCommand(target, { closed: true }));
+    app.append(source, [target, 5_000]);
+    await app.untilIdle();
+    expect(app.letters()).toMatchObject([{ log: source, output: { log: target } }]);
+  });
+});
+
+it("timers for a shard that is down hold up no other, and fire once although answers are lost", async () => {
+  const app = await twoShards();
+  for (const node of newNodes) app.down.add(node);
+  app.append(source, ...range(1, 151).map((delay) => [far, delay]), [near, 1_000]);
+  await app.pass(2_000);
+  expect(app.read(near)).toEqual([1_000]);
+  app.down.clear();
+  app.losesAnswers = true;
+  await app.pass(15_000);
+  app.losesAnswers = false;
+  await app.untilIdle();
+  expect(app.read(far).toSorted()).toEqual(range(1, 151).sort());
+});
+
+it("a split takes along a log's timers", async () => {
+  const app = await deploy(new HandlerApp());
+  for (const log of [near, far]) app.append(log, [log, minuteMs]);
+  await app.pass(100);
+  app.split();
+  await app.pass(10_000);
+  expect([app.status()?.timers, app.status("main~8")?.timers]).toEqual([1, 1]);
+  await app.untilIdle(2 * minuteMs);
+  expect([app.read(near).length, app.read(far).length]).toEqual([2, 2]);
+});
+
+it("a timer for its own log ends with that log", async () => {
+  const app = await deploy(new HandlerApp());
+  app.append(source, [source, 5_000]);
+  await app.pass(100);
+  app.do({ kind: "delete", name: source });
+  app.do(createCommand(source));
+  await app.untilIdle();
+  expect([app.read(source), app.letters(), app.keys("timer ")]).toEqual([[], [], []]);
+});
+
+it("timers that are due next week wake no node until then", async () => {
+  const app = await deploy(new HandlerApp());
+  const dueAt = app.now + weekMs;
+  app.append(source, ...range(0, 300).map((at) => [near, weekMs + at]));
+  await app.pass(10_000);
+  for (const { alarm } of app.cluster.machines) expect(alarm.at).toBeGreaterThanOrEqual(dueAt);
+});
