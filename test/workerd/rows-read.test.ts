@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { endOfJob } from "../../src/core/handlers/results.ts";
 import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../src/core/log/types.ts";
@@ -92,6 +93,11 @@ class Metered {
     work();
     this.rest();
     return this.#cursors.reduce((sum, { rowsRead }) => sum + rowsRead, 0);
+  }
+
+  /** Runs `event` after the current cycle. */
+  later(event: () => void): void {
+    this.#waiting.push(event);
   }
 
   #flush(): void {
@@ -235,12 +241,16 @@ it("a new or waking leader with a handler reads about as many rows with 1,000 id
   inObject(({ storage }) => {
     const cluster = new Metered(storage);
     let calls = 0;
-    const invoke: HandlerHost["invoke"] = ({ batches }, _, done) => {
-      const next = Math.max(...batches.map(({ start, count }) => start + count));
-      calls += 1;
-      done({ kind: "handled", next, outputs: [], skipped: [], failure: null });
+    const nothing = { outputs: [], timers: [], state: null, results: [], skipped: [], failure: null };
+    const invoke: HandlerHost["invoke"] = ({ jobs }, _, report) => {
+      calls += jobs.length;
+      cluster.later(() =>
+        report(jobs.map((job, at) => [at, { kind: "handled", next: endOfJob(job), ...nothing }])),
+      );
     };
-    cluster.handlers = { ...noHandlers, declarations: [handler], secret: () => "key", invoke };
+    // With this size each position is stored at once, so a restart repeats no call.
+    const declarations = [{ ...handler, maxBatchSize: 1 }];
+    cluster.handlers = { ...noHandlers, declarations, secret: () => "key", invoke };
     // The archiver looks at a page of logs with each alarm, which would blur the count.
     cluster.hasArchive = false;
     cluster.node = cluster.open();

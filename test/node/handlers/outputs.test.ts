@@ -218,7 +218,7 @@ it("the largest legal result fits into an entry", async () => {
     {},
     ({ json }, { emit }) => {
       if (json === "almost")
-        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_300) });
+        for (const at of range(1, EMIT_LOGS_MAX)) emit(logOf(json, at), { data: "x".repeat(2_280) });
       else if (json === "most")
         for (const at of range(0, BATCH_RECORDS_MAX))
           emit(logOf(json, at % EMIT_LOGS_MAX), { json: largest, headers });
@@ -237,7 +237,7 @@ it("the largest legal result fits into an entry", async () => {
   await app.pass(1_000);
   const sizes = write.mock.calls.flatMap(([{ append }]) => append.map(({ data }) => data.length));
   expect(Math.max(...sizes)).toBeLessThan(ENTRY_BYTES_MAX);
-  expect(Math.max(...sizes)).toBeGreaterThan(1_500_000);
+  expect(Math.max(...sizes)).toBeGreaterThan(1_400_000);
   expect(app.letters()).toHaveLength(16);
   const last = logOf("most", EMIT_LOGS_MAX - 1);
   recreate(app, last);

@@ -94,7 +94,7 @@ export const raftMutants: readonly Mutant[] = [
   {
     name: "a refusal does not confirm leadership",
     file: "src/node/serving/serve-command.ts",
-    original: "confirmLeadership(deps, lastIndex, pending, () => pending.answer(answer));",
+    original: "confirmLeadership(deps, deps.raft.state.lastIndex, pending, () => pending.answer(answer));",
     fault: "pending.answer(answer);",
   },
   {
