@@ -7,6 +7,7 @@ import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
 import { printReference, scenarioNames } from "./bench/commands/reference.ts";
 import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
+import { printRetention } from "./bench/commands/retention.ts";
 import { printShards } from "./bench/commands/shards.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
@@ -27,6 +28,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --reference         Measures the reference application under open load and faults instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
+  --retention         Measures instead how late retention is among 30,000 logs
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
@@ -81,6 +83,7 @@ await runProgram(USAGE, async () => {
       capacity: { type: "string" },
       client: { type: "boolean", default: false },
       shards: { type: "string" },
+      retention: { type: "boolean", default: false },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
@@ -90,6 +93,7 @@ await runProgram(USAGE, async () => {
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });
   const seconds = values.quick ? 1 : (asked ?? 2);
+  if (values.retention) return printRetention();
   if (values.memory) return printMemory();
   if (values.shards !== undefined) return printShards(values.shards.split(","), seconds);
   if (values.profile !== undefined) return printProfile(values.profile, seconds);

@@ -61,8 +61,8 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
     quotas.proposed(name, entry);
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
-  if (by === "task" || by === "splitter") {
-    // Background work decides on the rows instead of the cached logs, so it simply invalidates the cache.
+  if (by === "splitter") {
+    // The splitter decides on the rows instead of the cached logs, so it simply invalidates the cache.
     write();
     logs.forget();
   } else if (isAppended) {

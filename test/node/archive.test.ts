@@ -28,9 +28,9 @@ class Archived {
   readonly bucket = new MemoryBucket();
   readonly leader: Leader;
 
-  constructor(commands: readonly Command[], archiving: ArchiveOptions = archive) {
+  constructor(commands: readonly Command[], archiving: ArchiveOptions = archive, sleepAfterMs = 0) {
     this.leader = new Leader({
-      options: { trailingEntries: 1, archive: archiving },
+      options: { trailingEntries: 1, archive: archiving, sleepAfterMs },
       prepare: (machine) => machine.useArchive(this.bucket),
     });
     for (const command of commands) this.do(command);
@@ -117,6 +117,23 @@ it("a leader without peers sets no alarm in the past while it waits for the buck
 });
 
 describe("old records", () => {
+  it("are found at once among many logs", () => {
+    const node = new Archived(Array.from({ length: 700 }, (_, at) => createCommand(`idle-${at}`)));
+    node.leader.fireAlarm(500);
+    for (const command of [createCommand("z"), ...batches("z", 20)]) node.do(command);
+    expect(node.rest().archived("z")).toBeGreaterThan(0);
+  });
+
+  it("are found if they come of age while the leader sleeps and is evicted", () => {
+    const byAge = { ...archive, rule: { afterBytes: null, afterAgeMs: 60_000 } };
+    const node = new Archived([createCommand("a"), ...batches("a", 20)], byAge, 100).rest();
+    expect([node.archived("a"), node.leader.node.status()?.asleep]).toEqual([0, true]);
+    node.leader.pass(60_000);
+    node.leader.restart();
+    node.do(createCommand("b"));
+    expect(node.rest().archived("a")).toBeGreaterThan(0);
+  });
+
   it.each([4, 6])("are not archived past record %i, if the leader has lost its row", (start) => {
     const node = new Archived([createCommand("a"), ...batches("a", 40)], { ...archive, blockBytes: 10_000 });
     node.leader.machine.database.sql.exec("DELETE FROM entries WHERE start = ?", start);

@@ -33,11 +33,11 @@ function asleepAfter(commands: readonly Command[]) {
 }
 
 describe("a leader that loses its memory in each sleep", () => {
-  it("sweeps every log in the end", () => {
+  it("sweeps a log that came due in its sleep", () => {
     const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 30_000 } };
     const logs = names.map((name) => createCommand(name, { settings }));
     const { wake, incarnationOf } = asleepAfter([...logs, appendTo("log-119"), createCommand("a")]);
-    for (let wakes = 0; wakes < 16; wakes += 1) wake(appendTo("a"));
+    wake(appendTo("a"));
     expect(incarnationOf("log-119")?.state.earliest).toBe(1);
   });
 

@@ -22,8 +22,8 @@ const incarnationOf = ({ machine }: Leader, name: string): Incarnation | null =>
 
 it("a leader trims what retention does not keep, with its next alarms", () => {
   const leader = new Leader();
-  leader.send(createWith("a", keeping(3)));
-  leader.send(append("a"));
+  leader.ask(createWith("a", keeping(3)));
+  leader.ask(append("a"));
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(0);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")?.state.earliest).toBe(1);
@@ -31,7 +31,7 @@ it("a leader trims what retention does not keep, with its next alarms", () => {
 
 it("a leader deletes a log when its time is over, and it is asked for nothing", () => {
   const leader = new Leader();
-  leader.send(createWith("a", { ttlS: 2 }));
+  leader.ask(createWith("a", { ttlS: 2 }));
   leader.fireAlarm(1_000);
   leader.fireAlarm(1_000);
   expect(incarnationOf(leader, "a")).toMatchObject({ deleted: false });
@@ -64,31 +64,12 @@ it("a leader looks once more before its cluster sleeps, because no alarm fires a
   expect(replica?.page(query, toIndex(1_000_000))).toMatchObject({ earliest: 1, tail: 4 });
 });
 
-it("every log has its turn, however many there are", () => {
+it("a quiet log has its turn beside more busy ones than one step takes", () => {
   const leader = new Leader();
-  for (let i = 0; i < 130; i += 1) {
-    leader.ask(createWith(`log-${i}`, keeping(1)));
-    leader.ask(append(`log-${i}`));
-  }
-  const trimmed = () =>
-    Array.from({ length: 130 }, (_, i) => incarnationOf(leader, `log-${i}`)?.state.earliest).filter(
-      (it) => it === 3,
-    ).length;
-  const counts = [0, 1, 2, 3].map(() => {
-    leader.fireAlarm(1_000);
-    leader.flush();
-    return trimmed();
-  });
-  expect(counts[0]).toBeLessThanOrEqual(100);
-  expect(counts.at(-1)).toBe(130);
-});
-
-it("a quiet log has its turn beside more busy ones than one look takes", () => {
-  const leader = new Leader();
-  const busy = Array.from({ length: 110 }, (_, i) => `busy-${i}`);
-  leader.ask(createWith("quiet", { ttlS: 5 }));
+  const busy = Array.from({ length: 210 }, (_, i) => `busy-${i}`);
+  leader.ask(createWith("quiet", { ttlS: 2 }));
   for (const name of busy) leader.ask(createWith(name, keeping(1)));
-  for (let seconds = 0; seconds < 12; seconds += 1) {
+  for (let seconds = 0; seconds < 3; seconds += 1) {
     for (const name of busy) leader.ask(append(name));
     leader.fireAlarm(1_000);
     leader.flush();

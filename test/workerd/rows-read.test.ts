@@ -160,6 +160,25 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
     }
   }));
 
+it("a lone append after an eviction reads neither the logs that are not due, nor their replaced states", () =>
+  inObject(({ storage }) => {
+    const cluster = new Metered(storage);
+    cluster.hasArchive = false;
+    const logs = range(0, 300).map((at) => `acme/${at}`);
+    const ask = (commands: readonly Command[]) => cluster.ask({ kind: "commands", commands });
+    const brief = { ...plainSettings, retention: { ...keepAll, ageMs: 1 } };
+    const batch = { count: 1, records: Uint8Array.of(1) };
+    ask(logs.map((log) => createCommand(log, { settings: brief, batch })));
+    ask(logs.map((log) => createCommand(log, { settings, existing: "set" })));
+    cluster.rest();
+    const rows = cluster.rowsOf(() => {
+      cluster.node = cluster.open();
+      ask([appendTo(name)]);
+    });
+    expect(new SqliteStorage(storage).view(everything).incarnation(name)?.state.earliest).toBe(0);
+    expect(rows).toBeLessThan(150);
+  }));
+
 it("a list of metadata entries does not read those that were removed long ago", () =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage, { trailingEntries: 10 });

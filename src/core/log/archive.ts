@@ -45,6 +45,21 @@ export function nextSegment(subject: Subject, byDefault: ArchiveRule, segmentByt
   return next !== null && isFull(next) ? { ...span, until } : null;
 }
 
+/** When `nextSegment` will first find one if the log does not change, in ms since the epoch, or null. */
+export function segmentTime(
+  log: Omit<Subject, "now">,
+  byDefault: ArchiveRule,
+  segmentBytes: number,
+): number | null {
+  const span = nextSegment({ ...log, now: Number.POSITIVE_INFINITY }, byDefault, segmentBytes);
+  const last = span && log.view.batchAt(span.log, span.until - 1);
+  if (last === null) return null;
+  const { archive } = log.incarnation.state;
+  const { afterBytes, afterAgeMs } = isRule(archive) ? archive : byDefault;
+  const isDueBySize = afterBytes !== null && last.bytes <= log.tail.bytes - afterBytes;
+  return isDueBySize || afterAgeMs === null ? 0 : last.timestamp + afterAgeMs + 1;
+}
+
 /**
  * Where a log's next segment begins: at the first unarchived batch that the log or one of its forks can still
  * read. This position never moves back.

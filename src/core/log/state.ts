@@ -52,6 +52,12 @@ export function isExpired({ ttlS, expiresAt }: Settings, { timestamp }: Tail, no
   return ttlS !== null && now - timestamp >= ttlS * 1_000 * (1 + RENEWAL_SHARE);
 }
 
+/** The first whole ms at which `isExpired` holds if the log is not used again, or infinity. */
+export function expiryTime({ ttlS, expiresAt }: Settings, { timestamp }: Tail): number {
+  const idleMs = Math.ceil((ttlS ?? Number.POSITIVE_INFINITY) * 1_000 * (1 + RENEWAL_SHARE));
+  return Math.min(expiresAt ?? Number.POSITIVE_INFINITY, timestamp + idleMs);
+}
+
 /** Whether an incarnation has been deleted or has expired. */
 export function isOver(incarnation: Incarnation, view: LogView, now: number): boolean {
   return incarnation.deleted || isExpired(incarnation.state, view.tail(incarnation.id), now);

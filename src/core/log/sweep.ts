@@ -5,9 +5,10 @@
  */
 import { keepsForgotten } from "./decide-append.ts";
 import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
-import { isExpired } from "./state.ts";
+import { PRODUCER_MEMORY_MS } from "./limits.ts";
+import { expiryTime, isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
-import type { BatchPosition, LogView } from "./view.ts";
+import type { BatchPosition, Incarnation, LogView } from "./view.ts";
 
 /** The entry that deletes an expired log or applies its retention, or null if there is nothing to do. */
 export function sweep(subject: Subject): LogEntry | null {
@@ -59,6 +60,45 @@ function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchP
   if (oldest !== null && !isBefore(oldest)) return earliest;
   const first = seek({ log: incarnation.id, from, until: tail.seq }, view, isBefore);
   return first > from ? first : earliest;
+}
+
+const NEVER = Number.POSITIVE_INFINITY;
+
+/** A log, without a clock. */
+interface SweptLog extends Pick<Subject, "tail" | "view"> {
+  readonly incarnation: Pick<Incarnation, "id" | "state">;
+}
+
+/**
+ * When `sweep` will first have something to do if the log does not change, in ms since the epoch, or
+ * infinity. `isCollected` says whether garbage collection has dealt with the log's trims.
+ */
+export function sweepTime(log: SweptLog, isCollected: () => boolean): number {
+  const expiresAt = expiryTime(log.incarnation.state, log.tail);
+  const at = Math.min(expiresAt, retentionTime(log), producersTime(log, isCollected));
+  return at > Number.MAX_SAFE_INTEGER ? NEVER : Math.max(0, Math.ceil(at));
+}
+
+function retentionTime({ incarnation: { id, state }, tail, view }: SweptLog): number {
+  const { ageMs, bytes, records } = state.retention;
+  if (records !== null && tail.seq - records > state.earliest) return 0;
+  const from = Math.max(state.start, state.earliest);
+  if (from >= tail.seq || (ageMs === null && bytes === null)) return NEVER;
+  // The oldest batch may be in the very row that is being written.
+  const oldest = view.batchAt(id, from) ?? tail;
+  if (bytes !== null && oldest.bytes <= tail.bytes - bytes) return 0;
+  return ageMs === null ? NEVER : oldest.timestamp + ageMs + 1;
+}
+
+/** When `trimOfProducers` is due. A trim leaves its tombstones only once garbage collection gets to it. */
+function producersTime({ incarnation, tail, view }: SweptLog, isCollected: () => boolean): number {
+  const { ttlS, earliest, start, createdAt } = incarnation.state;
+  if (ttlS !== null || earliest <= start) return NEVER;
+  const oldest = view.oldestTombstone(incarnation.id);
+  const isTrimmed = oldest !== null && oldest.start + oldest.count <= earliest;
+  if (!isTrimmed && isCollected()) return NEVER;
+  const storedAt = Math.max(createdAt, (isTrimmed ? oldest : tail).timestamp);
+  return Math.max(storedAt + PRODUCER_MEMORY_MS, tail.timestamp + QUIET_MS) + 1;
 }
 
 /** A range of records in one incarnation. `until` is exclusive. */

@@ -12,15 +12,14 @@ import { encodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
 import { holds, slotOfLog } from "../../core/log/slot.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type Block, type LogId, type Segment, toSeq } from "../../core/log/types.ts";
-import type { LogView } from "../../core/log/view.ts";
+import { type LogView, presentIncarnation } from "../../core/log/view.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
 import { toStoredBatch } from "../storage/row.ts";
-import { LogScan } from "../tasks/log-scan.ts";
-import { QuietTails } from "../tasks/quiet-tails.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+import { ArchiveSchedule, type ScheduleHints } from "./schedule.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "propose" | "enter" | "now">;
 
@@ -40,42 +39,28 @@ interface Draft extends Due {
   readonly pieces: Uint8Array[];
 }
 
-interface Hints {
-  /** The last name that was checked. */
-  readonly archiver?: string | null;
-  readonly archiverScanTo?: Index | null;
-}
-
 export class Archiver implements BackgroundTask {
   readonly #deps: Deps;
   readonly #store: ObjectStore;
   /** The end of the pause after a failure. */
   #dueAt = 0;
   isBusy = false;
-  /** The logs that have a segment due, in round-robin order. */
-  readonly #due = new Set<string>();
-  readonly #scan: LogScan;
-  readonly #tails: QuietTails;
+  readonly #schedule: ArchiveSchedule;
   #scanAt = 0;
-  /** The last log name that was checked, or null to start a new pass. */
-  #after: string | null;
   /**
    * The index of the last segment's entry. The archiver reads committed state, so it has to wait for this
    * entry, or it would build the same segment again.
    */
   #lastEntry = toIndex(0);
 
-  constructor(deps: Deps, store: ObjectStore, hints: Hints) {
+  constructor(deps: Deps, store: ObjectStore, hints: ScheduleHints) {
     this.#deps = deps;
     this.#store = store;
-    this.#tails = new QuietTails(deps.storage);
-    this.#scan = new LogScan(deps.storage, hints.archiverScanTo);
-    this.#after = hints.archiver ?? null;
+    this.#schedule = new ArchiveSchedule(deps, hints);
   }
 
-  /** Saves the position. Otherwise each instance would start over, and might never reach the later logs. */
-  sleep(): Hints {
-    return { archiver: this.#after, archiverScanTo: this.#scan.sleep() };
+  sleep(): ScheduleHints {
+    return this.#schedule.sleep();
   }
 
   /** Begins the next segment, if one is due. */
@@ -90,40 +75,21 @@ export class Archiver implements BackgroundTask {
     this.#gather({ ...span, term, upTo, blocks: [], pieces: [] });
   }
 
-  /**
-   * Picks the next batches to archive. Logs take turns, so that one large backlog can't starve the others.
-   */
+  /** Picks the next batches to archive. */
   #next(upTo: Index): Due | null {
-    const view = this.#deps.storage.view(upTo);
-    if (this.#deps.now() >= this.#scanAt) this.#findDue(view, upTo);
-    for (const name of this.#due) {
-      this.#due.delete(name);
-      const span = this.#spanOf(name, view);
-      if (span === null) continue;
-      this.#due.add(name);
-      return span;
+    const { storage, options, now } = this.#deps;
+    if (now() >= this.#scanAt) {
+      this.#scanAt = now() + options.archive.scanMs;
+      this.#schedule.update(upTo);
     }
-    return null;
+    return this.#schedule.next(upTo, (log) => this.#spanOf(log, storage.view(upTo)));
   }
 
-  /** Checks the next few logs for segments that are due. */
-  #findDue(view: LogView, upTo: Index): void {
-    this.#scanAt = this.#deps.now() + this.#deps.options.archive.scanMs;
-    const { changed, limit } = this.#scan.next(upTo);
-    const range = { prefix: "", after: this.#after, limit, upTo };
-    const names = this.#deps.storage.names(range);
-    this.#tails.advance(this.#deps.raft.state.currentTerm, upTo);
-    const tailOf = (log: LogId) => this.#tails.get(log, view);
-    for (const name of [...changed.map((incarnation) => incarnation.name), ...names])
-      if (this.#spanOf(name, view, tailOf) !== null) this.#due.add(name);
-    this.#after = names.length < limit ? null : (names.at(-1) ?? null);
-  }
-
-  #spanOf(name: string, view: LogView, tailOf = (log: LogId) => view.tail(log)): Due | null {
-    const log = view.incarnation(name);
+  #spanOf(id: LogId, view: LogView): Due | null {
+    const log = presentIncarnation(id, view);
     const { raft, splits } = this.#deps;
-    if (log === null || log.deleted || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
-    const subject = { incarnation: log, tail: tailOf(log.id), view, now: this.#deps.host.now() };
+    if (log === null || !holds(splits.slotsAt(raft.state.lastIndex), log)) return null;
+    const subject = { incarnation: log, tail: view.tail(id), view, now: this.#deps.host.now() };
     const span = nextSegment(
       subject,
       this.#deps.options.archive.rule,

@@ -17,6 +17,7 @@ import type {
   SnapshotMetadata,
   Term,
 } from "../../core/raft/types.ts";
+import type { SweepIndex } from "./sweep-index.ts";
 
 /**
  * The durable state of one node. All methods are synchronous: the next read sees a write immediately, and the
@@ -105,11 +106,10 @@ export interface Storage extends LogReader {
   claimed(after: Index, upTo: Index): readonly string[];
   /** Like `touched`, but only the incarnations that ended, or had records trimmed or archived. */
   freed(after: Index, upTo: Index): readonly LogId[];
-  /**
-   * The logs that the sweeper must check, because they can expire or have a retention policy. They are
-   * ordered by the index of their newest state, starting after the index `after`.
-   */
-  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[];
+  /** The incarnations with an entry in (after, upTo] that have had at least `bytesMin` bytes appended. */
+  largeLogs(after: Index, upTo: Index, bytesMin: number): readonly LogId[];
+  /** The logs that can expire or have a retention, by the time of their next sweep. */
+  sweeps(): SweepIndex;
 }
 
 /** Everything that a node needs to resume after a restart. */

@@ -12,6 +12,7 @@ import { firstValue, type Sql } from "./database.ts";
  * - The `sleep_…` columns hold the sleep state. They are null or out of date while the node is awake.
  *   `sleep_absent` is a comma-separated list of the absent peers.
  * - `collected_index` is how far garbage collection has come.
+ * - `swept_index` is the watermark of the index by due time: see `sweep-index.ts`.
  * - `is_removed` is 1 once the node knows that it was removed from its shard.
  * - `step_sum` is a checksum over the steps of splits: see `SqliteStorage.steps`.
  * - `checksum` covers the columns before it.
@@ -31,6 +32,7 @@ const NODE_TABLE = `
     snapshot_term INTEGER NOT NULL DEFAULT 0,
     readable_index INTEGER NOT NULL DEFAULT 0,
     collected_index INTEGER NOT NULL DEFAULT 0,
+    swept_index INTEGER NOT NULL DEFAULT 0,
     sleep_term INTEGER,
     sleep_leader INTEGER,
     sleep_index INTEGER,
@@ -57,6 +59,7 @@ const NODE_TABLE = `
  * - `source` is set in the state of a fork, and identifies the log that it was forked from.
  * - `until` is set for a segment of the archive, and is the position at which the segment ends.
  * - `swept` is 1 in a state that the sweeper must check, and `EMPTIED` in a batch without its records.
+ * - `sweep_at` is when the sweeper must next check such a state. It is null if only an append can bring work.
  * - `frees` is 1 if the row makes a compaction worthwhile. Either it may make records obsolete, or the total
  *   in `obsolete` has reached its threshold.
  * - `obsolete` estimates the bytes of states and metadata that were replaced since the last row with `frees`.
@@ -93,6 +96,7 @@ const ENTRIES_TABLE = `
     source INTEGER,
     until INTEGER,
     swept INTEGER,
+    sweep_at INTEGER,
     frees INTEGER,
     obsolete INTEGER,
     removes INTEGER,
@@ -106,8 +110,8 @@ const ENTRIES_TABLE = `
   CREATE INDEX entries_by_state ON entries (log) WHERE name IS NOT NULL;
   CREATE INDEX entries_by_source ON entries (source) WHERE source IS NOT NULL;
   CREATE INDEX entries_by_segment ON entries (log, until) WHERE until IS NOT NULL;
-  CREATE INDEX entries_to_sweep ON entries (idx) WHERE swept = 1;
   CREATE INDEX entries_by_due ON entries (due) WHERE due IS NOT NULL;
+  CREATE INDEX entries_to_sweep ON entries (sweep_at) WHERE sweep_at IS NOT NULL;
   CREATE INDEX entries_by_configuration ON entries (idx) WHERE kind = 'configuration';
   CREATE INDEX entries_with_states ON entries (idx) WHERE name IS NOT NULL;
   CREATE INDEX entries_that_free ON entries (idx) WHERE frees = 1;

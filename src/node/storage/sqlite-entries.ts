@@ -6,7 +6,9 @@
 import { sortable } from "../../core/handlers/state.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { encodeLogState } from "../../core/log/state-codec.ts";
-import type { LogEntry, LogState } from "../../core/log/types.ts";
+import { sweepTime } from "../../core/log/sweep.ts";
+import { type LogEntry, type LogState, toSeq } from "../../core/log/types.ts";
+import type { LogView } from "../../core/log/view.ts";
 import { isIntact } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { damagedRow } from "./contract.ts";
@@ -30,10 +32,12 @@ export const ENTRY_COLUMNS = `${HEADER_COLUMNS}, data`;
 /** Inserts entries. A row depends on the rows just before it, so their headers stay in memory. */
 export class EntryWriter {
   readonly #sql: Sql;
+  readonly #view: (upTo: Index) => LogView;
   /** The last rows, oldest first. Null until the next insert reads them. */
   #recent: Header[] | null = null;
 
-  constructor(sql: Sql) {
+  constructor(sql: Sql, view: (upTo: Index) => LogView) {
+    this.#view = view;
     this.#sql = sql;
   }
 
@@ -50,6 +54,8 @@ export class EntryWriter {
     if (logged !== null)
       Object.assign(row, { run: chooseRun(row, recent), producer_run: chooseProducerRun(sql, row, recent) });
     if (row.count > 0) Object.assign(row, { previous: previousBatch(sql, row, recent) });
+    if (row.swept === 1 && logged !== null && "state" in logged)
+      Object.assign(row, { sweep_at: firstSweepAt(row, logged.state, this.#view(idx)) });
     insertRow(sql, row, data);
     recent.push(row);
   }
@@ -58,6 +64,13 @@ export class EntryWriter {
   forget(): void {
     this.#recent = null;
   }
+}
+
+/** The `sweep_at` of a new state. `view` does not have its row yet. */
+function firstSweepAt({ log, start, count, bytes, timestamp }: Header, state: LogState, view: LogView) {
+  const tail = { seq: toSeq(start + count), bytes, timestamp };
+  const at = sweepTime({ incarnation: { id: log, state }, tail, view }, () => false);
+  return Number.isFinite(at) ? at : null;
 }
 
 const LAST_BATCH = `SELECT ${lastBatchOf("?1", "?2")}`;

@@ -166,7 +166,7 @@ export class CompactedRows {
   retire(index: Index): void {
     const header = readHeader(this.#sql, "WHERE idx = ?", index);
     if (header === null) return;
-    const bare = { name: null, source: null, swept: null, state: null, frees: null };
+    const bare = { name: null, source: null, swept: null, sweep_at: null, state: null, frees: null };
     // The row of a segment keeps its kind.
     if (header.kind === SEGMENT) updateRow(this.#sql, header, bare);
     else if (header.count === 0 && header.producer === null) this.remove(index);

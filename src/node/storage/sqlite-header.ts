@@ -36,6 +36,7 @@ export interface Header {
   readonly source: LogId | null;
   readonly until: Seq | null;
   readonly swept: number | null;
+  readonly sweep_at: number | null;
   readonly frees: 1 | null;
   readonly obsolete: number | null;
   readonly removes: 1 | null;
@@ -52,7 +53,7 @@ export type Columns = { readonly [Name in keyof Header]?: Header[Name] | null };
 export const HEADER_COLUMNS =
   "idx, term, kind, checksum, log, start, count, bytes, timestamp, name, key, producer, producer_epoch, " +
   "producer_seq, fingerprint, nonce, source, until, swept, frees, obsolete, removes, previous, run, " +
-  "producer_run, due, state, header_checksum";
+  "producer_run, due, sweep_at, state, header_checksum";
 
 /** `HEADER_COLUMNS` of one table in a join. */
 export const headerColumnsOf = (table: string): string => HEADER_COLUMNS.replace(/\w+/g, `${table}.$&`);

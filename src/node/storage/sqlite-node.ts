@@ -38,6 +38,7 @@ interface NodeColumns {
   readonly snapshot_term: number;
   readonly readable_index: Index;
   readonly collected_index: Index;
+  readonly swept_index: Index;
   readonly step_sum: number;
   readonly is_removed: number;
 }

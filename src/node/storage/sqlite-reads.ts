@@ -8,7 +8,7 @@
 import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
-import type { Incarnation, LogView, MetadataEntry } from "../../core/log/view.ts";
+import type { LogView, MetadataEntry } from "../../core/log/view.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import type {
   BatchRange,
@@ -52,7 +52,7 @@ const IS_TOUCH = kindIn(({ touches }) => touches);
 const IS_IN_RANGE = "name >= max(?1, ?2) AND name < ?1 || CAST(x'FF' AS TEXT) AND name <> ?2";
 
 /** A condition that the row `named` is the newest one with its name, as of `upTo`. */
-const isNewest = (upTo: string): string =>
+export const isNewest = (upTo: string): string =>
   `idx <= ${upTo} AND NOT EXISTS (
     SELECT 1 FROM entries WHERE name = named.name AND idx > named.idx AND idx <= ${upTo})`;
 
@@ -247,9 +247,9 @@ export class SqliteReads {
     return firstValue<Index>(this.sql, query, after, upTo);
   }
 
-  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {
-    const next = `AS named WHERE swept = 1 AND idx > ?1 AND ${isNewest("?3")} ORDER BY idx ${limitTo(2)}`;
-    return readHeaders(this.sql, next, after, limit, upTo).map(toIncarnation);
+  largeLogs(after: Index, upTo: Index, bytesMin: number): readonly LogId[] {
+    const query = "SELECT DISTINCT log FROM entries NOT INDEXED WHERE idx > ? AND idx <= ? AND bytes >= ?";
+    return column<LogId>(this.sql, query, after, upTo, bytesMin);
   }
 }
 

@@ -33,6 +33,7 @@ import {
   updateSnapshot,
 } from "./sqlite-node.ts";
 import { SqliteReads } from "./sqlite-reads.ts";
+import { SqliteSweeps } from "./sqlite-sweeps.ts";
 
 export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
@@ -45,7 +46,7 @@ export class SqliteStorage extends SqliteReads implements Storage {
   constructor(storage: Database) {
     super(withFixedPlans(storage.sql));
     this.#storage = storage;
-    this.#writer = new EntryWriter(this.sql);
+    this.#writer = new EntryWriter(this.sql, (upTo) => this.view(upTo));
   }
 
   load(): Boot | null {
@@ -208,6 +209,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
   configuration(upTo: Index): Entry | null {
     const newest = "WHERE kind = 'configuration' AND idx <= ? ORDER BY idx DESC LIMIT 1";
     return readEntries(this.sql, newest, upTo)[0] ?? null;
+  }
+
+  sweeps(): SqliteSweeps {
+    return new SqliteSweeps(this.sql);
   }
 
   obsoleteBytes(upTo: Index): number {

@@ -81,7 +81,8 @@ export class WriteBehind implements Storage {
   readonly claimed: Storage["claimed"] = (...args) => this.#current.claimed(...args);
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);
   readonly freed: Storage["freed"] = (...args) => this.#current.freed(...args);
-  readonly swept: Storage["swept"] = (...args) => this.#current.swept(...args);
+  readonly largeLogs: Storage["largeLogs"] = (...args) => this.#current.largeLogs(...args);
+  readonly sweeps: Storage["sweeps"] = () => this.#current.sweeps();
   readonly term: Storage["term"] = (...args) => this.#current.term(...args);
   readonly entries: Storage["entries"] = (...args) => this.#current.entries(...args);
   readonly rows: Storage["rows"] = (...args) => this.#current.rows(...args);

@@ -1,47 +1,69 @@
-// Deletes expired logs, and trims records that are past their retention. The leader checks a few logs at a
-// time while the shard is awake. No request depends on the sweeper being prompt, because the leader also
-// checks a log's expiry on every request.
+// Deletes expired logs, and trims records that are past their retention, while the shard is awake
+// (decision 45). It finds its work in two places: the index by due time, and the entries after a watermark,
+// because an append can make a log due sooner than the index says. Followers propose nothing, but they keep
+// their own index nearly up to date, so that a new leader has little to catch up on.
+//
+// Invariants:
+// - A log's time in the index is never too late, unless the log has an append after the watermark.
+// - A log is moved only because of committed entries, and its new time never comes from this node's clock.
 
-import { sweep } from "../../core/log/sweep.ts";
+import { sweep, sweepTime } from "../../core/log/sweep.ts";
 import type { Incarnation } from "../../core/log/view.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
+import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
-import { LogScan } from "./log-scan.ts";
-import { QuietTails } from "./quiet-tails.ts";
+import type { ScheduledLog } from "../storage/sweep-index.ts";
+import { DuePasses } from "./due-passes.ts";
 import type { BackgroundTask } from "./task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "enter" | "now">;
 
-/** The time between two checks. */
+/** The time between two sweeps. */
 const INTERVAL_MS = 1_000;
+const FOLLOWER_INTERVAL_MS = 10_000;
+
+/** A step takes at most this many new entries, and this many logs from the index. */
+const STEP_SIZE = 200;
+
+/** The pause between two steps, in which requests have their turn. */
+const PAUSE_MS = 5;
+
+/**
+ * The watermark is stored once it has advanced by this many entries. A follower also stays this far behind:
+ * the leader is about to trim the logs of the newest entries, so moving them would be a wasted write.
+ */
+const LAG = 500;
 
 interface Hints {
-  /** The last entry that was checked, and the end of the pass. */
-  readonly sweeper?: readonly [Index, Index];
-  readonly sweeperScanTo?: Index | null;
+  readonly sweeper?: { readonly watermark: Index; readonly floor: number };
 }
 
 export class Sweeper implements BackgroundTask {
   readonly #deps: Deps;
-  readonly #scan: LogScan;
-  readonly #tails: QuietTails;
+  #term: Term;
+  #passes: DuePasses;
+  #watermark: Index;
+  #savedWatermark: Index;
+  /** The entry that the watermark must reach in this sweep. */
+  #target = toIndex(0);
+  /** The watermark and the passes rely on the entries up to this one, so the next step awaits its commit. */
+  #proposed = toIndex(0);
+  /** Whether Raft has refused an entry in this sweep. The rest then waits, and the shard may sleep. */
+  #isRefused = false;
+  #isPausing = false;
   #dueAt = 0;
-  /** The last entry that was checked. */
-  #lastIndex: Index;
-  /** The end of the log when this pass began. */
-  #passEnd: Index;
+  #followerDueAt = FOLLOWER_INTERVAL_MS;
 
-  constructor(deps: Deps, hints: Hints) {
+  constructor(deps: Deps, { sweeper }: Hints) {
     this.#deps = deps;
-    this.#tails = new QuietTails(deps.storage);
-    this.#scan = new LogScan(deps.storage, hints.sweeperScanTo);
-    [this.#lastIndex, this.#passEnd] = hints.sweeper ?? [toIndex(0), toIndex(0)];
+    this.#term = deps.raft.state.currentTerm;
+    this.#passes = new DuePasses(sweeper?.floor);
+    this.#savedWatermark = deps.storage.sweeps().watermark();
+    this.#watermark = sweeper?.watermark ?? this.#savedWatermark;
   }
 
-  /** Saves the position. Otherwise each instance would start over, and might never reach the later logs. */
   sleep(): Hints {
-    return { sweeper: [this.#lastIndex, this.#passEnd], sweeperScanTo: this.#scan.sleep() };
+    return { sweeper: { watermark: this.#watermark, floor: this.#passes.floor } };
   }
 
   /**
@@ -52,35 +74,120 @@ export class Sweeper implements BackgroundTask {
     return role.name === "leader" && role.peers.size === 0 && sleepState === null ? this.#dueAt : null;
   }
 
-  /** Checks the next logs, and proposes the resulting trims and deletions. */
+  get isBusy(): boolean {
+    return !this.#isRefused && (this.#passes.isRunning || this.#watermark < this.#target);
+  }
+
   tick(): void {
-    const { raft, storage, host, propose } = this.#deps;
-    const { role, lastIndex, sleepState } = raft.state;
+    const { role, sleepState, commitIndex } = this.#deps.raft.state;
     const now = this.#deps.now();
     if (role.name !== "leader" || sleepState !== null || now < this.#dueAt) return;
     this.#dueAt = now + INTERVAL_MS;
-    if (this.#lastIndex >= this.#passEnd) {
-      // Later changes wait for the next pass, so that busy logs do not delay quiet ones.
-      this.#lastIndex = toIndex(0);
-      this.#passEnd = lastIndex;
+    this.#checkTerm();
+    this.#begin(commitIndex);
+    this.#step();
+  }
+
+  beforeReplication(): void {
+    const { role, sleepState } = this.#deps.raft.state;
+    this.#checkTerm();
+    if (role.name !== "leader" && sleepState === null && !this.isBusy) this.#follow();
+    if (this.isBusy && !this.#isPausing) this.#step();
+  }
+
+  /**
+   * Suppose that this node proposed a trim and went on, and then a new leader dropped that entry. The log is
+   * still due, so a new term goes back to the stored watermark.
+   */
+  #checkTerm(): void {
+    const { currentTerm } = this.#deps.raft.state;
+    if (currentTerm === this.#term) return;
+    this.#term = currentTerm;
+    this.#watermark = this.#savedWatermark;
+    this.#passes = new DuePasses();
+    this.#target = toIndex(0);
+    this.#proposed = toIndex(0);
+  }
+
+  #follow(): void {
+    const now = this.#deps.now();
+    const target = toIndex(Math.max(0, this.#deps.raft.state.commitIndex - LAG));
+    if (now < this.#followerDueAt && target - this.#watermark < LAG) return;
+    this.#followerDueAt = now + FOLLOWER_INTERVAL_MS;
+    this.#begin(target);
+  }
+
+  #begin(target: Index): void {
+    this.#target = target;
+    this.#isRefused = false;
+    this.#passes.begin(Math.floor(this.#deps.host.now()));
+  }
+
+  #step(): void {
+    const { raft, storage } = this.#deps;
+    const { commitIndex, snapshot } = raft.state;
+    // Before `readableIndex`, the rows may be only part of a snapshot. After a restart, the commit index may
+    // be behind the watermark, and a log would look empty although its append has been dealt with.
+    if (commitIndex < Math.max(snapshot.readableIndex, this.#watermark, this.#proposed)) return;
+    this.#saveWatermark();
+    const due = this.#passes.next(STEP_SIZE, (range) => storage.sweeps().due(range, STEP_SIZE, commitIndex));
+    for (const log of due) this.#visit(log);
+    if (this.#watermark < this.#target) this.#visitChanged();
+    this.#saveWatermark();
+    if (this.isBusy && !this.#isPausing) this.#pause();
+  }
+
+  #visitChanged(): void {
+    const { raft, storage } = this.#deps;
+    const until = storage.sweeps().pageEnd(this.#watermark, STEP_SIZE, this.#target);
+    for (const log of storage.sweeps().changed(this.#watermark, until, raft.state.commitIndex))
+      this.#visit(log);
+    this.#watermark = until;
+  }
+
+  /** Sweeps a log if it is due. Otherwise moves it, if its time in the index is too late or has passed. */
+  #visit({ incarnation, at }: ScheduledLog): void {
+    const { raft, storage, host } = this.#deps;
+    const view = storage.view(raft.state.commitIndex);
+    const now = host.now();
+    const isCollected = () => storage.sweeps().isCollected(incarnation.index);
+    const time = sweepTime({ incarnation, tail: view.tail(incarnation.id), view }, isCollected);
+    if (time <= now && this.#sweep(incarnation)) return;
+    const mustMove = at <= now ? time > now : time < at;
+    if (mustMove) storage.sweeps().move(incarnation, time);
+    this.#passes.include(mustMove ? time : at);
+  }
+
+  /** Returns whether the log has a newer state now, which has its own time in the index. */
+  #sweep({ id, name, index }: Incarnation): boolean {
+    const { raft, storage, host, propose } = this.#deps;
+    if (raft.state.role.name !== "leader" || this.#isRefused) return false;
+    const view = storage.view(raft.state.lastIndex);
+    const incarnation = view.incarnation(name);
+    const isPresent = incarnation?.id === id && !incarnation.deleted;
+    const entry = isPresent ? sweep({ incarnation, tail: view.tail(id), view, now: host.now() }) : null;
+    if (entry === null && incarnation?.index === index) return false;
+    const result = entry && propose({ by: "task", name, entry });
+    if (typeof result === "string") {
+      this.#isRefused = mustProposeAgain(result);
+      return false;
     }
-    const { changed, limit: logsMax } = this.#scan.next(lastIndex);
-    const page = storage.swept(this.#lastIndex, logsMax, lastIndex);
-    // One view is enough for the whole page, because an entry for one log doesn't affect the others.
-    const view = storage.view(lastIndex);
-    this.#tails.advance(raft.state.currentTerm, lastIndex);
-    const check = (incarnation: Incarnation): boolean => {
-      const subject = { incarnation, view, now: host.now() };
-      // The cached tail is only trusted to skip a log. An entry is always built from the stored tail.
-      if (sweep({ ...subject, tail: this.#tails.get(incarnation.id, view) }) === null) return true;
-      const entry = sweep({ ...subject, tail: view.tail(incarnation.id) });
-      return entry === null || !mustProposeAgain(propose({ by: "task", name: incarnation.name, entry }));
-    };
-    for (const log of changed) if (!page.some(({ id }) => id === log.id) && !check(log)) return;
-    for (const log of page) {
-      if (!check(log)) return;
-      this.#lastIndex = log.index;
-    }
-    if (page.length < logsMax) this.#lastIndex = this.#passEnd;
+    this.#proposed = raft.state.lastIndex;
+    return true;
+  }
+
+  #saveWatermark(): void {
+    const { raft, storage } = this.#deps;
+    if (this.#watermark - this.#savedWatermark < LAG || raft.state.commitIndex < this.#proposed) return;
+    storage.sweeps().saveWatermark(this.#watermark);
+    this.#savedWatermark = this.#watermark;
+  }
+
+  #pause(): void {
+    this.#isPausing = true;
+    this.#deps.host.after(PAUSE_MS, () => {
+      this.#isPausing = false;
+      this.#deps.enter(() => {});
+    });
   }
 }

@@ -34,9 +34,6 @@ const ROWS_OF_TRIM = 7;
 const RUN_SPAN = 64;
 const RUN_GAP_MAX = 32;
 
-/** The sweeper checks at most this many logs in a pass. */
-const SWEPT_LOGS_MAX = 100;
-
 /** How often a shard that stays awake collects garbage. */
 const COLLECT_S = 10;
 
@@ -64,7 +61,7 @@ export function entriesOf(load: Workload): Entries {
     invocations,
     outputs,
     clearings: logs / appendsPerS > LINGER_S ? outputs : 0,
-    trims: load.hasRetention ? Math.min(appendsPerS, Math.min(logs, SWEPT_LOGS_MAX) / sweepS) : 0,
+    trims: load.hasRetention ? Math.min(appendsPerS, logs / sweepS) : 0,
   };
 }
 

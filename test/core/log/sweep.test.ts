@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import { seek, sweep } from "../../../src/core/log/sweep.ts";
+import { seek, sweep, sweepTime } from "../../../src/core/log/sweep.ts";
 import type { Command, LogEntry } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
@@ -29,6 +29,24 @@ const batchBytes = appendTo("a", { count: 2 });
 const bytesOf = batchBytes.kind === "append" ? batchBytes.records.length : 0;
 
 describe("a sweep", () => {
+  it("has something to do exactly from the log's sweep time on", () => {
+    const limit = (max: number) => fc.option(fc.integer({ min: 1, max }), { freq: 2 });
+    const retention = fc.record({ ageMs: limit(9_000), bytes: limit(5 * bytesOf), records: limit(9) });
+    const expiresAt = fc.option(fc.integer({ min: 50, max: 9_000 }), { freq: 2 });
+    fc.assert(
+      fc.property(fc.record({ retention, expiresAt, ttlS: limit(9) }), fc.nat(4), (parts, batches) => {
+        const storage = begun(memoryStorage());
+        run(storage, [createWith(parts)], { now: 0 });
+        for (const now of times.slice(0, batches)) run(storage, [appendTo("a", { count: 2 })], { now });
+        const [head] = storage.heads(["a"], everything);
+        const log = { ...(head ?? expect.fail("no log")), view: storage.view(everything) };
+        const at = sweepTime(log, () => true);
+        for (const now of [at - 1, at, 1e12].filter((time) => time >= 0 && time <= 1e12))
+          expect(sweep({ ...log, now }) !== null).toBe(now >= at);
+      }),
+    );
+  });
+
   it.each<[string, object, number | null]>([
     ["by number, to the record", { records: 3 }, 5],
     ["by number, when there are not so many", { records: 8 }, null],

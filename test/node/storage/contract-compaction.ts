@@ -363,7 +363,7 @@ function seen(storage: Storage): unknown {
     tail: view.tail(log),
     ends: [0, 1, 2, 3].map((seq) => view.batchAt(log, seq)),
     produced: [view.lastBatch(log, "p"), view.batch(log, "p", 0, 0)],
-    swept: storage.swept(toIndex(0), 9, everything),
+    swept: storage.sweeps().changed(toIndex(0), everything, everything),
   };
 }
 

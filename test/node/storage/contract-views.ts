@@ -168,7 +168,7 @@ export function viewsContract(withStorage: WithStorage): void {
       expect([listed(2, 3, 9), listed(0, 9, 1)]).toEqual([["3: 2 null"], ["2: 2 null"]]);
     }));
 
-  it("lists logs that time may change, in the order in which they last changed", () =>
+  it("lists logs that time may change, by the time at which they are due", () =>
     withStorage((storage) => {
       const timed = (name: string, part: Partial<Settings>) =>
         createCommand(name, { settings: { ...plainSettings, ...part } });
@@ -176,14 +176,15 @@ export function viewsContract(withStorage: WithStorage): void {
       run(begun(storage), [createCommand("plain"), timed("ttl", { ttlS: 9 }), timed("kept", { retention })]);
       run(storage, [timed("gone", { expiresAt: 9_000 }), { kind: "delete", name: "gone" }]);
       run(storage, [{ kind: "close", name: "ttl", producer: null }]);
-      const swept = (after: number, limit: number, upTo: number = everything) =>
-        storage.swept(toIndex(after), limit, toIndex(upTo)).map(({ name, index }) => [name, index]);
-      expect(swept(0, 9)).toEqual([
-        ["kept", 3],
-        ["ttl", 6],
-      ]);
-      expect([swept(0, 1), swept(3, 9), swept(6, 9)]).toEqual([[["kept", 3]], [["ttl", 6]], []]);
-      expect(swept(0, 9, 4).map(([name]) => name)).toEqual(["ttl", "kept", "gone"]);
+      const due = (at: number, index: number, until: number, upTo: number = everything) =>
+        storage
+          .sweeps()
+          .due({ at, index, until }, 9, toIndex(upTo))
+          .map(({ incarnation }) => incarnation.index);
+      expect([due(0, 0, 1e15), due(0, 0, 1e15, 4)]).toEqual([[6], [4, 2]]);
+      expect([due(0, 0, 9_000, 4), due(9_000, 3, 9_000, 4), due(9_000, 4, 1e15, 4)]).toEqual([[4], [4], [2]]);
+      const changed = storage.sweeps().changed(toIndex(0), everything, everything);
+      expect(changed.map(({ incarnation }) => incarnation.name)).toEqual(["kept", "ttl"]);
     }));
 
   it("a truncation undoes incarnations, tails and producers", () =>

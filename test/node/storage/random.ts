@@ -317,7 +317,10 @@ function dumpLogs(storage: Storage, upTo: Index): unknown {
       storage.listMetadata({ log, prefix: "", after: null, limit: 2, upTo }).map(dumpMetadata),
       storage.listMetadata({ log, prefix: "k", after: "k", limit: 9, upTo }).map(dumpMetadata),
     ]),
-    swept: [storage.swept(toIndex(0), 9, upTo), storage.swept(toIndex(3), 1, upTo)],
+    swept: storage
+      .sweeps()
+      .changed(toIndex(0), upTo, upTo)
+      .map(({ incarnation }) => incarnation),
     batches: incarnations.flatMap(({ id: log, state: { start } }) =>
       [0, 1, 3].map((skip) => {
         const from = toSeq(start + skip);

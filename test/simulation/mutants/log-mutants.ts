@@ -110,9 +110,15 @@ export const logMutants: readonly Mutant[] = [
     name: "a sweep sees only what is committed",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/node/tasks/sweeper.ts",
-    original: "const page = storage.swept(this.#lastIndex, logsMax, lastIndex);\n",
-    fault: `const { commitIndex } = raft.state;
-    const page = storage.swept(this.#lastIndex, logsMax, commitIndex);\n`,
+    original: "const view = storage.view(raft.state.lastIndex);",
+    fault: "const view = storage.view(raft.state.commitIndex);",
+  },
+  {
+    name: "the sweeper overlooks that an append has made a log due",
+    suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
+    file: "src/node/storage/sqlite-sweeps.ts",
+    original: "idx <= ?2 AND key IS NULL",
+    fault: "idx <= ?2 AND name IS NOT NULL",
   },
   {
     name: "a read that left no entry does not prolong a log's time",
@@ -239,8 +245,8 @@ export const logMutants: readonly Mutant[] = [
     name: "what is remembered of a log outlives a sweep",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/node/propose.ts",
-    original: "    logs.forget();\n",
-    fault: "",
+    original: "    logs.proposed(entry,",
+    fault: '    if (by !== "task") logs.proposed(entry,',
   },
   {
     name: "an append overtakes the one before it",

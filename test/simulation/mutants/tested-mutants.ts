@@ -132,6 +132,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "makes no majority",
   },
   {
+    name: "the sweeper keeps its position in a new term",
+    file: "src/node/tasks/sweeper.ts",
+    original: "if (currentTerm === this.#term) return;",
+    fault: "if (currentTerm >= this.#term) return;",
+    tests: "test/node/sweep-index.test.ts",
+    named: "whose trim was dropped",
+  },
+  {
     name: "a leader without peers sleeps before it has swept",
     file: "src/core/raft/raft.ts",
     original: "    settleReads(this.#state, role);\n    return maySleep",

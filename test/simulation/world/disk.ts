@@ -6,7 +6,7 @@
  */
 
 import type { LogId } from "../../../src/core/log/types.ts";
-import type { Incarnation, LogView, MetadataEntry } from "../../../src/core/log/view.ts";
+import type { LogView, MetadataEntry } from "../../../src/core/log/view.ts";
 import { decodeConfiguration, type Identity } from "../../../src/core/raft/configuration.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
@@ -322,9 +322,8 @@ export class Disk extends BaseDisk implements Storage {
     return this.#inner.listMetadata(range);
   }
 
-  swept(after: Index, limit: number, upTo: Index): readonly Incarnation[] {
-    return this.#inner.swept(after, limit, upTo);
-  }
+  readonly largeLogs: Storage["largeLogs"] = (...args) => this.#inner.largeLogs(...args);
+  readonly sweeps: Storage["sweeps"] = () => this.#inner.sweeps();
 
   freed(after: Index, upTo: Index): readonly LogId[] {
     return this.#inner.freed(after, upTo);
