@@ -29,7 +29,7 @@ const core = [
   "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**/*.test.ts",
   "test/{explore,site}/*.test.ts",
   "test/client/ai/clearing.test.ts",
-  "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
+  "test/{bank,chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*.test.ts",
   "test/simulation/{short,splits/*}.test.ts",
 ];
 
