@@ -117,7 +117,8 @@ export class Discovery {
     const cursors = this.#cursors;
     if (!this.#isFull) return;
     cursors.store.save(cursors, () => {
-      for (const log of cursors.unread.keys().take(this.#pageSize)) cursors.unload(cursors.load(log));
+      const oldest = [...cursors.unread.keys()].slice(0, this.#pageSize);
+      for (const log of oldest) cursors.unload(cursors.load(log));
     });
   }
 

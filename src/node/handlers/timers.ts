@@ -81,7 +81,7 @@ export class Timers {
     const { store } = this.#term;
     const changed = new Set<Cursors>();
     let bytes = 0;
-    for (const [key, answer] of this.#ready.entries().take(FIRED_MAX)) {
+    for (const [key, answer] of [...this.#ready].slice(0, FIRED_MAX)) {
       this.#ready.delete(key);
       const timer = this.#read(key)?.value;
       if (timer === undefined) continue;

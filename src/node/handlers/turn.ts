@@ -181,9 +181,8 @@ const stateOf = ({ handler, cursors, item }: TurnContext): string | null =>
  */
 function omittedIn({ handler, cursors, item }: TurnContext, from: number, until: number): readonly number[] {
   const { log } = item;
-  const omitted = [...resultsIn(cursors, log, from, until).filter((one) => "error" in one)].map(
-    ({ seq }) => seq,
-  );
+  const omitted: number[] = [];
+  for (const result of resultsIn(cursors, log, from, until)) if ("error" in result) omitted.push(result.seq);
   if (!handler.hasState) return omitted;
   for (const letter of lettersIn(cursors, letterPrefix(log), letterPrefix(log, from))) {
     if (letterPrefix(log, letter.seq) > letterPrefix(log, until)) break;
