@@ -8,6 +8,10 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly status: HandlerLog["status"] | "paused" | "removed";
   /** How many dead letters are open. */
   readonly deadLetters: number;
+  /** How many timers are waiting. They don't count as lag. */
+  readonly timers: number;
+  /** The healthy log whose backlog will take longest, if that is at least ten seconds. */
+  readonly slowLog: SlowLog | null;
   /** How many logs wait for a retry. */
   readonly failingLogs: number;
   /** How many logs wait for an operator. */
@@ -18,7 +22,7 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
 
 /** The state of a handler that the Worker has declared with `handle` or `handleBatch`. */
 export interface HandlerState extends HandlerSummary {
-  /** Up to 20 logs with pending work, worst first. */
+  /** Up to 10 logs with pending work, worst first. */
   readonly logs: readonly HandlerLog[];
 }
 
@@ -36,6 +40,12 @@ export interface HandlerLog {
   readonly lagAgeMs: number;
   /** The newest failure that still holds up a log. */
   readonly lastError: HandlerError | null;
+}
+
+/** A log that is behind because its records are handled in order, and each takes time. */
+export interface SlowLog extends Pick<HandlerLog, "name" | "lag"> {
+  /** How long the handler recently took for each record, in milliseconds. */
+  readonly recordMs: number;
 }
 
 /** The failure that blocks a handler in a log. */

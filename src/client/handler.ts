@@ -1,16 +1,19 @@
 // The client's API for operating handlers. The server does large operations one page at a time, so several
 // methods here send more than one request, and are not atomic.
 
-import { aCount, checkedOptions } from "./arguments.ts";
-import { decode, type LogRecord, parseRecord } from "./codec.ts";
+import { aCount, aDuration, checkedOptions } from "./arguments.ts";
+import { decode, type LogRecord, parseRecord, parseWithRecords, type WireRecord } from "./codec.ts";
 import { type Connection, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
-import type { Signalled } from "./options.ts";
+import { type Duration, type Signalled, toMs } from "./options.ts";
 
-/** A record that a handler has given up on. It stays open until a retry succeeds or you dismiss it. */
+/**
+ * A record that a handler has given up on, or an output that its log refused. It stays open until a retry
+ * succeeds or you dismiss it.
+ */
 export interface DeadLetter<Json = unknown> {
   /** The record's log. */
   readonly log: string;
@@ -24,8 +27,42 @@ export interface DeadLetter<Json = unknown> {
   readonly attempts: number;
   /** When the record last failed, in milliseconds since the epoch. */
   readonly failedAt: number;
-  /** A copy of the record, or null if it was already gone or is larger than 8 KiB. */
+  /** A copy of the record. Null if it was already gone or is larger than 8 KiB, and for an output. */
   readonly record: LogRecord<Json> | null;
+  /** The refused output, or null if the record itself failed. A retry appends it, without the handler. */
+  readonly output: PendingOutput | null;
+}
+
+/** Emitted records that are not in their log yet. */
+export interface PendingOutput {
+  /** The log that the records are for. */
+  readonly log: string;
+  /** The records, as the handler emitted them. */
+  readonly records: readonly Omit<LogRecord, "seq" | "timestamp">[];
+}
+
+/** An output that was emitted with `delay` or `at`, and is still waiting. */
+export interface WaitingTimer {
+  /** The log whose record set the timer. */
+  readonly log: string;
+  /** That record's sequence number. */
+  readonly seq: number;
+  /** When the output is appended, in milliseconds since the epoch. */
+  readonly dueAt: number;
+  /** What is appended then. */
+  readonly output: PendingOutput;
+}
+
+/** Selects timers. */
+export interface TimerOptions extends Signalled {
+  /** Selects only the timers that this log's records set. @default all logs */
+  readonly log?: string | undefined;
+}
+
+/** Selects the timers to fire early. */
+export interface FireTimersOptions extends TimerOptions {
+  /** Selects only the timers that are due within this time, such as `"1d"`. @default all timers */
+  readonly within?: Duration | undefined;
 }
 
 /** Selects the records to replay. */
@@ -127,7 +164,7 @@ export class Handler {
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
     }
-    if (!dryRun) await this.#connection().ask("POST", path, { json: { log, ...start, emit }, signal });
+    if (!dryRun) await this.#change("replay", { log, ...start, emit }, signal);
     return { records, complete: cursor === undefined };
   }
 
@@ -138,23 +175,12 @@ export class Handler {
   async *deadLetters(
     options: Omit<DeadLetterOptions, "seq"> = {},
   ): AsyncGenerator<DeadLetter, void, undefined> {
-    const connection = this.#connection();
-    const { log, signal } = checkedOptions(options, handlerLogRules);
-    let cursor: string | undefined;
-    do {
-      const call = { path: `${this.#path}/dead-letters`, query: { log, cursor }, signal };
-      const page = await connection.request(call, ({ text }) => ({
-        ...(JSON.parse(text) as Page<object>),
-        letters: partsOf(memberOf(text, "dead_letters") ?? ""),
-      }));
-      for (const text of page.letters) {
-        const { record: wire, ...letter } = JSON.parse(text);
-        const copy = wire === null ? undefined : memberOf(text, "record");
-        const [record = null] = await decode(undefined, copy === undefined ? [] : [parseRecord(copy)]);
-        yield { ...camelCased<DeadLetter>(letter), record };
-      }
-      cursor = page.cursor ?? undefined;
-    } while (cursor !== undefined);
+    for await (const text of this.#list("dead-letters", "dead_letters", options)) {
+      const { record: wire, output, ...letter } = JSON.parse(text);
+      const copy = wire === null ? undefined : memberOf(text, "record");
+      const [record = null] = await decode(undefined, copy === undefined ? [] : [parseRecord(copy)]);
+      yield { ...camelCased<DeadLetter>(letter), record, output: output ? await outputIn(text) : null };
+    }
   }
 
   /**
@@ -177,7 +203,32 @@ export class Handler {
   }
 
   /**
-   * Deletes the positions and dead letters of a handler that is no longer in the code. Throws
+   * Lists the waiting timers, sorted by log and due time.
+   * @example for await (const { dueAt } of client.handler("orders").timers()) console.log(new Date(dueAt));
+   */
+  async *timers(options: TimerOptions = {}): AsyncGenerator<WaitingTimer, void, undefined> {
+    for await (const text of this.#list("timers", "timers", options)) {
+      const { log, seq, due_at: dueAt } = JSON.parse(text);
+      yield { log, seq, dueAt, output: await outputIn(text) };
+    }
+  }
+
+  /**
+   * Makes waiting timers due now, in their order. No clock moves, and timers that are set afterwards keep
+   * waiting. If a response is lost, this throws an `OutcomeUnknownError`, because a retry could fire those.
+   * @returns how many timers fire early
+   * @example
+   * await client.handler("orders").fireTimers({ within: "1d" });
+   * await client.handlersIdle();
+   */
+  async fireTimers(options: FireTimersOptions = {}): Promise<{ readonly count: number }> {
+    const { log, within, signal } = checkedOptions(options, { ...handlerLogRules, within: aDuration });
+    const limit = within !== undefined && { within_ms: Math.ceil(toMs(within)) };
+    return this.#change("timers/fire", { log, ...limit }, signal);
+  }
+
+  /**
+   * Deletes the positions, state, timers and dead letters of a handler that is no longer in the code. Throws
    * `conflict` while the Worker declares it.
    * @example await client.handler("old-invoicing").delete();
    */
@@ -191,19 +242,46 @@ export class Handler {
       history.isUncertain = true;
   }
 
-  async #changeLetters(action: "retry" | "dismiss", options: DeadLetterOptions) {
+  /** Yields the JSON text of each item of a list. */
+  async *#list(path: string, member: string, options: TimerOptions): AsyncGenerator<string, void, undefined> {
     const connection = this.#connection();
+    const { log, signal } = checkedOptions(options, handlerLogRules);
+    let cursor: string | undefined;
+    do {
+      const call = { path: `${this.#path}/${path}`, query: { log, cursor }, signal };
+      const page = await connection.request(call, ({ text }) => ({
+        ...(JSON.parse(text) as Page<object>),
+        items: partsOf(memberOf(text, member) ?? ""),
+      }));
+      yield* page.items;
+      cursor = page.cursor ?? undefined;
+    } while (cursor !== undefined);
+  }
+
+  async #changeLetters(action: "retry" | "dismiss", options: DeadLetterOptions) {
     const { log, seq, signal } = checkedOptions(options, { ...handlerLogRules, seq: aCount });
-    const path = `${this.#path}/dead-letters/${action}`;
+    return this.#change(`dead-letters/${action}`, { log, seq }, signal);
+  }
+
+  /** Sends a request again with each cursor that it returns, and adds up the counts. */
+  async #change(action: string, body: object, signal: AbortSignal | undefined) {
+    const connection = this.#connection();
+    const path = `${this.#path}/${action}`;
     let count = 0;
     let cursor: string | undefined;
     do {
       // Once a page has changed something, a later refusal must not suggest that nothing happened.
-      const call = { json: { log, seq, cursor }, signal, history: { isUncertain: count > 0 } };
-      const page = await connection.ask<Page<{ count: number }>>("POST", path, call);
-      count += page.count;
-      cursor = page.cursor ?? undefined;
+      const call = { json: { ...body, cursor }, signal, history: { isUncertain: count > 0 } };
+      const page = await connection.ask<Page<{ count?: number }> | undefined>("POST", path, call);
+      count += page?.count ?? 0;
+      cursor = page?.cursor ?? undefined;
     } while (cursor !== undefined);
     return { count };
   }
+}
+
+/** The output in the JSON text of a timer or a dead letter. */
+async function outputIn(text: string): Promise<PendingOutput> {
+  const output = parseWithRecords<{ log: string; records: WireRecord[] }>(memberOf(text, "output") ?? "");
+  return { log: output.log, records: await decode(undefined, output.records) };
 }

@@ -33,8 +33,18 @@ export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
-export type { DeadLetter, DeadLetterOptions, Handler, ReplayCount, ReplayOptions } from "./handler.ts";
-export type { HandlerError, HandlerLog, HandlerState, HandlerSummary } from "./handler-state.ts";
+export type {
+  DeadLetter,
+  DeadLetterOptions,
+  FireTimersOptions,
+  Handler,
+  PendingOutput,
+  ReplayCount,
+  ReplayOptions,
+  TimerOptions,
+  WaitingTimer,
+} from "./handler.ts";
+export type { HandlerError, HandlerLog, HandlerState, HandlerSummary, SlowLog } from "./handler-state.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";

@@ -1,7 +1,7 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
 import type { DeadLetter, ReplayCount } from "../client/handler.ts";
-import type { HandlerSummary } from "../client/handler-state.ts";
-import { count, formatList, span, visible } from "./text.ts";
+import type { HandlerSummary, SlowLog } from "../client/handler-state.ts";
+import { count, formatList, rounded, span, visible } from "./text.ts";
 
 /** A handler gets a warning once a record has waited this long for it. */
 const LAG_AGE_MAX_MS = 60_000;
@@ -17,12 +17,18 @@ export const letterRange = ({ seq, count }: DeadLetter): string =>
 export const replaySize = ({ records, complete }: ReplayCount): string =>
   `${complete ? "" : "at least "}${count(records, "record")}`;
 
+/** Why a log is behind, and what helps. It has no final full stop. */
+export const slowLogText = ({ name, lag, recordMs }: SlowLog): string =>
+  `The log ${name} has ${count(lag, "record")} waiting. They are handled in order, and each takes about ` +
+  `${recordMs < 1_000 ? `${rounded(recordMs)} ms` : span(recordMs)}. ` +
+  "To go faster, spread them over more logs, as in docs/guides/work-queue.md";
+
 /** What is wrong with a handler. */
 export interface HandlerIssue {
   readonly name: string;
   /** The rest of a sentence that starts with the handler's name, without the full stop. */
   readonly text: string;
-  /** What the CLI appends to that sentence: a command that shows the details. */
+  /** What the CLI appends to that sentence: the cause, or a command that shows it. */
   readonly advice: string;
 }
 
@@ -42,9 +48,13 @@ const checks: readonly ((handler: HandlerSummary) => HandlerIssue | false)[] = [
       text: `is failing in ${count(failingLogs, "log")}, and keeps trying`,
       advice: see("why", name),
     },
-  ({ name, status, lagAgeMs }) =>
+  ({ name, status, lagAgeMs, slowLog }) =>
     status === "active" &&
-    lagAgeMs > LAG_AGE_MAX_MS && { name, text: `is ${span(lagAgeMs)} behind`, advice: see("where", name) },
+    lagAgeMs > LAG_AGE_MAX_MS && {
+      name,
+      text: `is ${span(lagAgeMs)} behind`,
+      advice: slowLog ? `. ${slowLogText(slowLog)}.` : see("where", name),
+    },
   ({ name, deadLetters }) =>
     deadLetters > 0 && {
       name,

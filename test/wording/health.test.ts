@@ -255,6 +255,8 @@ describe("the health of handlers", () => {
     lagAgeMs: 0,
     lastError: null,
     deadLetters: 0,
+    timers: 0,
+    slowLog: null,
     failingLogs: 0,
     stoppedLogs: 0,
     complete: true,
@@ -266,6 +268,12 @@ describe("the health of handlers", () => {
     ["warning", "bill has stopped in 1 log", { status: "stopped", stoppedLogs: 1, deadLetters: 1 }],
     ["warning", "bill has 1 dead letter", { status: "paused", deadLetters: 1 }],
     ["warning", "bill is 1 min behind", { lag: 1, lagAgeMs: 85_000 }],
+    [
+      "warning",
+      "takes about 200 ms. To go faster",
+      { lagAgeMs: 85_000, slowLog: { name: "jobs", lag: 900, recordMs: 200 } },
+    ],
+    ["well", "All is well", { timers: 100_000 }],
     ["well", "All is well", { lag: 50_000, lagAgeMs: 10_000 }],
     ["well", "All is well", { status: "paused", lagAgeMs: 85_000, failingLogs: 1 }],
   ])("is %s: %s", (level, text, facts) => {

@@ -27,12 +27,13 @@ import type { Cursors } from "./cursors.ts";
 import { changeLetters, lettersIn } from "./letters.ts";
 import { countsOf } from "./loaded-cursor.ts";
 import type { HandlerStore } from "./store.ts";
+import { makeTimersDue, waitingTimers } from "./timer-operations.ts";
 
 /** The most logs that one count covers. The node can do nothing else in the meantime. */
 const PAGE_MAX = 500;
 
 /** A page of letters ends once their outputs have this size. */
-const OUTPUT_BYTES_MAX = 1_048_576;
+const OUTPUT_BYTES_MAX = 524_288;
 
 /** The most pending redrives in one cursor. They must fit into its entry together with an outbox. */
 const REDRIVES_MAX = 64;
@@ -69,13 +70,26 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
 
   switch (operation.kind) {
     case "describe":
-      return result({ changedAt: control.changedAt, isDeclared: handler !== undefined });
+      return result({
+        changedAt: control.changedAt,
+        isDeclared: handler !== undefined,
+        hasState: control.hasState,
+        isReplaying: isReplaying(cursors),
+        index: store.deps.raft.state.lastIndex,
+        clock: store.deps.host.now(),
+      });
     case "pause":
       return change({ isPaused: true, changedAt: operation.at });
     case "resume":
       return change({ isPaused: false, resumedAt: operation.at, changedAt: operation.at });
     case "letters":
       return result(listLetters(cursors, operation));
+    case "timers":
+      return result(waitingTimers(cursors, operation));
+    case "fire": {
+      const fired = makeTimersDue(cursors, operation);
+      return fired && result(fired);
+    }
     case "dismiss":
       return written(dismiss(cursors, operation.ids));
     case "redrive":
@@ -118,17 +132,19 @@ function countReplay(
   { log, from, after }: Operation<"count">,
 ): Served {
   const { storage, raft } = cursors.store.deps;
-  if (log === null ? isReplaying(cursors) : hasPass(cursors)) return refused("replay-in-progress");
   const range = { prefix: literalPrefix(handler.pattern), after, limit: PAGE_MAX };
   const names = log === null ? storage.names({ ...range, upTo: raft.state.lastIndex }) : [log];
   const sources = names.flatMap((name) => sourceOf(cursors, handler, name) ?? []);
+  const page = { logs: sources.length, next: names[PAGE_MAX - 1] ?? null };
+  if (from === null) return result({ ...page, records: 0 });
+  if (log === null ? isReplaying(cursors) : hasPass(cursors)) return refused("replay-in-progress");
   let records = 0;
   for (const source of sources) {
     const refusal = whyNot(cursors, source, from);
     if (refusal !== null) return refused(refusal);
     records += repeatedBy(from, cursors.peek(source), source);
   }
-  return result({ logs: sources.length, records, next: names[PAGE_MAX - 1] ?? null });
+  return result({ ...page, records });
 }
 
 /** A job in flight is dropped and runs again, so a replay repeats exactly the records that were counted. */

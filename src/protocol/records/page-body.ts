@@ -62,6 +62,19 @@ export function snapshotJson({ before, timestamp, value }: StoredAppSnapshot, is
   return `${decoder.decode(out.finish())}}`;
 }
 
+/** A JSON array of the records of a batch that is in no log, so they have no position and no time. */
+export function batchJson(records: Uint8Array): string {
+  const out = new ByteWriter(records.length + framingBytes.json);
+  const json = new RecordJson(out, { isLine: false });
+  const batch = new BatchReader(records);
+  while (batch.next()) {
+    out.text(`{"headers":${JSON.stringify(Object.fromEntries(batch.headers()))}`);
+    json.value(batch);
+    out.text("},");
+  }
+  return `[${decoder.decode(out.finish()).slice(0, -1)}]`;
+}
+
 /** The member `snapshot` of a page in JSON, with its comma. Empty unless the page is from the snapshot. */
 export function snapshotMember({ snapshot }: PageResult): string {
   return snapshot === undefined ? "" : `"snapshot":${snapshot && snapshotJson(snapshot, false)},`;

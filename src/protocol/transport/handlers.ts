@@ -1,5 +1,5 @@
 import type { Letter } from "../../core/handlers/letters.ts";
-import type { Control, Replay } from "../../core/handlers/state.ts";
+import type { Control, Replay, Timer } from "../../core/handlers/state.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
@@ -23,7 +23,8 @@ export type HandlerOperation =
   | {
       readonly kind: "count";
       readonly log: string | null;
-      readonly from: Replay["from"];
+      /** Null only counts the logs. */
+      readonly from: Replay["from"] | null;
       readonly after: string | null;
     }
   /** Lists open dead letters by their ids: all, those of a log, or those of one of its records. */
@@ -40,6 +41,24 @@ export type HandlerOperation =
    */
   | { readonly kind: "redrive"; readonly ids: readonly string[] }
   | { readonly kind: "dismiss"; readonly ids: readonly string[] }
+  /** Lists waiting timers by their logs and ids. */
+  | {
+      readonly kind: "timers";
+      readonly log: string | null;
+      readonly after: string | null;
+      readonly limit: number;
+    }
+  /**
+   * Makes some of the timers that are due by the time `dueBy` due now. It skips those that were set after the
+   * Raft index `setBy`. Otherwise a repeat would fire the timers that the first ones have caused.
+   */
+  | {
+      readonly kind: "fire";
+      readonly log: string | null;
+      readonly dueBy: number;
+      readonly setBy: number;
+      readonly after: string | null;
+    }
   /** Removes some state of a handler that is no longer in the code. */
   | { readonly kind: "delete" }
   /**
@@ -49,7 +68,15 @@ export type HandlerOperation =
 
 /** The result of each operation. Unless `next` is null, there may be more after that name or id. */
 export interface HandlerResults {
-  readonly describe: { readonly changedAt: number; readonly isDeclared: boolean };
+  readonly describe: {
+    readonly changedAt: number;
+    readonly isDeclared: boolean;
+    readonly hasState: boolean;
+    readonly isReplaying: boolean;
+    /** The leader's last Raft index, and its time in ms since the epoch. */
+    readonly index: number;
+    readonly clock: number;
+  };
   readonly pause: null;
   readonly resume: null;
   readonly replay: null;
@@ -58,6 +85,8 @@ export interface HandlerResults {
   readonly letters: { readonly letters: readonly Letter[]; readonly next: string | null };
   readonly redrive: null;
   readonly dismiss: null;
+  readonly timers: { readonly timers: readonly Timer[]; readonly next: string | null };
+  readonly fire: { readonly count: number; readonly next: string | null };
   readonly delete: { readonly isDone: boolean };
   readonly restore: null;
 }

@@ -59,6 +59,10 @@ const modules = [
     retryDeadLetters: `post ${HANDLER}/dead-letters/retry`,
     dismissDeadLetters: `post ${HANDLER}/dead-letters/dismiss`,
   }),
+  routesIn(() => import("./handlers/timers.ts"), "handlers", {
+    listTimers: `get ${HANDLER}/timers`,
+    fireTimers: `post ${HANDLER}/timers/fire`,
+  }),
   routesIn(() => import("./cluster/status.ts"), "cluster", { clusterStatus: `get ${CLUSTER}` }),
   routesIn(() => import("./cluster/leadership.ts"), "cluster", {
     transferLeadership: `post ${CLUSTER}/leader`,

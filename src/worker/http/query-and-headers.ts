@@ -65,7 +65,7 @@ export function cursorOf(name: string): string {
 }
 
 /** The name in a cursor; empty if the cursor is malformed. */
-function nameIn(cursor: string): string {
+export function nameIn(cursor: string): string {
   const isBase64 = cursor.length % 4 === 0 && cursorPattern.test(cursor);
   return isBase64 ? new TextDecoder().decode(decodeBase64Url(cursor)) : "";
 }

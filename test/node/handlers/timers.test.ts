@@ -106,3 +106,40 @@ it("timers that are due next week wake no node until then", async () => {
   await app.pass(10_000);
   for (const { alarm } of app.cluster.machines) expect(alarm.at).toBeGreaterThanOrEqual(dueAt);
 });
+
+describe("firing early", () => {
+  function fire(app: HandlerApp, selection: { log: string | null; dueBy: number; setBy: number }): void {
+    let after: string | null = null;
+    do {
+      const answer = app.operate({ kind: "fire", ...selection, after });
+      after =
+        answer.kind === "handler" && answer.result && "next" in answer.result ? answer.result.next : null;
+    } while (after !== null);
+  }
+
+  it.each([null, source])("keeps the order, and leaves later timers (log: %s)", async (log) => {
+    const app = await deploy(new HandlerApp({ nodes: 1 }));
+    const delays = range(1, 221).map((minutes) => minutes * minuteMs);
+    app.append(source, ...[weekMs, ...delays.toReversed()].map((delay) => ["out", delay]));
+    await app.pass(10_000);
+    fire(app, { log, dueBy: app.now + weekMs / 2, setBy: app.entries });
+    expect(app.ask({ kind: "idle", waitMs: 1_000 })).toMatchObject({ state: "idle" });
+    expect(app.read()).toEqual(delays);
+    const left = app.operate({ kind: "timers", log, after: null, limit: 9 });
+    expect(left).toMatchObject({ result: { timers: [{ log: source, output: { seq: 0 } }], next: null } });
+  });
+
+  it("fires no timer that was set later, if the request comes again", async () => {
+    const app = await new HandlerApp().deploy({}, (_, { emit }) =>
+      emit(source, { json: 0 }, { delay: "1h" }),
+    );
+    app.append(source, 0);
+    await app.pass(100);
+    const selection = { log: null, dueBy: app.now + weekMs, setBy: app.entries };
+    for (const _ of range(0, 2)) {
+      fire(app, selection);
+      await app.pass(100);
+    }
+    expect([app.seqs, app.status()?.timers]).toEqual([[0, 1], 1]);
+  });
+});

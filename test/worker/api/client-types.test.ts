@@ -6,7 +6,7 @@ import type { Leadership, MembersChanged, Purged, SplitPlanned } from "../../../
 import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/client/cluster-status.ts";
 import type { ConsumerState } from "../../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
-import type { DeadLetter } from "../../../src/client/handler.ts";
+import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
 import type { HandlerState } from "../../../src/client/handler-state.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
@@ -25,6 +25,7 @@ import { memberFacts, type statusOutput } from "../../../src/worker/api/cluster/
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
 import type { letterOutput } from "../../../src/worker/api/handlers/dead-letters.ts";
 import type { handlerOutput } from "../../../src/worker/api/handlers/state.ts";
+import type { timerOutput } from "../../../src/worker/api/handlers/timers.ts";
 import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
 
@@ -46,7 +47,12 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<ClientView<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<ClientView<typeof consumerOutput>>();
   expectTypeOf<HandlerState>().toEqualTypeOf<ClientView<typeof handlerOutput>>();
-  expectTypeOf<Omit<DeadLetter, "record">>().toEqualTypeOf<Omit<ClientView<typeof letterOutput>, "record">>();
+  expectTypeOf<Omit<DeadLetter, "record" | "output">>().toEqualTypeOf<
+    Omit<ClientView<typeof letterOutput>, "record" | "output">
+  >();
+  expectTypeOf<Omit<WaitingTimer, "output">>().toEqualTypeOf<
+    Omit<ClientView<typeof timerOutput>, "output">
+  >();
   expectTypeOf<ClusterConfiguration>().toEqualTypeOf<ClientView<typeof configurationOutput>>();
   expectTypeOf<ClusterStatus>().toEqualTypeOf<ClientView<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<ClientView<typeof membersOutput>>();

@@ -133,6 +133,8 @@ describe("a signed token", () => {
     ["GET", "/h", "read"],
     ["GET", "/h/replay", "read"],
     ["GET", "/h/dead-letters", "read"],
+    ["GET", "/h/timers", "read"],
+    ["POST", "/h/timers/fire", "admin"],
     ["POST", "/h/pause", "admin"],
     ["POST", "/h/resume", "admin"],
     ["POST", "/h/replay", "admin"],

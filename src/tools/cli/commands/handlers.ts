@@ -1,13 +1,11 @@
-import { toBase64 } from "../../../client/codec.ts";
-import type { DeadLetter, DeadLetterOptions } from "../../../client/handler.ts";
-import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
-import { jsonTextOf } from "../../../client/json-text.ts";
-import { errorSummary, letterRange, replaySize } from "../../../wording/handlers.ts";
-import { count, formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
-import { argument, command, commandSet, globalOptions, instant, option, whole, yes } from "../command.ts";
+import type { DeadLetterOptions } from "../../../client/handler.ts";
+import { replaySize } from "../../../wording/handlers.ts";
+import { count, exactSpan } from "../../../wording/text.ts";
+import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";
-import { askToConfirm, pairs, printOutput, table, writeOutput } from "../output.ts";
+import { askToConfirm, printOutput } from "../output.ts";
+import { letterListing, listText, printList, stateText, timerListing } from "./handler-text.ts";
 
 const name = argument("<name>", "the name of the handler");
 const log = option("--log <LOG>", "limit the command to this log");
@@ -94,22 +92,14 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   "dead-letters": command({
-    about:
-      "List the records that a handler gave up on. With --json, include their contents and stack traces.",
+    about: "List failed records and refused outputs. With --json, include their contents and stack traces.",
     example: "invoicing",
     takes: { name, log },
-    async run({ name, log }) {
-      const letters: DeadLetter[] = [];
-      for await (const letter of connect().timberline.handler(name).deadLetters({ log }))
-        letters.push(letter);
-      if (globalOptions.json)
-        for (const letter of letters) await writeOutput(`${visible(letterJson(letter))}\n`);
-      else await writeOutput(`${lettersText(letters)}\n`);
-    },
+    run: ({ name, log }) => printList(connect().timberline.handler(name).deadLetters({ log }), letterListing),
   }),
 
   retry: command({
-    about: "Retry dead letters. Each one is closed if the handler succeeds.",
+    about: "Retry dead letters. Each one is closed if its record is handled, or its output is appended.",
     example: "invoicing --log orders --seq 7",
     takes: { name, ...selection },
     async run({ name, ...given }) {
@@ -121,7 +111,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   dismiss: command({
-    about: "Close dead letters without handling their records.",
+    about: "Close dead letters without handling their records or appending their outputs.",
     example: "invoicing --log orders --seq 7",
     takes: { name, ...selection, yes },
     async run({ name, yes, ...given }) {
@@ -136,15 +126,42 @@ export const handlers = commandSet("Show and control the functions that your Wor
     },
   }),
 
+  timers: command({
+    about: "List a handler's waiting timers. With --json, include their records.",
+    example: "checkout --log orders/17",
+    takes: { name, log },
+    run: ({ name, log }) => printList(connect().timberline.handler(name).timers({ log }), timerListing),
+  }),
+
+  "fire-timers": command({
+    about: "Fire waiting timers now, in their order.",
+    example: "checkout --log orders/17 --within 1d",
+    takes: {
+      name,
+      log,
+      all: option("--all", "select the timers of all logs"),
+      within: option("--within <DURATION>", "select only the timers that are due within this time", duration),
+      yes,
+    },
+    async run({ name, within, yes, ...given }) {
+      const { log } = selected(given);
+      const which = within === undefined ? "all timers" : `the timers of the next ${exactSpan(within)}`;
+      await askToConfirm(`This fires ${which} that ${name} has set in ${log ?? "any log"}.`, yes);
+      const fired = await connect().timberline.handler(name).fireTimers({ log, within });
+      await printOutput({ name, ...fired }, () => `Fired ${count(fired.count, "timer")}.`);
+    },
+  }),
+
   rm: command({
-    about: "Delete the positions and dead letters of a handler that is no longer in the code.",
+    about: "Delete the positions, state, timers and dead letters of a handler that is no longer in the code.",
     example: "old-invoicing",
     takes: { name, yes },
     async run({ name, yes }) {
       const handler = connect().timberline.handler(name);
-      const { deadLetters } = await handler.get();
+      const { timers, deadLetters } = await handler.get();
       await askToConfirm(
-        `This deletes the positions of ${name}, and ${count(deadLetters, "dead letter")}.`,
+        `This deletes the positions and state of ${name}, ${count(timers, "timer")}, ` +
+          `and ${count(deadLetters, "dead letter")}.`,
         yes,
       );
       await handler.delete();
@@ -166,82 +183,4 @@ function selected({
 function start(text: string): "earliest" | Date | number {
   if (text === "earliest") return text;
   return text.startsWith("time:") ? new Date(instant(text.slice("time:".length))) : whole()(text);
-}
-
-const errorText = (error: HandlerError | null): string =>
-  error === null ? "" : `record ${error.seq} of ${error.log}: ${errorSummary(error.message)}`;
-
-const lagOf = ({ lag, complete }: HandlerSummary): string => `${lag}${complete ? "" : " or more"}`;
-
-const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
-
-/** The columns in which `handlers ls` and `status` show a handler. */
-export const handlerColumns = ["handler", "logs", "state", "lag", "lag age", "dead letters"];
-
-export function handlerRow(handler: HandlerSummary): readonly (string | number)[] {
-  const { name, pattern, status, lagAgeMs, deadLetters } = handler;
-  return [name, pattern ?? "", status, lagOf(handler), ageText(lagAgeMs), deadLetters];
-}
-
-function listText(all: readonly HandlerState[]): string {
-  if (all.length === 0) return "The Worker declares no handlers.";
-  const rows = all.map((one) => [...handlerRow(one), errorText(one.lastError)]);
-  return table([...handlerColumns, "last error"], rows);
-}
-
-function stateText(state: HandlerState): string {
-  const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = state;
-  const facts = pairs({
-    handler: name,
-    logs: pattern,
-    state: status,
-    lag: lagOf(state),
-    "lag age": ageText(lagAgeMs),
-    "failing logs": failingLogs,
-    "stopped logs": stoppedLogs,
-    "dead letters": String(deadLetters),
-  });
-  const rows = logs.map((log) => [
-    log.name,
-    log.status,
-    log.position,
-    log.lag,
-    ageText(log.lagAgeMs),
-    errorSummary(log.lastError?.message ?? ""),
-  ]);
-  const work = rows.length > 0 && table(["log", "state", "position", "lag", "lag age", "last error"], rows);
-  return [facts, work, lastError && stackText(lastError)].filter(Boolean).join("\n\n");
-}
-
-function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
-  const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;
-  return (
-    `${log} is blocked at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n` +
-    `${visibleLines(message)}`
-  );
-}
-
-function lettersText(letters: readonly DeadLetter[]): string {
-  if (letters.length === 0) return "There are no dead letters.";
-  const rows = letters.map((letter) => [
-    letter.log,
-    letterRange(letter),
-    relativeTime(letter.failedAt),
-    letter.attempts,
-    errorSummary(letter.error),
-  ]);
-  return table(["log", "record", "failed", "attempts", "error"], rows);
-}
-
-/**
- * A dead letter as one line of JSON, with its record in the format of the HTTP API. A JSON value is spliced
- * in as its original text, because parsing it would round large numbers.
- */
-function letterJson({ record, ...letter }: DeadLetter): string {
-  if (record === null) return JSON.stringify({ ...letter, record });
-  const { seq, timestamp, headers, data, bytes } = record;
-  const copy = { seq, timestamp, headers, data, base64: bytes && toBase64(bytes) };
-  const line = JSON.stringify({ ...letter, record: copy });
-  const json = jsonTextOf(record)?.replace(/[\t\r\n]/g, " ");
-  return json === undefined ? line : `${line.slice(0, -"}}".length)},"json":${json}}}`;
 }

@@ -30,7 +30,7 @@ import { basePathOption, command, globalOptions, option, shardOption } from "../
 import { type Client, connect, projectFolder } from "../connect.ts";
 import { CliError, exitCodes, sentenceOf } from "../failure.ts";
 import { printOutput, styled, table } from "../output.ts";
-import { handlerColumns, handlerRow } from "./handlers.ts";
+import { handlerColumns, handlerRow } from "./handler-text.ts";
 
 /** The refresh interval of `--watch`. */
 const EVERY_MS = 1_000;

@@ -18,6 +18,7 @@ import {
   handlerParams,
   inquire,
   nullIfUnknown,
+  replayInProgress,
   send,
 } from "./operations.ts";
 
@@ -76,13 +77,21 @@ const rangeRule = { path: ["seq"], message: "needs log, and can't be combined wi
 const startOf = ({ seq, timestamp = 0 }: Range): Replay["from"] =>
   seq === undefined ? { timestamp } : { seq };
 
+/** Where a count resumes: a shard's first slot, and the last log that was counted there, if any. */
+const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
+
 const replayInput = z
   .strictObject({
     ...rangeFields(z.int().min(0)),
     emit: z.boolean().optional().describe("Whether the repeated records emit again. By default they don't."),
+    cursor: listQuery("logs", countCursor).cursor,
   })
   .refine(isRange, rangeRule)
   .meta({ ...z.named("Replay"), example: { log: "orders", seq: 0 } });
+
+const checkOutput = z
+  .object({ cursor: z.string().describe("Send the request again with this cursor.") })
+  .meta({ ...z.named("ReplayCheck"), example: { cursor: "MzI3Njg=" } });
 
 /** `POST /v1/handlers/{handler}/replay`. */
 export const replayHandler = route({
@@ -91,16 +100,25 @@ export const replayHandler = route({
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
     "check the handler's state before you send one again.",
   allows: "admin",
-  problems: ["not-found", "log-not-found", "overtaken"],
+  problems: ["not-found", "log-not-found", "conflict", "overtaken"],
   params: handlerParams,
   body: replayInput,
-  responses: { 204: { description: "The replay has begun." } },
+  responses: {
+    200: json("The replay has not begun. The handler has state, and more logs must be checked.", checkOutput),
+    204: { description: "The replay has begun." },
+  },
   async handle({ c, params: { handler }, body, context }) {
     const ctx = await context();
     const { log = null, emit: emits = false } = body;
     const from = startOf(body);
-    const { at } = await describeHandler(ctx, handler);
+    const { at, shards } = await describeHandler(ctx, handler);
+    // If one shard refused the replay itself, the others would already have begun. So all are checked first.
     if (log !== null) await countInLog(ctx, handler, log, from);
+    else if (shards.some(({ isReplaying }) => isReplaying)) throw replayInProgress(handler);
+    else if (shards.some(({ hasState }) => hasState)) {
+      const { cursor } = await countPage(ctx, handler, from, body.cursor);
+      if (cursor !== null) return c.json({ cursor });
+    }
     await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "replay", log, at, from, emits }));
     return c.body(null, 204);
   },
@@ -112,9 +130,6 @@ const countOutput = z
     cursor: cursorOutput,
   })
   .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
-
-/** Where a count resumes: a shard's first slot, and the last log that was counted there, if any. */
-const countCursor = z.string().regex(/^\d{1,5}( \S+)?$/);
 
 /**
  * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
@@ -128,7 +143,7 @@ export const countReplay = route({
     "This request changes nothing. If there are many logs, the result is paginated, so add up the " +
     "counts of all pages.",
   allows: "read",
-  problems: ["not-found", "log-not-found"],
+  problems: ["not-found", "log-not-found", "conflict"],
   params: handlerParams,
   query: queryWith({
     ...rangeFields(naturalParameter()),
@@ -175,7 +190,8 @@ const deletionOutput = z
 /** `DELETE /v1/handlers/{handler}`. */
 export const deleteHandler = route({
   summary: "Delete the state of a removed handler",
-  description: "Deletes the positions and dead letters of a handler that is no longer in the Worker's code.",
+  description:
+    "Deletes the positions, state, timers and dead letters of a handler that is no longer in the code.",
   allows: "admin",
   problems: ["not-found", "conflict"],
   params: handlerParams,

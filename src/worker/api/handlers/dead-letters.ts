@@ -3,15 +3,14 @@
 
 import { type Letter, letterId } from "../../../core/handlers/letters.ts";
 import { toSeq } from "../../../core/log/types.ts";
-import { logName, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { logName } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { pageBytes } from "../../../protocol/records/page-body.ts";
 import { recordOutput } from "../../../protocol/records/schemas.ts";
 import { inEachShard, type RequestContext } from "../../../routing/context.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { cursorOf, cursorOutput, listQuery } from "../../http/query-and-headers.ts";
-import { shardsKnown } from "../cluster/cluster-status.ts";
+import { cursorOutput, listQuery } from "../../http/query-and-headers.ts";
 import {
   changeEachShard,
   countInLog,
@@ -22,12 +21,7 @@ import {
   nullIfUnknown,
   send,
 } from "./operations.ts";
-
-/**
- * Limits on the letters in a page, and on those read from all shards together. A letter takes up to 10 kB.
- */
-const PAGE_MAX = 100;
-const READ_MAX = 400;
+import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson, PAGE_MAX } from "./pages.ts";
 
 const selectionFields = {
   log: logName.optional().meta({ description: "Select only the dead letters of this log." }),
@@ -50,11 +44,7 @@ interface LetterPage {
   readonly isDeclared: boolean;
 }
 
-/**
- * Merges the lists of all shards. The page ends at the lowest id where any list was cut off. That shard may
- * have more letters just after it, and a later cursor would skip them. Throws `not-found` and
- * `log-not-found`.
- */
+/** Throws `not-found` and `log-not-found`. */
 async function pageOf(
   ctx: RequestContext,
   handler: string,
@@ -67,29 +57,22 @@ async function pageOf(
     log: log ?? null,
     seq: seq ?? null,
     after: cursor ?? null,
-    // Only one shard has the letters of a log.
-    limit: log === undefined ? Math.min(limit, Math.ceil(READ_MAX / shardsKnown(ctx).length)) : limit,
+    limit: limitPerShard(ctx, log, limit),
   } as const;
   const listed = new Map<string, readonly Letter[]>();
   const lists = await inEachShard(ctx, async (there) => {
     const list = await inquire(there, handler, operation).catch(nullIfUnknown);
     listed.set(there.shard.name, list?.letters ?? []);
-    return list;
+    return { items: list?.letters ?? [], next: list?.next ?? null };
   });
-  // A log that a split has just moved may be in two lists. The later shard has its newer state.
-  const byId = new Map(lists.flatMap((list) => list?.letters ?? []).map((one) => [letterId(one), one]));
-  const ids = [...byId.keys()].sort();
-  const ends = lists.flatMap((list) => list?.next ?? []);
-  const [end] = (ids.length > limit ? ends.concat(ids.slice(limit - 1, limit)) : ends).sort();
-  const letters = ids.filter((id) => end === undefined || id <= end).flatMap((id) => byId.get(id) ?? []);
-
-  if (ids.length === 0 && cursor === undefined && log !== undefined) {
+  if (lists.every(({ items }) => items.length === 0) && cursor === undefined && log !== undefined) {
     if (seq !== undefined)
       throw new ProblemError("not-found", `${handler} has no dead letter for record ${seq} of ${log}.`);
     // A mistyped name must not look like a log without letters.
-    if (isDeclared) await countInLog(ctx, handler, log, { timestamp: 0 });
+    if (isDeclared) await countInLog(ctx, handler, log, null);
   }
-  return { letters, cursor: end === undefined ? null : cursorOf(end), listed, isDeclared };
+  const page = mergedPage(lists, letterId, limit);
+  return { letters: page.items, cursor: page.cursor, listed, isDeclared };
 }
 
 const example = {
@@ -100,6 +83,7 @@ const example = {
   attempts: 1,
   failed_at: 1767225600120,
   record: { seq: 7, timestamp: 1767225600000, headers: {}, json: { customer: 0 } },
+  output: null,
 };
 
 export const letterOutput = z
@@ -117,7 +101,10 @@ export const letterOutput = z
     failed_at: z.int().describe("The last failure, in ms since the epoch."),
     record: recordOutput
       .or(z.null())
-      .describe("A copy of the record. Null if it was gone, or is over 8 KiB."),
+      .describe("A copy of the record. Null if it was gone or is over 8 KiB, and for a refused output."),
+    output: emittedOutput
+      .or(z.null())
+      .describe("An output of the record that its target log refused. Null if the record itself failed."),
   })
   .meta({ ...z.named("DeadLetter"), example });
 
@@ -126,8 +113,19 @@ const lettersOutput = z
   .meta({ ...z.named("DeadLetters"), example: { dead_letters: [example], cursor: null } });
 
 /** The record is never parsed, so that its JSON keeps its bytes. */
-function letterJson({ log, seq, count, error, attempts, failedAt, timestamp, record }: Letter): string {
-  const fields = JSON.stringify({ log, seq, count, error, attempts, failed_at: failedAt }).slice(1, -1);
+function letterJson({
+  log,
+  seq,
+  count,
+  error,
+  attempts,
+  failedAt,
+  timestamp,
+  record,
+  output,
+}: Letter): string {
+  const facts = JSON.stringify({ log, seq, count, error, attempts, failed_at: failedAt }).slice(1, -1);
+  const fields = `${facts},"output":${output && outputJson(output)}`;
   if (record === null || timestamp === null) return `{${fields},"record":null}`;
   const from = toSeq(seq);
   const batches = [{ start: from, count: 1, timestamp, records: record }];
@@ -144,9 +142,7 @@ export const listDeadLetters = route({
   params: handlerParams,
   query: queryWith({
     ...selectionFields,
-    limit: naturalParameter(1, PAGE_MAX)
-      .default(PAGE_MAX)
-      .meta({ description: "The maximum number of letters in a page.", default: PAGE_MAX }),
+    limit: limitParameter("letters"),
   }),
   responses: { 200: json("Dead letters, by log and sequence number.", lettersOutput) },
   async handle({ c, params: { handler }, query, context }) {
@@ -189,13 +185,14 @@ const selectionRoute = (kind: "redrive" | "dismiss", summary: string, descriptio
 export const retryDeadLetters = selectionRoute(
   "redrive",
   "Retry dead letters",
-  "Calls the handler once for each letter's record, in the background. A success closes the letter. " +
-    "A failure leaves it open, with the new error. A paused handler does this when it is resumed.",
+  "Calls the handler once for each letter's record, or appends its refused output, in the background. " +
+    "A success closes the letter. A failure leaves it open, with the new error. " +
+    "A paused handler does this when it is resumed.",
 );
 
 /** `POST /v1/handlers/{handler}/dead-letters/dismiss`. */
 export const dismissDeadLetters = selectionRoute(
   "dismiss",
   "Dismiss dead letters",
-  "Closes letters without calling the handler. Their records stay in their logs.",
+  "Closes letters without calling the handler. Records stay in their logs, but refused outputs are lost.",
 );

@@ -10,6 +10,7 @@ export const handlerMetrics: readonly Metric<HandlerOutput>[] = [
     (handler) => handler.lag_age_ms / 1000,
   ),
   gauge("dead_letters", "The handler's open dead letters.", (handler) => handler.dead_letters),
+  gauge("timers", "The handler's timers that have not fired yet.", ({ timers }) => timers),
   gauge("failing_logs", "Logs that are waiting for a retry.", (handler) => handler.failing_logs),
   gauge("stopped_logs", "Logs that are waiting for an operator.", (handler) => handler.stopped_logs),
   gauge("paused", "1 if the handler is paused.", ({ status }) => status === "paused"),

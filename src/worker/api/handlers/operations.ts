@@ -2,6 +2,7 @@
 // logs. There is no transaction across shards, so a change may reach only some of them.
 
 import type { Replay } from "../../../core/handlers/state.ts";
+import { firstSlotOf } from "../../../core/log/slot.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type {
@@ -27,6 +28,9 @@ export const handlerNotFound = (handler: string): ProblemError =>
 export const handlerInUse = (handler: string): ProblemError =>
   new ProblemError("conflict", `The Worker still declares ${handler}. Deploy it without the handler first.`);
 
+export const replayInProgress = (handler: string): ProblemError =>
+  new ProblemError("conflict", `An earlier replay of ${handler} has not finished. Wait until it has.`);
+
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
 export async function send<O extends HandlerOperation>(
   { api, call, shard }: RequestContext,
@@ -46,11 +50,7 @@ export async function send<O extends HandlerOperation>(
       "too-many-requests",
       `Too many retries are waiting in one log. Is ${handler} paused?`,
     );
-  if (answer.reason === "replay-in-progress")
-    throw new ProblemError(
-      "conflict",
-      `An earlier replay of ${handler} has not finished. Wait until it has.`,
-    );
+  if (answer.reason === "replay-in-progress") throw replayInProgress(handler);
   if (answer.reason === "state-needs-all-records")
     throw new ProblemError(
       "conflict",
@@ -60,7 +60,7 @@ export async function send<O extends HandlerOperation>(
 }
 
 /** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
-export function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" }>(
+export function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "timers" }>(
   ctx: RequestContext,
   handler: string,
   operation: O,
@@ -92,6 +92,8 @@ interface Described {
   readonly at: number;
   /** False if the handler is no longer in the code. */
   readonly isDeclared: boolean;
+  /** What each shard that knows the handler has answered, with the shard's first slot. */
+  readonly shards: readonly (HandlerResults["describe"] & { readonly slot: number })[];
 }
 
 /**
@@ -99,15 +101,17 @@ interface Described {
  * changed. Throws `not-found`, and `unavailable` while a deployment adds or removes the handler.
  */
 export async function describeHandler(ctx: RequestContext, handler: string): Promise<Described> {
-  const answers = await inEachShard(ctx, (shard) =>
-    inquire(shard, handler, { kind: "describe" }).catch(nullIfUnknown),
-  );
-  const stamps = answers.flatMap((answer) => answer?.changedAt ?? []);
+  const answers = await inEachShard(ctx, async (there) => {
+    const answer = await inquire(there, handler, { kind: "describe" }).catch(nullIfUnknown);
+    return answer && { ...answer, slot: firstSlotOf(there.shard.name) };
+  });
+  const shards = answers.filter((answer) => answer !== null);
+  const stamps = shards.map(({ changedAt }) => changedAt);
   if (stamps.length === 0) throw handlerNotFound(handler);
   const isDeclared = answers.some((answer) => answer?.isDeclared);
   if (isDeclared && !answers.every((answer) => answer?.isDeclared))
     throw new ProblemError("unavailable", `Only some shards know ${handler}: a deployment is in progress.`);
-  return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared };
+  return { at: Math.max(ctx.api.world.now(), Math.max(...stamps) + 1), isDeclared, shards };
 }
 
 /**
@@ -136,12 +140,15 @@ export async function changeEachShard<T>(
   throw new ProblemError("outcome-unknown", detail, { cause: problem });
 }
 
-/** Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log. */
+/**
+ * Counts what a replay of one log would repeat. Throws `log-not-found` unless the handler has the log.
+ * Without `from`, it only checks that.
+ */
 export async function countInLog(
   ctx: RequestContext,
   handler: string,
   log: string,
-  from: Replay["from"],
+  from: Replay["from"] | null,
 ): Promise<number> {
   const counts = await inEachShard(ctx, (shard) =>
     inquire(shard, handler, { kind: "count", log, from, after: null }),

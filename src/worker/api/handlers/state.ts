@@ -10,7 +10,10 @@ import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 /** The maximum number of logs that a handler's state lists. */
-const LISTED_MAX = 20;
+const LISTED_MAX = 10;
+
+/** A log is slow if its backlog will take this long, at the speed of its last job. */
+const SLOW_BACKLOG_MS = 10_000;
 
 const errorOutput = z
   .object({
@@ -48,6 +51,14 @@ const logOutput = z
   })
   .meta(z.named("HandlerLog"));
 
+const slowLogOutput = z
+  .object({
+    name: z.string().describe("The log's name."),
+    lag: progressFields.lag,
+    record_ms: z.number().describe("How long the handler recently took for each record of this log."),
+  })
+  .meta(z.named("SlowLog"));
+
 const summaryFields = {
   name: z.string().describe("The name in the handler's declaration."),
   pattern: z
@@ -62,6 +73,10 @@ const summaryFields = {
     ),
   ...progressFields,
   dead_letters: z.int().min(0).describe("How many dead letters are open."),
+  timers: z.int().min(0).describe("How many timers are waiting. They don't count as lag."),
+  slow_log: slowLogOutput
+    .or(z.null())
+    .describe("The healthy log whose backlog will take longest, if that is at least ten seconds."),
   failing_logs: z.int().min(0).describe("How many logs wait for a retry."),
   stopped_logs: z.int().min(0).describe("How many logs wait for an operator."),
   complete: z
@@ -79,6 +94,8 @@ const example = {
   lag_age_ms: 40,
   last_error: null,
   dead_letters: 0,
+  timers: 0,
+  slow_log: null,
   failing_logs: 0,
   stopped_logs: 0,
   complete: true,
@@ -133,11 +150,22 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
     lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),
     last_error: logs.flatMap((log) => log.last_error ?? []).sort((a, b) => b.at - a.at)[0] ?? null,
     dead_letters: sum((part) => part.openLetters),
+    timers: sum((part) => part.timers),
+    slow_log: isPaused ? null : slowestOf(parts.flatMap((part) => part.logs)),
     failing_logs: sum((part) => part.failingLogs),
     stopped_logs: sum((part) => part.stoppedLogs),
     complete: counted.length === leaders.length,
     logs: logs.slice(0, LISTED_MAX),
   };
+}
+
+function slowestOf(logs: readonly HandlerLogStatus[]): z.infer<typeof slowLogOutput> | null {
+  const backlogMs = ({ lag, recordMs }: HandlerLogStatus): number => lag * (recordMs ?? 0);
+  // A single slow record holds up nothing, so more logs would not help.
+  const [slowest] = logs
+    .filter((log) => log.status === "active" && log.lag > 1 && backlogMs(log) >= SLOW_BACKLOG_MS)
+    .sort((a, b) => backlogMs(b) - backlogMs(a));
+  return slowest ? { name: slowest.name, lag: slowest.lag, record_ms: slowest.recordMs ?? 0 } : null;
 }
 
 /** Both times are on one leader's clock, which may differ from this Worker's. */

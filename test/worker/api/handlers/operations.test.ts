@@ -11,6 +11,7 @@ import type {
 } from "../../../../src/protocol/transport/handlers.ts";
 import type { Answer } from "../../../../src/protocol/transport/requests.ts";
 import { TransportError } from "../../../../src/protocol/transport/transport-error.ts";
+import { batchOf } from "../../../core/handlers/records.ts";
 import { epochMs } from "../../../simulation/world/wall-clock.ts";
 import { fourShards } from "../cluster/four-shards.ts";
 import { problem } from "../harness.ts";
@@ -27,12 +28,14 @@ type Serve<K extends Kind = Kind> = (
 
 type Script = { readonly [K in Kind]?: Serve<K> };
 
+const described = { changedAt: 0, isDeclared: true, hasState: false, isReplaying: false, index: 1, clock: 0 };
 const usual: Script = {
-  describe: () => ({ changedAt: 0, isDeclared: true }),
+  describe: () => described,
   count: () => ({ logs: 0, records: 0, next: null }),
   letters: () => ({ letters: [], next: null }),
+  timers: () => ({ timers: [], next: null }),
 };
-const removed = () => ({ changedAt: 0, isDeclared: false });
+const removed = () => ({ ...described, isDeclared: false });
 
 function lose(): never {
   throw new TransportError("lost");
@@ -64,13 +67,16 @@ async function scripted(script: Script = {}) {
   return { api, handler: client.handler("bill"), sent, methods };
 }
 
+const output = { ...batchOf([{ a_b: 1 }, 2]), log: "out", seq: 3, isJson: true };
+const shownOutput = { log: "out", records: [{ a_b: 1 }, 2].map((json) => ({ headers: {}, json })) };
+
 const unknownOutcome = { problem: { kind: "outcome-unknown" } };
 
 describe("a change", () => {
   test("has one stamp for all shards, above each of theirs", async () => {
     const future = epochMs + 9_000;
     const { handler, sent } = await scripted({
-      describe: (shard) => ({ changedAt: shard === 2 ? future : 0, isDeclared: true }),
+      describe: (shard) => ({ ...described, changedAt: shard === 2 ? future : 0 }),
     });
     await handler.pause();
     expect(sent("pause")).toEqual(shards.map((_, shard) => ({ kind: "pause", at: future + 1, shard })));
@@ -81,7 +87,7 @@ describe("a change", () => {
     [problem(503, "unavailable"), () => "handler-not-found"],
   ])("does not begin while one shard can't take it: %j", async (refusal, odd) => {
     const { api, sent } = await scripted({
-      describe: (shard, asked) => (shard === 2 ? odd(shard, asked) : { changedAt: 0, isDeclared: true }),
+      describe: (shard, asked) => (shard === 2 ? odd(shard, asked) : described),
     });
     expect(await api.send("POST", `${path}/pause`)).toMatchObject(refusal);
     expect(sent("pause")).toEqual([]);
@@ -101,6 +107,8 @@ describe("a change", () => {
     ["replay", { seq: 1 }, problem(400, "invalid-body")],
     ["replay", { log: "a", seq: 1, timestamp: 1 }, problem(400, "invalid-body")],
     ["replay", { log: "a" }, problem(404, "log-not-found")],
+    ["timers/fire", { log: "a" }, problem(404, "log-not-found")],
+    ["timers/fire", { cursor: "YQ==" }, problem(400, "invalid-body")],
     ["dead-letters/dismiss", { seq: 1 }, problem(400, "invalid-body")],
     ["dead-letters/retry", { log: "a" }, problem(404, "log-not-found")],
     ["dead-letters/retry", { log: "a", seq: 1 }, problem(404, "not-found")],
@@ -123,6 +131,24 @@ describe("a replay", () => {
     });
     expect(await handler.replay({ dryRun: true })).toEqual(size);
     expect(methods).toHaveLength(requests);
+    expect(sent("replay")).toEqual([]);
+  });
+
+  test("begins in no shard while one is still replaying", async () => {
+    const { api, sent } = await scripted({
+      describe: (shard) => ({ ...described, isReplaying: shard === 2 }),
+    });
+    expect(await api.sendJson("POST", `${path}/replay`, {})).toMatchObject(problem(409, "conflict"));
+    expect(sent("replay")).toEqual([]);
+  });
+
+  test("begins in no shard if one log can't rebuild its state, however many come before it", async () => {
+    const { handler, sent } = await scripted({
+      describe: () => ({ ...described, hasState: true }),
+      count: (_, { after }) =>
+        after === "210" ? "state-needs-all-records" : { logs: 1, records: 1, next: `${Number(after) + 1}` },
+    });
+    await expect(handler.replay()).rejects.toMatchObject({ problem: { kind: "conflict" } });
     expect(sent("replay")).toEqual([]);
   });
 
@@ -161,6 +187,19 @@ describe("dead letters", () => {
     expect(methods).toHaveLength(4);
   });
 
+  test("show a refused output", async () => {
+    const letter = { ...facts, log: "a", seq: 3, output };
+    const { handler } = await scripted({ letters: () => ({ letters: [letter], next: null }) });
+    expect(await Array.fromAsync(handler.deadLetters())).toMatchObject([{ output: shownOutput }]);
+  });
+
+  test("of a log are listed during a replay", async () => {
+    const { handler } = await scripted({
+      count: (_, { from }) => (from === null ? { logs: 1, records: 0, next: null } : "replay-in-progress"),
+    });
+    expect(await Array.fromAsync(handler.deadLetters({ log: "a" }))).toEqual([]);
+  });
+
   test("are each retried once, by their own shard", async () => {
     const retried = shards.map((): string[] => []);
     const { handler } = await scripted({
@@ -180,6 +219,28 @@ describe("dead letters", () => {
       dismiss: (_, { ids }) => (ids.length === 100 ? "handler-not-found" : null),
     });
     await expect(handler.dismissDeadLetters()).rejects.toMatchObject(unknownOutcome);
+  });
+});
+
+describe("timers", () => {
+  test("of all shards are listed with their records", async () => {
+    const timer = { handler: "bill", createdAt: 0, id: "7.a", at: 7, output };
+    const { handler } = await scripted({
+      timers: (shard) => ({ timers: [{ ...timer, log: `log${3 - shard}` }], next: null }),
+    });
+    expect(await Array.fromAsync(handler.timers())).toEqual(
+      shards.map((_, at) => ({ log: `log${at}`, seq: 3, dueAt: 7, output: shownOutput })),
+    );
+  });
+
+  test("fire in steps that keep each leader's first index and time", async () => {
+    let index = 0;
+    const { handler, sent } = await scripted({
+      describe: () => ({ ...described, index: ++index, clock: 10 * index }),
+      fire: (shard, { after }) => ({ count: 1, next: shard === 2 && after === null ? "more" : null }),
+    });
+    expect(await handler.fireTimers({ within: "1s" })).toEqual({ count: 5 });
+    expect(sent("fire").at(-1)).toMatchObject({ shard: 2, after: "more", setBy: 3, dueBy: 1_030 });
   });
 });
 

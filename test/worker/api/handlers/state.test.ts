@@ -49,19 +49,20 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
     failure,
   } as const;
   const api = await reporting(
-    { lag: 5, waitingSince: 300, openLetters: 1, logs: [slow] },
+    { lag: 5, waitingSince: 300, openLetters: 1, timers: 4, logs: [{ ...slow, recordMs: 3_000 }] },
     { lag: 1, waitingSince: 1_900, openLetters: 2, failingLogs: 1, logs: [failing] },
   );
   const { logs, ...summary } = (await api.send("GET", path)).json;
   expect(summary).toMatchObject({ status: "failing", lag: 6, lag_age_ms: 700, complete: true });
   expect(summary.last_error).toMatchObject({ log: "b", seq: 7, message: "503", retry_at: 3_000 });
+  expect(summary.slow_log).toEqual({ name: "a", lag: 5, record_ms: 3_000 });
   expect(logs).toMatchObject([{ name: "b", lag_age_ms: 100 }, { name: "a" }]);
   expect((await api.send("GET", "/v1/cluster")).json.handlers).toEqual([summary]);
   expect(api.nodes.asked).toEqual([]);
 
   const { text } = await api.send("GET", "/metrics");
   const metrics = { lag_records: 6, lag_seconds: 0.7, dead_letters: 3, failing_logs: 1, stopped_logs: 0 };
-  for (const [name, value] of Object.entries({ ...metrics, paused: 0, complete: 1 }))
+  for (const [name, value] of Object.entries({ ...metrics, timers: 4, paused: 0, complete: 1 }))
     expect(text).toContain(`timberline_handler_${name}{cluster="main",handler="bill"} ${value}\n`);
 });
 

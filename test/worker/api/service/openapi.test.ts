@@ -98,6 +98,8 @@ describe("the OpenAPI document", () => {
       "get /v1/handlers/{handler}/dead-letters",
       "post /v1/handlers/{handler}/dead-letters/retry",
       "post /v1/handlers/{handler}/dead-letters/dismiss",
+      "get /v1/handlers/{handler}/timers",
+      "post /v1/handlers/{handler}/timers/fire",
       "get /v1/cluster",
       "get /v1/cluster/tenants",
       "get /v1/cluster/tenants/{prefix}",
@@ -120,8 +122,8 @@ describe("the OpenAPI document", () => {
     expect(routes.toSorted()).toEqual([...ofLogs, ...others].toSorted());
   });
 
-  test("has at most 55 operations", () => {
-    expect(operations().length).toBeLessThanOrEqual(55);
+  test("has at most 59 operations", () => {
+    expect(operations().length).toBeLessThanOrEqual(59);
   });
 
   test("names each operation once, and its path's parameters", () => {

@@ -1,0 +1,70 @@
+/** Lists a handler's timers, and makes them due early. `timers.ts` then fires them as usual. */
+
+import { dueKey, queues, timeIn } from "../../core/handlers/due.ts";
+import { keys, type Timer } from "../../core/handlers/state.ts";
+import type { HandlerOperation, HandlerResults } from "../../protocol/transport/handlers.ts";
+import type { Cursors } from "./cursors.ts";
+import { rescheduleTimer } from "./timers.ts";
+
+type Fire = HandlerOperation & { readonly kind: "fire" };
+
+/** The most timers and bytes that one step reads. */
+const STEP_MAX = 200;
+const STEP_BYTES_MAX = 524_288;
+
+export function waitingTimers(
+  { store, handler }: Cursors,
+  { log, after, limit }: HandlerOperation & { readonly kind: "timers" },
+): HandlerResults["timers"] {
+  const all = keys.timer(handler, "");
+  const page = store.keys(log === null ? all : `${all}${log} `, limit, after && all + after);
+  const timers: Timer[] = [];
+  let bytes = 0;
+  for (const key of page) {
+    const timer = store.read<Timer>(key)?.value;
+    if (timer !== undefined && store.owns(timer.log)) timers.push(timer);
+    bytes += timer?.output.records.length ?? 0;
+    if (key === page[limit - 1] || bytes >= STEP_BYTES_MAX) return { timers, next: key.slice(all.length) };
+  }
+  return { timers, next: null };
+}
+
+/**
+ * Makes the next timers due now. They keep their order, because the index sorts entries with the same time in
+ * the order of their writes. Returns null if the leader accepts no entry.
+ */
+export function makeTimersDue(cursors: Cursors, operation: Fire): HandlerResults["fire"] | null {
+  const { store, handler } = cursors;
+  const now = store.deps.host.now();
+  const page = inOrderOfFiring(cursors, operation);
+  const chosen: Timer[] = [];
+  let next = page[STEP_MAX - 1]?.position ?? null;
+  let bytes = 0;
+  for (const { key, position } of page) {
+    const stored = key.startsWith(keys.timer(handler, "")) ? store.read<Timer>(key) : null;
+    if (stored === null) continue;
+    const { value: timer, version } = stored;
+    const isEarly = now < timer.at && timer.at <= operation.dueBy;
+    if (isEarly && version <= operation.setBy && store.owns(timer.log)) chosen.push({ ...timer, at: now });
+    bytes += timer.output.records.length;
+    if (bytes < STEP_BYTES_MAX) continue;
+    next = position;
+    break;
+  }
+  const reschedule = (): void => {
+    for (const timer of chosen) rescheduleTimer(cursors, timer, now);
+  };
+  return chosen.length === 0 || store.save(cursors, reschedule) ? { count: chosen.length, next } : null;
+}
+
+/** The keys of the next timers. Without a log, those of other handlers are among them. */
+function inOrderOfFiring({ store, handler }: Cursors, { log, dueBy, after }: Fire) {
+  const { storage, raft, host } = store.deps;
+  if (log !== null)
+    return store.keys(keys.timer(handler, `${log} `), STEP_MAX, after).map((key) => ({ key, position: key }));
+  const range = { prefix: queues.timers, after: after ?? dueKey("timers", host.now()), limit: STEP_MAX };
+  return storage
+    .due({ ...range, upTo: raft.state.lastIndex })
+    .filter(({ due }) => timeIn(due) <= dueBy)
+    .map(({ key, due }) => ({ key, position: due }));
+}

@@ -1,0 +1,127 @@
+/** How the CLI shows handlers, their dead letters and their timers. */
+
+import { type LogRecord, toBase64 } from "../../../client/codec.ts";
+import type { DeadLetter, PendingOutput, WaitingTimer } from "../../../client/handler.ts";
+import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
+import { jsonTextOf } from "../../../client/json-text.ts";
+import { errorSummary, letterRange, slowLogText } from "../../../wording/handlers.ts";
+import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
+import { globalOptions } from "../command.ts";
+import { pairs, table, writeOutput } from "../output.ts";
+
+const errorText = (error: HandlerError | null): string =>
+  error === null ? "" : `record ${error.seq} of ${error.log}: ${errorSummary(error.message)}`;
+
+const lagOf = ({ lag, complete }: HandlerSummary): string => `${lag}${complete ? "" : " or more"}`;
+
+const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
+
+/** The columns in which `handlers ls` and `status` show a handler. */
+export const handlerColumns = ["handler", "logs", "state", "lag", "lag age", "dead letters", "timers"];
+
+export function handlerRow(handler: HandlerSummary): readonly (string | number)[] {
+  const { name, pattern, status, lagAgeMs, deadLetters, timers } = handler;
+  return [name, pattern ?? "", status, lagOf(handler), ageText(lagAgeMs), deadLetters, timers];
+}
+
+export function listText(all: readonly HandlerState[]): string {
+  if (all.length === 0) return "The Worker declares no handlers.";
+  const rows = all.map((one) => [...handlerRow(one), errorText(one.lastError)]);
+  return table([...handlerColumns, "last error"], rows);
+}
+
+export function stateText(state: HandlerState): string {
+  const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = state;
+  const facts = pairs({
+    handler: name,
+    logs: pattern,
+    state: status,
+    lag: lagOf(state),
+    "lag age": ageText(lagAgeMs),
+    "failing logs": failingLogs,
+    "stopped logs": stoppedLogs,
+    "dead letters": String(deadLetters),
+    timers: state.timers,
+  });
+  const rows = logs.map((log) => [
+    log.name,
+    log.status,
+    log.position,
+    log.lag,
+    ageText(log.lagAgeMs),
+    errorSummary(log.lastError?.message ?? ""),
+  ]);
+  const work = rows.length > 0 && table(["log", "state", "position", "lag", "lag age", "last error"], rows);
+  const cause = state.slowLog && `${slowLogText(state.slowLog)}.`;
+  return [facts, work, cause, lastError && stackText(lastError)].filter(Boolean).join("\n\n");
+}
+
+function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
+  const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;
+  return (
+    `${log} is blocked at record ${seq}, after a failure at ${formatTime(at)}. ${next}.\n` +
+    `${visibleLines(message)}`
+  );
+}
+
+/** How to print a list: as a table, or as one line of JSON for each item. */
+interface Listing<Item> {
+  readonly items: string;
+  readonly columns: readonly string[];
+  row(item: Item): readonly (string | number)[];
+  json(item: Item): string;
+}
+
+/** The most rows in a table. Its columns are aligned, so all rows must be in memory. */
+const ROWS_MAX = 1_000;
+
+export async function printList<Item>(all: AsyncIterable<Item>, listing: Listing<Item>): Promise<void> {
+  if (globalOptions.json) for await (const item of all) await writeOutput(`${visible(listing.json(item))}\n`);
+  else await writeOutput(`${await tableOf(all, listing)}\n`);
+}
+
+async function tableOf<Item>(all: AsyncIterable<Item>, { items, columns, row }: Listing<Item>) {
+  const rows: ReturnType<typeof row>[] = [];
+  for await (const item of all) {
+    if (rows.length === ROWS_MAX)
+      return `${table(columns, rows)}\nThere are more ${items}. --json lists all.`;
+    rows.push(row(item));
+  }
+  return rows.length === 0 ? `There are no ${items}.` : table(columns, rows);
+}
+
+export const letterListing: Listing<DeadLetter> = {
+  items: "dead letters",
+  columns: ["log", "record", "failed", "attempts", "error"],
+  row: (letter) => [
+    letter.log,
+    letterRange(letter),
+    relativeTime(letter.failedAt),
+    letter.attempts,
+    errorSummary(letter.error),
+  ],
+  json: ({ record, output, ...letter }) =>
+    jsonWith(letter, `"record":${record && recordJson(record)},"output":${output && outputJson(output)}`),
+};
+
+export const timerListing: Listing<WaitingTimer> = {
+  items: "waiting timers",
+  columns: ["log", "record", "due", "appends to"],
+  row: ({ log, seq, dueAt, output }) => [log, seq, formatTime(dueAt), output.log],
+  json: ({ output, ...timer }) => jsonWith(timer, `"output":${outputJson(output)}`),
+};
+
+/** An object as JSON, with more members that are JSON already. */
+const jsonWith = (fields: object, members: string): string =>
+  `${JSON.stringify(fields).slice(0, -1)},${members}}`;
+
+const outputJson = ({ log, records }: PendingOutput): string =>
+  jsonWith({ log }, `"records":[${records.map(recordJson).join(",")}]`);
+
+/** A record as in the HTTP API. A JSON value keeps its text, because parsing would round large numbers. */
+function recordJson(record: Partial<LogRecord>): string {
+  const { seq, timestamp, headers, data, bytes } = record;
+  const fields = { seq, timestamp, headers, data, base64: bytes && toBase64(bytes) };
+  const json = jsonTextOf(record)?.replace(/[\t\r\n]/g, " ");
+  return json === undefined ? JSON.stringify(fields) : jsonWith(fields, `"json":${json}`);
+}
