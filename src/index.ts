@@ -2,13 +2,14 @@
  * The entry point of `timberline`: the server, for a Worker of your own.
  * @module timberline
  */
+export type { DeclaredHandler } from "./client/calls.ts";
 export { defineLog, type LogDefinition, type LogFamily } from "./client/log-definition.ts";
+export { handle, handleBatch } from "./handle.ts";
 export { TimberlineNode } from "./node/timberline-node.ts";
 export type { Permissions } from "./protocol/auth/grant.ts";
 export type { Region } from "./protocol/platform/regions.ts";
 export type { EmitOptions, HandlerContext, HandlerOptions, HandlerRecord } from "./runner/definition.ts";
 export { NonRetryableError, RetryAfterError } from "./runner/errors.ts";
-export { handle, handleBatch } from "./runner/handle.ts";
 export { TimberlineRunner } from "./runner/timberline-runner.ts";
 export { TimberlineCache } from "./worker/cache.ts";
 export { client } from "./worker/own-client.ts";

@@ -6,8 +6,6 @@ const ofClient: Readonly<Record<OwnProblemName, string>> = {
     "No response arrived, and nothing happened. A write that may have happened throws an `OutcomeUnknownError` instead.",
   "no-token": "The token function threw, did not answer, or returned something else, three times in a row.",
   "unexpected-answer": "The response came from something else, such as a proxy. Check the URL.",
-  "invalid-value":
-    "A value doesn't match the log's schema, and `issues` explains why. For a read, `seq` identifies the record. For an append, `seq` is null and nothing was stored.",
 };
 
 /** Problems that the client finds itself. */

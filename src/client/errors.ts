@@ -28,9 +28,9 @@ export class TimberlineError extends Error {
 export class OutcomeUnknownError extends TimberlineError {
   override readonly name = "OutcomeUnknownError";
 
-  constructor(cause: unknown) {
+  constructor(cause: unknown, call?: { readonly id: string; readonly detail: string }) {
     const detail = "The answer was lost: this may have happened, or may still happen.";
-    super({ kind: "outcome-unknown", status: 503, detail }, cause);
+    super({ kind: "outcome-unknown", status: 503, detail, ...call }, cause);
   }
 }
 
@@ -69,6 +69,13 @@ interface Configured {
   readonly configuration: ClusterConfiguration;
 }
 
+interface StoredCall {
+  /** The call's idempotency key. */
+  readonly id: string;
+  /** The sequence number of its record. */
+  readonly seq: number;
+}
+
 /** The fields that a problem has in addition to `status` and `detail`. */
 interface Facts {
   /** `deleted` is set if a log with this name used to exist. Only writes report it. */
@@ -76,9 +83,12 @@ interface Facts {
   "account-limit": { readonly accountLimit: AccountLimit };
   /**
    * `accountLimit` is set if that limit interrupted the write. Look for it in the `cause` of the
-   * `OutcomeUnknownError`.
+   * `OutcomeUnknownError`. `id` is set for a handler's call: repeat the call with it to get the outcome.
    */
-  "outcome-unknown": { readonly accountLimit?: AccountLimit };
+  "outcome-unknown": { readonly accountLimit?: AccountLimit; readonly id?: string };
+  "call-failed": StoredCall;
+  "call-pending": StoredCall;
+  "result-gone": StoredCall;
   "sequence-mismatch": {
     readonly expectedSeq: number;
     readonly tail: number;
@@ -121,9 +131,7 @@ export type OwnProblemName =
   /** The answer does not come from the API, but for example from a proxy. */
   | "unexpected-answer"
   /** The token function threw, did not answer, or returned something else. See the error's `cause`. */
-  | "no-token"
-  /** A value does not fit the log's schema. */
-  | "invalid-value";
+  | "no-token";
 
 interface ProblemBase<Kind> {
   readonly kind: Kind;

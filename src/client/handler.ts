@@ -2,11 +2,20 @@
 // methods here send more than one request, and are not atomic.
 
 import { aCount, aDuration, checkedOptions } from "./arguments.ts";
-import { decode, type LogRecord, parseRecord, parseWithRecords, type WireRecord } from "./codec.ts";
-import { type Connection, pathSegment } from "./connection.ts";
+import { type CallOptions, type StateAtPosition, sendCall } from "./calls.ts";
+import {
+  decode,
+  type LogRecord,
+  parseRecord,
+  parseWithRecords,
+  type RecordInput,
+  type WireRecord,
+} from "./codec.ts";
+import { type Connection, logPath, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { memberOf, partsOf } from "./json-text.ts";
+import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
@@ -107,7 +116,7 @@ const COUNT_PAGES_MAX = 10;
  * changes. The methods throw `not-found` for an unknown name, and `log-not-found` if `log` is not one
  * of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs.
  */
-export class Handler {
+export class Handler<In = unknown, State = unknown, Result = unknown> {
   /** The name under which the handler is declared. */
   readonly name: string;
   readonly #connection: () => Connection;
@@ -117,6 +126,33 @@ export class Handler {
     this.name = name;
     this.#connection = connection;
     this.#path = `handlers/${pathSegment(name)}`;
+  }
+
+  /**
+   * Appends a record, and returns the function's result once it is committed. The record is applied at most
+   * once, however often the client retries. The token needs `append` on the log, and also `read` on all logs
+   * unless the handler's option `expose` has `"call"`.
+   *
+   * Throws `invalid-value` if the record does not fit the handler's schema, and `call-failed` if the handler
+   * gave up. Neither has any effect on the state. A timeout is an `OutcomeUnknownError`: repeat the call with
+   * its `problem.id`. That won't help if its `cause` is `result-gone`.
+   * @example const result = await client.handler("ledger").call("accounts/anna", { json: { amount: -80 } });
+   */
+  async call(
+    log: string | LogDefinition,
+    record: RecordInput<In>,
+    options: CallOptions = {},
+  ): Promise<Result> {
+    return sendCall(this.#connection(), this.#logPath(log, "calls"), record, options) as Promise<Result>;
+  }
+
+  /**
+   * Returns a log's state, which includes every call that was answered before. A log that does not exist has
+   * the initial state. If the handler's option `expose` has `"state"`, `read` on this log is enough.
+   * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
+   */
+  async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {
+    return this.#connection().json({ path: this.#logPath(log, "state"), signal: signalIn(options) });
   }
 
   /**
@@ -240,6 +276,10 @@ export class Handler {
     // Once a request has deleted a part, a later refusal must not suggest that nothing happened.
     while (!(await connection.ask<{ done: boolean }>("DELETE", this.#path, call)).done)
       history.isUncertain = true;
+  }
+
+  #logPath(log: string | LogDefinition, below: string): string {
+    return `${this.#path}/${logPath(definitionOf(log).name, below)}`;
   }
 
   /** Yields the JSON text of each item of a list. */

@@ -6,6 +6,7 @@
 export type { Retention } from "../core/log/settings.ts";
 export type { Appended, AppendOptions } from "./appending.ts";
 export type { RecordPosition } from "./backlog.ts";
+export type { CallOptions, DeclaredHandler, StateAtPosition } from "./calls.ts";
 export type {
   Cluster,
   InShard,

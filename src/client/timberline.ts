@@ -4,6 +4,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
 import { ArgumentError, aSchema, checkedOptions } from "./arguments.ts";
+import type { TypesOf } from "./calls.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { Handler } from "./handler.ts";
@@ -164,10 +165,13 @@ export class Timberline {
   }
 
   /**
-   * Returns an object that inspects and controls a handler, without sending a request.
+   * Returns an object that calls, inspects and controls a handler, without sending a request. For typed
+   * calls, pass the type of what `handle` has returned: `client.handler<typeof ledger>("ledger")`.
    * @example const invoicing = client.handler("invoicing");
    */
-  handler(name: string): Handler {
+  handler<Declared = unknown>(
+    name: string,
+  ): Handler<TypesOf<Declared>["record"], TypesOf<Declared>["state"], TypesOf<Declared>["result"]> {
     return new Handler(name, this.#connection);
   }
 

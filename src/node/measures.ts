@@ -34,6 +34,8 @@ export class NodeCounters implements Counters {
   readonly #counts = {
     appends: new Histogram(),
     reads: new Histogram(),
+    handlerCalls: new Histogram(),
+    callOutcomes: zeros(["returned", "failed", "pending", "gone"]),
     records: 0,
     recordBytes: 0,
     refusals: {},
@@ -141,7 +143,10 @@ export class NodeCounters implements Counters {
   }
 
   #done(command: Command, answer: OutcomeAnswer, ms: number): void {
-    if (command.kind === "append") this.#counts.appends.add(ms);
+    if (answer.call !== undefined) {
+      this.#counts.handlerCalls.add(ms);
+      increment(this.#counts.callOutcomes, answer.call.status);
+    } else if (command.kind === "append") this.#counts.appends.add(ms);
     const batch = newBatch(command, answer);
     if (batch === null) return;
     this.#counts.records += batch.count;

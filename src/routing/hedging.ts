@@ -98,6 +98,11 @@ interface WatchedCall {
   readonly hedgeMs: number;
   /** How long the call may legitimately wait for records. This time does not count as slowness. */
   readonly waitMs: number;
+  /**
+   * Whether the answer waits for a handler, which may take any time. A delay then says nothing about the
+   * node, so only an unanswered probe makes the call slow.
+   */
+  readonly runsHandler?: boolean;
   readonly now: () => number;
   readonly onSlow: () => void;
   /**
@@ -145,12 +150,13 @@ export class SilentNodes {
   /**
    * Records that a node has served a request that needs a leader, which proves that its shard has one.
    * `tookMs` is capped at `hedgeMs`, or else one outage would inflate the average and delay later hedges.
+   * It is null if the time was not up to the node.
    */
-  served(node: NodeAddress, now: number, tookMs: number, hedgeMs: number): void {
+  served(node: NodeAddress, now: number, tookMs: number | null, hedgeMs: number): void {
     for (const name of this.#leaderless) if (name.startsWith(`${node.shard}/`)) this.#leaderless.delete(name);
     const liveness = this.#livenessOf(node);
     liveness.servedAt = now;
-    liveness.usualMs += (Math.min(tookMs, hedgeMs) - liveness.usualMs) / 8;
+    if (tookMs !== null) liveness.usualMs += (Math.min(tookMs, hedgeMs) - liveness.usualMs) / 8;
   }
 
   /**
@@ -161,13 +167,14 @@ export class SilentNodes {
    * busy, or is throttling a tenant. Hedging every waiting request would add to the load, so the node gets
    * one probe at a time instead.
    */
-  watch(node: NodeAddress, { hedgeMs, waitMs, now, onSlow, probe }: WatchedCall): SlowCall {
+  watch(node: NodeAddress, { hedgeMs, waitMs, runsHandler, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
     const silenceMaxMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     // The node's last sign of life before the call was reported as slow.
     let silentSince: number | null = null;
+    const trustedAt = runsHandler && !this.isSuspect(node) ? now() : null;
     const notify = (): number => {
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
       const aliveAt = Math.max(liveness.servedAt, confirmedAt);
@@ -181,7 +188,8 @@ export class SilentNodes {
           if (isAlive) liveness.confirmedAt = now();
         });
       }
-      const silentInMs = leftAfter(confirmedAt, 2 * silenceMaxMs);
+      const heardAt = trustedAt === null ? confirmedAt : Math.max(trustedAt, aliveAt);
+      const silentInMs = leftAfter(heardAt, 2 * silenceMaxMs);
       if (silentInMs > 0) return Math.min(silentInMs, silenceMaxMs / 2);
       this.#silence(node, now());
       silentSince = aliveAt;

@@ -74,9 +74,11 @@ export class NodeCalls {
     const now = (): number => world.now();
     const sentAt = now();
     const hedgeMs = hedgeMsOf(call.env);
+    const runsHandler = "call" in request;
+    const waitMs = runsHandler ? 0 : waitMsOf(request);
     // If a hedge is slow too, its node is probably waiting for the leader. So move on earlier: the sooner all
     // nodes ping that leader, the sooner they replace it.
-    const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs: waitMsOf(request), now };
+    const watched = { hedgeMs: isHedge ? 0.6 * hedgeMs : hedgeMs, waitMs, runsHandler, now };
     const probe = request.kind === "leader" ? undefined : () => this.probe(node);
     const slow = onSlow && silent.watch(node, { ...watched, onSlow: this.whenSlow(onSlow), probe });
     const knownIndex = membership.configurationIndex(shard);
@@ -92,7 +94,8 @@ export class NodeCalls {
         options,
       );
       silent.answered(node, isLeaderless(answer) || (isLocal(request) ? null : false));
-      if (provesLeader(request, answer)) silent.served(node, now(), now() - sentAt, hedgeMs);
+      if (provesLeader(request, answer))
+        silent.served(node, now(), runsHandler ? null : now() - sentAt, hedgeMs);
       this.#noteTraffic(request, answer);
       if (members !== null) membership.learn(shard, members);
       const { splitPoints }: Answer = answer;
@@ -215,14 +218,16 @@ export class NodeCalls {
   }
 }
 
-/** How long a request may wait at the node for new records, or for handlers to become idle. */
+/** How long a request may wait at the node for new records, for a result, or for handlers to become idle. */
 export function waitMsOf(request: Request): number {
   if (request.kind === "idle") return request.waitMs;
+  if (request.kind === "command") return request.call?.waitMs ?? 0;
   return request.kind === "query" && request.query.kind === "page" ? request.query.waitMs : 0;
 }
 
 export function trafficClassOf(request: Request): TrafficClass {
-  if (request.kind === "command" || request.kind === "commands") return "ordinary";
+  if (request.kind === "command" || request.kind === "commands" || request.kind === "state")
+    return "ordinary";
   return request.kind === "query" && !isLocal(request) ? "ordinary" : "exempt";
 }
 

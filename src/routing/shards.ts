@@ -14,8 +14,17 @@ import { createCommand, sourceOf } from "../core/log/state.ts";
 import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
-import { isMissing, type ResultOf } from "../protocol/transport/answers.ts";
-import type { Moved, Query, QueryAnswer, QueryRequest, QueryResult } from "../protocol/transport/requests.ts";
+import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
+import type { StateRequest } from "../protocol/transport/handlers.ts";
+import type {
+  Answer,
+  CommandRequest,
+  Moved,
+  Query,
+  QueryAnswer,
+  QueryRequest,
+  QueryResult,
+} from "../protocol/transport/requests.ts";
 import { canRepeat, isShardLost } from "./attempts.ts";
 import type { MembershipCache } from "./membership-cache.ts";
 import type { Router } from "./router.ts";
@@ -82,6 +91,18 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
+  /** Sends a handler's call, or a read of its state, to the leader of the log `name`. Throws as `command`. */
+  async toLeader<R extends CommandRequest | StateRequest>(
+    call: Call,
+    cluster: Shard,
+    name: string,
+    request: R,
+  ): Promise<DoneAnswer<R>> {
+    const send = (at: Call, shard: Shard) => this.#router.toLeader(at, shard, request);
+    const isRepeatable = request.kind === "state" || canRepeat(request.command);
+    return (await this.#toShard(call, cluster, name, send, isRepeatable)).answer;
+  }
+
   /**
    * Asks a node of the log's shard. `build` creates the request for each attempt. Throws the problems of
    * `Router.query`, except `moved`.
@@ -105,7 +126,7 @@ export class Shards {
    * Calls `send` with the log's shard, and again whenever a split or an alias shows that the log is
    * elsewhere. `isRepeatable` says whether that is also safe after an unknown outcome (see `canRepeat`).
    */
-  async #toShard<A extends Outcome | QueryAnswer>(
+  async #toShard<A extends Outcome | Answer>(
     first: Call,
     cluster: Shard,
     name: string,
@@ -264,8 +285,8 @@ const isProblem = (error: unknown, kind: ProblemError["kind"]): boolean =>
 const refusalIn = (outcome: Outcome): Refusal | null => (isRefused(outcome) ? outcome.refusal : null);
 
 /** The slot of an alias, if the answer names one. */
-function aliasIn(answer: Outcome | QueryAnswer): number | null {
+function aliasIn(answer: Outcome | Answer): number | null {
   if (answer.kind === "result") return answer.result.kind === "moved" ? answer.result.slot : null;
-  const refusal = refusalIn(answer);
-  return refusal?.reason === "moved" ? refusal.slot : null;
+  if (answer.kind === "outcome") return aliasIn(answer.outcome);
+  return "refusal" in answer && answer.refusal.reason === "moved" ? answer.refusal.slot : null;
 }

@@ -16,7 +16,7 @@ import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { NoSqliteError } from "../protocol/transport/classes.ts";
-import type { HandlerRequest, IdleRequest } from "../protocol/transport/handlers.ts";
+import type { HandlerRequest, IdleRequest, StateRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -43,7 +43,8 @@ export type RoutedRequest =
   | MembersRequest
   | SplitRequest
   | HandlerRequest
-  | IdleRequest;
+  | IdleRequest
+  | StateRequest;
 
 /**
  * A request that can't be repeated waits at least this many hedge delays, even if another node leads by now.
@@ -196,6 +197,8 @@ export class LeaderCall<R extends RoutedRequest> {
   #takeShortcut(target: Target): NodeAddress | null {
     const request: RoutedRequest = this.#request;
     if (request.kind !== "command" || request.command.kind !== "append") return null;
+    // A result comes from the leader, so a follower would only add a hop.
+    if (request.call !== undefined) return null;
     const { location } = this.#calls.call;
     if (location === null || this.#identity !== null || !this.#isKnownLeader(target)) return null;
     // A shortcut saves time, but takes two calls. A shard that is behind is short of calls.
@@ -315,7 +318,7 @@ const whoLeads = () => ({ kind: "leader" }) as const;
 function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
-  if (request.kind === "handler" || request.kind === "idle") return true;
+  if (request.kind === "handler" || request.kind === "idle" || request.kind === "state") return true;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

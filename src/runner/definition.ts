@@ -9,6 +9,7 @@ import {
   aDuration,
   aFunction,
   anAmount,
+  anArray,
   aSchema,
   aString,
   checkedOptions,
@@ -18,19 +19,24 @@ import {
 import type { LogRecord, RecordInput } from "../client/codec.ts";
 import { decodeId, type LogDefinition, type LogFamily, paramIn } from "../client/log-definition.ts";
 import { type Duration, toMs } from "../client/options.ts";
-import type { Declaration } from "../core/handlers/invocation.ts";
 import { handlerNamePattern } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
-import { type InitialState, stateJson } from "./state.ts";
+import type { WorkerDeclaration } from "../isolate/declarations.ts";
+import { stateJson } from "./state.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
-export interface HandlerOptions<Json = unknown, Param extends string = string, State = object | undefined> {
+export interface HandlerOptions<
+  Json = unknown,
+  Param extends string = string,
+  State = object | undefined,
+  In = unknown,
+> {
   /**
    * The logs to handle. Pass a log's name, a pattern such as `orders/*`, or a log or family from `defineLog`,
    * whose schema then applies. In a pattern, `*` matches one part between slashes and `**` matches any number
    * of parts.
    */
-  readonly logs: string | LogDefinition<unknown, Json> | LogFamily<Param, unknown, Json>;
+  readonly logs: string | LogDefinition<In, Json> | LogFamily<Param, In, Json>;
   /**
    * Where a new handler starts: at the earliest records, at a time in the past, or at the `tail`. The tail
    * means one minute before the cluster first runs the handler, so that it misses no append after the
@@ -39,13 +45,19 @@ export interface HandlerOptions<Json = unknown, Param extends string = string, S
    */
   readonly from?: "earliest" | "tail" | Date;
   /** Validates each record's JSON. An invalid record fails without retries. @default no check */
-  readonly schema?: StandardSchemaV1<unknown, Json>;
+  readonly schema?: StandardSchemaV1<In, Json>;
   /**
    * Gives each log a state, which starts as a copy of this JSON object. A stored state that lacks one of its
    * top-level fields gets that field from here, so new code can add fields. Nested objects are not merged.
    * @default no state
    */
   readonly state?: State;
+  /**
+   * What your users' tokens may do. With `"call"`, a token that may append to a log can call the handler
+   * there, and sees what the function returns. With `"state"`, one that may read a log can read its state.
+   * @default both need a token that may read all logs
+   */
+  readonly expose?: readonly ("call" | "state")[];
   /**
    * The maximum number of records whose results are committed together, up to 1,000. A handler never waits
    * for a batch to fill up.
@@ -144,10 +156,8 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
 }
 
 /** A handler with its function. */
-export interface Definition extends Declaration {
-  readonly schema: StandardSchemaV1 | undefined;
+export interface Definition extends WorkerDeclaration {
   readonly allowLoops: boolean;
-  readonly initialState: InitialState | null;
   /** Extracts the parameters from the name of a log. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
@@ -161,6 +171,7 @@ const optionRules = {
   from: notNull,
   schema: aSchema,
   state: notNull,
+  expose: anArray,
   maxBatchSize: anAmount,
   maxConcurrency: anAmount,
   maxRetries: anAmount,
@@ -207,6 +218,9 @@ export function define(
   const isDate = from instanceof Date && from.getTime() > 0;
   check(isDate || from === "earliest" || from === "tail", 'from must be "earliest", "tail" or a fixed Date');
   check(onFailure === "dead-letter" || onFailure === "stop", 'onFailure must be "dead-letter" or "stop"');
+  const { expose = [] } = options;
+  const isExposable = expose.every((use) => use === "call" || use === "state");
+  check(isExposable, 'expose can only have "call" and "state"');
   const batchSize = options.maxBatchSize ?? (form === "batch" ? 100 : BATCH_RECORDS_MAX);
   return {
     name,
@@ -221,6 +235,7 @@ export function define(
     form,
     schema,
     allowLoops,
+    expose,
     hasState: state !== undefined,
     initialState: state === undefined ? null : { json: stateJson(state), fields: Object.keys(state) },
     paramsOf: (log) =>

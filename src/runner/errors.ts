@@ -1,6 +1,7 @@
 /** The errors with which a handler controls its retries, and the text that is stored about a failure. */
 
 import { ArgumentError } from "../client/arguments.ts";
+import { isProblem } from "../client/errors.ts";
 import { type Duration, parseDuration } from "../client/options.ts";
 import type { RecordFailure } from "../core/handlers/invocation.ts";
 
@@ -40,7 +41,9 @@ export class RetryAfterError extends Error {
  */
 export function failureOf(thrown: unknown): RecordFailure {
   const isPermanent =
-    thrown instanceof ArgumentError || (thrown instanceof Error && thrown.name === "NonRetryableError");
+    thrown instanceof ArgumentError ||
+    isProblem(thrown, "call-deadlock") ||
+    (thrown instanceof Error && thrown.name === "NonRetryableError");
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
   return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
 }

@@ -7,10 +7,12 @@
  * - A call's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
  *   its retry would apply them twice.
  */
+
 import { isProblem } from "../client/errors.ts";
 import { RESULT_BYTES_MAX } from "../core/handlers/app-state.ts";
 import type { Handled, Job, RecordFailure } from "../core/handlers/invocation.ts";
 import { handles } from "../core/handlers/plan.ts";
+import { runAs } from "../isolate/running-handler.ts";
 import type { After } from "../isolate/time.ts";
 import type { PoolOptions } from "../protocol/platform/node-options.ts";
 import type { Definition, HandlerContext, HandlerRecord } from "./definition.ts";
@@ -145,14 +147,14 @@ export class RunningJob {
   }
 
   #handleBatch(batch: readonly HandlerRecord[]): Promise<boolean> {
-    return this.#handle(batch.length, false, async (context) => this.#handler.run(batch, context));
+    return this.#handle(batch.length, false, async (run) => run(batch));
   }
 
   #handleOne(record: HandlerRecord, wantsResult: boolean): Promise<boolean> {
-    const { schema, form, run } = this.#handler;
-    return this.#handle(1, wantsResult, async (context) => {
+    const { schema, form } = this.#handler;
+    return this.#handle(1, wantsResult, async (run) => {
       if (schema !== undefined) await validate(record, schema);
-      return run(form === "batch" ? [record] : record, context);
+      return run(form === "batch" ? [record] : record);
     });
   }
 
@@ -160,12 +162,13 @@ export class RunningJob {
   async #handle(
     count: number,
     wantsResult: boolean,
-    body: (context: HandlerContext) => Promise<unknown>,
+    body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
-    const call = { emitted: new Outputs(), isOver: false };
+    const call = { handler: this.#handler.name, log: this.#job.log, emitted: new Outputs(), isOver: false };
     const context = this.#contextOf(call);
+    const run = (input: unknown) => runAs(call, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
-      const returned = await this.#withTimeout(body(context));
+      const returned = await this.#withTimeout(body(run));
       // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
       const json = wantsResult ? resultJson(returned) : null;
       this.#state?.save(context.state);

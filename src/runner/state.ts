@@ -4,14 +4,9 @@
  */
 
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../core/handlers/app-state.ts";
+import type { InitialState } from "../isolate/declarations.ts";
 import { JSON_DEPTH_MAX } from "../protocol/http/json-scanner.ts";
 import { NonRetryableError } from "./errors.ts";
-
-/** The option `state`, with the names of its top-level fields. */
-export interface InitialState {
-  readonly json: string;
-  readonly fields: readonly string[];
-}
 
 /**
  * A log's state during a job. It is kept as text, and each call gets its own copy. So a call that fails, or

@@ -21,6 +21,7 @@ import { z } from "zod";
 import type * as api from "${folder}/index.ts";
 import { defineLog, encodeId, isProblem, Timberline } from "${folder}/index.ts";
 declare const client: Timberline, log: api.Log, producer: api.Producer, consumer: api.Consumer, cluster: api.Cluster;
+declare const ledger: api.DeclaredHandler<{ amount: number }, { balance: number }, { paid: boolean }, "id">;
 declare const request: Request, error: unknown;
 `;
 

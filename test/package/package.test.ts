@@ -9,7 +9,7 @@ import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
 
 /** Bytes of the compressed client, at most. */
-const clientBytesMax = 22_000;
+const clientBytesMax = 23_000;
 
 /** Bytes of the compressed transport of `timberline/ai`, at most. */
 const transportBytesMax = 2_500;

@@ -3,9 +3,9 @@ import * as z from "zod";
 import { defineLog, Timberline } from "../../src/client/index.ts";
 import { declarations } from "../../src/isolate/declarations.ts";
 import type { Definition, HandlerContext } from "../../src/runner/definition.ts";
-import { handle, handleBatch } from "../../src/runner/handle.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";
 import { valuesIn } from "../core/handlers/records.ts";
+import { handle, handleBatch } from "./declaring.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
 
 const Order = z.object({ price: z.number() });

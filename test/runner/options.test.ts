@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { handle } from "../../src/runner/handle.ts";
+import { handle } from "./declaring.ts";
 import { eachBatch, eachRecord } from "./invoking.ts";
 
 const run = (): void => {};

@@ -1,10 +1,10 @@
 import { runInThisContext } from "node:vm";
 import { expect, it } from "vitest";
 import { declarations } from "../../src/isolate/declarations.ts";
-import { handle } from "../../src/runner/handle.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";
+import { handle } from "./declaring.ts";
 
-const declare = (name: string, logs = "orders"): void => handle(name, { logs }, () => {});
+const declare = (name: string, logs = "orders") => handle(name, { logs }, () => {});
 
 /** Runs a module as Vite does. */
 const load = (filename: string, code: string): Promise<void> =>

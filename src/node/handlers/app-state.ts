@@ -34,7 +34,7 @@ export function* resultsIn(
   const { store, handler } = cursors;
   const isInRange = ({ seq }: CallResult): boolean => from <= seq && seq < until;
   const newest = readAppState(cursors, log).results;
-  let last = from === 0 ? null : appKeys.results(handler, from - 1);
+  let last = keyBefore(handler, from);
   while (from < (newest[0]?.seq ?? Infinity) && (last ?? "") < appKeys.results(handler, until - 1)) {
     const [key] = store.keys(appKeys.results(handler), 1, last, log);
     if (key === undefined) break;
@@ -43,6 +43,19 @@ export function* resultsIn(
   }
   yield* newest.filter(isInRange);
 }
+
+/** The results that are stored together with that of the record `seq`, if it has one. */
+export function resultsAround(cursors: Cursors, log: string, seq: number): readonly CallResult[] {
+  const { store, handler } = cursors;
+  const newest = readAppState(cursors, log).results;
+  if (seq >= (newest[0]?.seq ?? Infinity)) return newest;
+  const [key] = store.keys(appKeys.results(handler), 1, keyBefore(handler, seq), log);
+  return key === undefined ? [] : (store.read<CallResult[]>(key, log)?.value ?? []);
+}
+
+/** The pages after this key end at `seq` or later. */
+const keyBefore = (handler: string, seq: number): string | null =>
+  seq === 0 ? null : appKeys.results(handler, seq - 1);
 
 /** Stores a job's state and results. Must be called in a transaction of the handler. */
 export function writeAppState(

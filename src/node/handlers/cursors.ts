@@ -156,11 +156,13 @@ export class Cursors {
       this.#unsettled.add(item);
     }
     item.cursor = cursor;
+    this.store.onChange(item.log);
   }
 
   /** Like `set`, for a change from outside of the log's turn. It drops the result of a job in flight. */
   move(item: LoadedCursor, cursor: Cursor): void {
     Object.assign(item, { cursor, isChanged: true, generation: item.generation + 1 });
+    this.store.onChange(item.log);
     this.changedAt ??= this.store.deps.now();
     this.wake(item);
   }

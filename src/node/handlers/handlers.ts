@@ -6,6 +6,7 @@
  * shard falls asleep, and its leader is lost. No client may ever send another request. So the leader
  * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
+
 import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
@@ -19,6 +20,7 @@ import type {
 import type { FailureDetector } from "../failure-detector.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
+import type { Calls } from "./calls.ts";
 import { proposeWithHandlers } from "./lifecycle.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import { operate } from "./operations.ts";
@@ -57,15 +59,22 @@ export class Handlers implements BackgroundTask {
   /** The state of the current term, created on first use. Null unless this node is the leader. */
   get #current(): HandlerTerm | null {
     const { role, currentTerm } = this.#deps.raft.state;
+    const before = this.#term;
     if (role.name !== "leader") this.#term = null;
     else if (this.#term?.number !== currentTerm) this.#term = new HandlerTerm(this.#deps);
     else this.#term.followReload();
+    if (before !== this.#term) before?.calls.abandon();
     return this.#term;
   }
 
   /** The store for operators' requests. Null unless this node is the leader. */
   get store(): HandlerStore | null {
     return this.#current?.store ?? null;
+  }
+
+  /** The callers that wait for results. Null unless this node is the leader. */
+  get calls(): Calls | null {
+    return this.#current?.calls ?? null;
   }
 
   /** See `operate`. Returns null unless this node is the leader. */
@@ -77,6 +86,7 @@ export class Handlers implements BackgroundTask {
   /** Each entry that does not come from a handler passes through here: see `lifecycle.ts`. */
   propose(proposal: NewEntry): ProposeResult {
     const store = "state" in proposal.entry ? this.store : null;
+    store?.onChange(proposal.name);
     return store === null ? this.#deps.propose(proposal) : proposeWithHandlers(store, proposal);
   }
 
@@ -146,6 +156,7 @@ export class Handlers implements BackgroundTask {
   }
 
   afterCycle(): void {
+    if (this.#term !== null) this.calls?.settle();
     if (this.#idleWaits.size === 0) return;
     const term = this.#current;
     if (term?.isWorking) return;

@@ -68,6 +68,8 @@ export class HandlerMetadata {
    * this index is committed, because their outputs may give another handler work.
    */
   progressIndex: number;
+  /** Called when a log's cursor or the log's own state changes, for the callers that wait there. */
+  onChange: (log: string) => void = () => {};
   readonly #controls = new Map<string, Versioned<Control>>();
   #handlers: readonly string[] | null = null;
   /** Whether another entry of the same transaction follows the next one. */

@@ -1,5 +1,6 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { expireResults } from "./app-state.ts";
+import { Calls } from "./calls.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Courier } from "./courier.ts";
 import type { HandlerDeps } from "./metadata.ts";
@@ -30,6 +31,7 @@ export class HandlerTerm implements TermContext {
   readonly courier = new Courier(this);
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
+  readonly calls: Calls;
   subrequestsLeft: number;
   sleptAt: number;
   /** Whether there is work that the stored due time does not cover, so a sleeping shard must wake now. */
@@ -49,6 +51,7 @@ export class HandlerTerm implements TermContext {
     this.store = new HandlerStore(deps, hints?.store);
     this.reporter = new Reporter(this.store);
     this.cleanup = new Cleanup(this.store);
+    this.calls = new Calls(this.store);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;
     this.sleptAt = sleepState?.index ?? 0;
     this.#hints = hints?.declared ?? [];

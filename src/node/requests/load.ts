@@ -91,10 +91,11 @@ export class Load {
 }
 
 /**
- * Whether a request counts as a reader: it may wait for a commit or for the next record. A follower confirms
+ * Whether a request counts as a reader: it may wait for a commit, a record or a result. A follower confirms
  * all of its reads with one request at a time.
  */
-const isReader = ({ kind }: Request): boolean => kind === "query" || kind === "idle";
+const isReader = (request: Request): boolean =>
+  ["query", "idle", "state"].includes(request.kind) || "call" in request;
 
 /** Estimates how much of the leader's time a request takes. */
 export function requestCostMs(request: Request): number {

@@ -67,7 +67,7 @@ function isSheddable(request: Request): boolean {
   if (request.kind === "query")
     return request.consistency === "linearizable" && request.query.kind !== "pull";
   if (request.kind === "read-index") return request.asker !== undefined;
-  return request.kind === "command" || request.kind === "commands";
+  return request.kind === "command" || request.kind === "commands" || request.kind === "state";
 }
 
 /** An estimate for the farthest voter, because every commit waits for it when the nearest one is down. */

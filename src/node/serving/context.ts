@@ -82,6 +82,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   split: "outcome-unknown",
   handler: "outcome-unknown",
   idle: "timeout",
+  state: "timeout",
   transfer: "timeout",
   "read-index": "timeout",
 };
@@ -108,7 +109,8 @@ export function forward(
     return;
   }
   const lost = (): Failure => failure(deps, ifLost[request.kind]);
-  const endWatch = detector.watch(() => context.pending.answer(lost()), request.kind === "read-index");
+  const isRepeatable = request.kind === "read-index" || request.kind === "state" || "call" in request;
+  const endWatch = detector.watch(() => context.pending.answer(lost()), isRepeatable);
   const give = (answer: Answer): void => {
     endWatch();
     pending.answer(answer);

@@ -30,6 +30,7 @@ import {
   type MemberRequest,
   type ServeContext,
 } from "./context.ts";
+import { serveCall, serveState } from "./serve-call.ts";
 import { type CommandDeps, serveCoalesced, serveCommand, serveCommands } from "./serve-command.ts";
 import { type QueryDeps, serveQuery } from "./serve-query.ts";
 
@@ -114,6 +115,9 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       serveCoalesced(deps);
       serveHandler(deps, request, pending);
       break;
+    case "state":
+      serveState(deps, request, pending);
+      break;
     case "idle":
       serveIdle(deps, request, pending);
       break;
@@ -152,6 +156,11 @@ function serveWrite(
   else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
+  } else if (request.call !== undefined) {
+    const { command, call, tenant = "" } = request;
+    serveCall(deps, { ...call, log: command.name, tenant }, pending, (appending) =>
+      serveCommand(deps, command, request, quotas, appending),
+    );
   } else if (isFirstCopy(deps, request, pending))
     serveCommand(deps, request.command, request, quotas, pending);
 }

@@ -43,6 +43,45 @@ export const logProblems = {
       "You asked to wait until the handlers are idle, but one of them is waiting to retry a record, " +
       "or has stopped on it. `detail` has the error.",
   },
+  "call-failed": {
+    status: 422,
+    title: "The handler gave up on the call",
+    description:
+      "The record is in the log at `seq`, but has changed no state and emitted nothing. No retry or " +
+      "replay of this handler will apply it. To try again, use a new `id`. `detail` has the error if " +
+      "the token may read all logs.",
+  },
+  "call-pending": {
+    status: 504,
+    title: "The call has no result yet",
+    description:
+      "The record is in the log at `seq`, but the handler has not finished it within `wait`. It may " +
+      "still succeed or fail. To get the outcome, send the same request with `id` as its " +
+      "`Idempotency-Key`.",
+  },
+  "call-deadlock": {
+    status: 409,
+    title: "A handler has called its own log",
+    description:
+      "A handler gets a log's records in order, so its function would wait for itself. Change the " +
+      "state directly, or use `emit`. Nothing was written.",
+  },
+  "result-gone": {
+    status: 410,
+    title: "The call's result is no longer known",
+    description:
+      "The record was stored at `seq`, and may have been applied. Its result is more than a day old, " +
+      "or its log was deleted, or the record was trimmed or skipped before the handler got it. Asking " +
+      "again won't help. Read the state before you use a new `id`.",
+  },
+  "invalid-value": {
+    status: 422,
+    title: "A value does not fit the schema",
+    description:
+      "`issues` explains why. For a call or an append, `seq` is null and nothing was written. For a " +
+      "read, `seq` identifies the record. The server checks calls. The client checks appends and reads " +
+      "itself, and reports the status 0.",
+  },
   "log-exists": {
     status: 409,
     title: "The log exists with different settings",

@@ -68,6 +68,20 @@ export async function readBatch(
   return onlyRecords(bytes) ?? packBatch(jsonBatch(text));
 }
 
+/** Reads a body that is one record in JSON. Throws as `readBatch`, but leaves its size to `withinLimits`. */
+export async function readRecord(
+  contentType: string | null,
+  readBody: (bytesMax: number) => Promise<Uint8Array>,
+): Promise<RawRecord> {
+  const { essence, charset } = parseMediaType(contentType);
+  if (essence !== mediaTypes.json || (charset ?? "utf-8") !== "utf-8")
+    throw new ProblemError("unsupported-media-type", "The body must be application/json, in UTF-8.");
+  const text = decodeText(nonEmpty(await readBody(JSON_BODY_BYTES_MAX)));
+  const parsed = recordInput.safeParse(parseJson(text), plainMessages);
+  if (!parsed.success) throw hinted(invalidBody(parsed.error.issues), RECORD_FORMS);
+  return toRecord(parsed.data, lineSource(text, 0), 0);
+}
+
 /** The fast path for an object whose only member is `records`. Returns null if the body must be parsed. */
 function onlyRecords(bytes: Uint8Array): SentBatch | null {
   const lifted = liftRecords(bytes);
@@ -142,7 +156,8 @@ function nonBlankLines(text: string): readonly { readonly number: number; readon
   return lines;
 }
 
-function withinLimits(records: readonly RawRecord[]): readonly RawRecord[] {
+/** Returns the records. Throws the problem `too-large`. */
+export function withinLimits(records: readonly RawRecord[]): readonly RawRecord[] {
   assertSizes(records.map(recordBytes));
   return records;
 }

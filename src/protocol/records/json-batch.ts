@@ -4,6 +4,7 @@
 // This code only handles the common forms, and never reports an error. For anything invalid or unusual it
 // returns null, and the caller falls back to the schema, which says what is wrong.
 
+import { CALL_HEADER } from "../../core/handlers/app-state.ts";
 import { keepShape, viewOf } from "../../core/log/bytes.ts";
 import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
 import { BatchWriter, type RecordFormat, type RecordHeaders } from "../../core/log/records.ts";
@@ -194,7 +195,7 @@ class RecordCollector {
     if (end === NONE || count > HEADERS_MAX) return NONE;
     this.parsed += CALL_VALUES + count;
     const headers: unknown = JSON.parse(textOf(this.#bytes, start, end));
-    if (!isHeaders(headers)) return NONE;
+    if (!isHeaders(headers) || CALL_HEADER in headers) return NONE;
     this.#headers = Object.entries(headers);
     // If a name occurs twice, parsing drops one of its values.
     return this.#headers.length === count ? end : NONE;

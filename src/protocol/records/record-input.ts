@@ -1,3 +1,4 @@
+import { CALL_HEADER } from "../../core/handlers/app-state.ts";
 import { BATCH_RECORDS_MAX, HEADERS_MAX } from "../../core/log/limits.ts";
 import type { RawRecord } from "../../core/log/records.ts";
 import {
@@ -38,7 +39,11 @@ export const recordInput = z
       .optional()
       .describe("Any JSON value. It is stored and returned exactly as you sent it."),
     base64: z.string().optional().meta({ description: "Bytes (RFC 4648 §4, padded).", format: "byte" }),
-    headers: headers.optional().describe("Key-value pairs of strings, which are returned with the record."),
+    headers: headers
+      .optional()
+      .describe(
+        `Key-value pairs of strings, which are returned with the record. \`${CALL_HEADER}\` is dropped.`,
+      ),
   })
   .meta({
     ...z.named("RecordInput"),
@@ -56,7 +61,9 @@ export function toRecord(input: ParsedRecord, source: JsonSource, at: number): R
   const { data, base64 } = input;
   const forms = Number(data !== undefined) + Number(source !== null) + Number(base64 !== undefined);
   if (forms !== 1) throw invalidRecord(at, "needs exactly one of data, json and base64");
-  const headers = input.headers === undefined ? [] : Object.entries(input.headers);
+  // A writer could otherwise pass a record off as a call, which leaves no dead letter if it fails. We drop
+  // the header instead of refusing it, so that a call's record can be copied to another log.
+  const headers = Object.entries(input.headers ?? {}).filter(([name]) => name !== CALL_HEADER);
   if (source !== null) return { format: "json", headers, value: source };
   if (data !== undefined) return { format: "text", headers, value: utf8.encode(data) };
   return { format: "binary", headers, value: bytesOf(base64 ?? "", at) };

@@ -32,6 +32,7 @@ const answerKinds = {
   split: ["split", "split-refused"],
   handler: ["handler", "handler-refused"],
   idle: ["idle"],
+  state: ["state", "state-refused"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-block": ["salvaged-block"],

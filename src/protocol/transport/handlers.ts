@@ -1,5 +1,6 @@
 import type { Letter } from "../../core/handlers/letters.ts";
 import type { Control, Replay, Timer } from "../../core/handlers/state.ts";
+import type { Refusal } from "../../core/log/outcome.ts";
 
 /**
  * An operator's request about one handler. It goes to the leader of each shard, which answers for its own
@@ -111,6 +112,35 @@ export type HandlerRefusal =
   | "state-needs-all-records"
   /** A request with a later `at` came first. */
   | "overtaken";
+
+/** Makes an append wait for the result of its only record. It needs a producer, and the `CALL_HEADER`. */
+export interface CallTerms {
+  readonly handler: string;
+  /** The longest wait after the record's commit. */
+  readonly waitMs: number;
+}
+
+export type CallOutcome =
+  /** `json` is null for `undefined`. The result and its effects are committed at the Raft `index`. */
+  | { readonly status: "returned"; readonly json: string | null; readonly index: number }
+  /** The handler has given up, and will never apply the record. */
+  | { readonly status: "failed"; readonly error: string }
+  /** The wait is over. `obstacle` is the error or the pause that holds up the log, if any. */
+  | { readonly status: "pending"; readonly obstacle: string | null }
+  /** The result has expired or ended with its log, or the handler has moved on without getting the record. */
+  | { readonly status: "gone" };
+
+/** A linearizable read of a handler's state in the log `name`. */
+export interface StateRequest {
+  readonly kind: "state";
+  readonly handler: string;
+  readonly name: string;
+}
+
+export type StateAnswer =
+  /** The state after the records before `position`. `json` is null for the initial one. */
+  | { readonly kind: "state"; readonly json: string | null; readonly position: number }
+  | { readonly kind: "state-refused"; readonly refusal: Refusal };
 
 /** Waits at a leader until its handlers have nothing left that they can do now, or for `waitMs`. */
 export interface IdleRequest {

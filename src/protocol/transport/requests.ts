@@ -16,7 +16,16 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
-import type { HandlerAnswer, HandlerRequest, IdleAnswer, IdleRequest } from "./handlers.ts";
+import type {
+  CallOutcome,
+  CallTerms,
+  HandlerAnswer,
+  HandlerRequest,
+  IdleAnswer,
+  IdleRequest,
+  StateAnswer,
+  StateRequest,
+} from "./handlers.ts";
 import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
@@ -50,6 +59,7 @@ export type Request = RequestHeader &
     | SplitRequest
     | HandlerRequest
     | IdleRequest
+    | StateRequest
     | BootstrapRequest
     | SalvageRequest
     | SalvageBlockRequest
@@ -97,6 +107,7 @@ interface Dated {
 export interface CommandRequest<C extends Command = Command> extends Dated {
   readonly kind: "command";
   readonly command: C;
+  readonly call?: CallTerms;
   /**
    * Set if the caller may send this append twice. The copies have the same id, and get the same answer: see
    * `RecentRequests`.
@@ -348,6 +359,7 @@ export type Answer = AnswerHeader &
     | SplitAnswer
     | HandlerAnswer
     | IdleAnswer
+    | StateAnswer
     | BootstrapAnswer
     | Salvaged
     | SalvagedBlock
@@ -389,6 +401,8 @@ export interface BootstrapAnswer {
 export interface OutcomeAnswer<O extends Outcome = Outcome> {
   readonly kind: "outcome";
   readonly outcome: O;
+  /** Set if the request was a call, and its record is stored. */
+  readonly call?: CallOutcome;
 }
 
 /** The answers to the commands, in their order. */

@@ -12,8 +12,8 @@
 
 import type { Refusal } from "../../core/log/outcome.ts";
 
-/** The refusals of a leader, and those that the Worker gives for the body of a request. */
-type Reason = Refusal["reason"] | "invalid-body" | "too-large";
+/** The refusals of a leader, and those that the Worker gives for the body or the result of a request. */
+type Reason = Refusal["reason"] | "invalid-body" | "too-large" | "call-failed";
 
 const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = {
   // Every attempt has the same body.
@@ -32,6 +32,9 @@ const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = 
 
   // This one says that the earlier attempt was stored.
   "batch-trimmed": true,
+
+  // All attempts of a call share one record, and so one result.
+  "call-failed": true,
 
   // A name never changes its shard.
   "name-taken": true,

@@ -132,6 +132,9 @@ export interface MemberMeasures {
   /** Refused and failed appends are not counted. */
   readonly appends: Durations;
   readonly reads: Durations;
+  /** The calls of handlers whose records were stored, and how many had each status of `CallOutcome`. */
+  readonly handlerCalls: Durations;
+  readonly callOutcomes: Readonly<Record<string, number>>;
   /** Records that the member has acknowledged as the leader, not counting duplicates. */
   readonly records: number;
   /** The encoded bytes of these records. */

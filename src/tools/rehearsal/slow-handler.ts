@@ -1,5 +1,5 @@
 import { pause } from "../../client/pause.ts";
-import { handle } from "../../runner/handle.ts";
+import { handle } from "../../handle.ts";
 import { client } from "../../worker/own-client.ts";
 import { slowHandler } from "./protocol.ts";
 

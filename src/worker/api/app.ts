@@ -46,6 +46,10 @@ const modules = [
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
+  routesIn(() => import("./handlers/calls.ts"), "handlers", {
+    callHandler: `post ${HANDLER}/logs/{log}/calls`,
+    getHandlerState: `get ${HANDLER}/logs/{log}/state`,
+  }),
   routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
   routesIn(() => import("./handlers/control.ts"), "handlers", {
     pauseHandler: `post ${HANDLER}/pause`,
@@ -136,9 +140,10 @@ function candidates(path: string): readonly string[] {
 
 /** Encodes the slashes in a log's name as %2F, which is easy to forget. */
 function escaped(path: string): string {
-  const parts = /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|consumers(?:\/[^/]*)?))?$/.exec(
-    path,
-  );
+  const parts =
+    /^(.*\/logs\/)(.+?)(\/(?:records|trim|close|fence|snapshot|calls|state|consumers(?:\/[^/]*)?))?$/.exec(
+      path,
+    );
   if (parts === null) return path;
   const [, before = "", name = "", after = ""] = parts;
   return `${before}${name.replaceAll("/", "%2F")}${after}`;

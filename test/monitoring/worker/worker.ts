@@ -1,7 +1,7 @@
+import { handle } from "../../../src/handle.ts";
 import { TimberlineNode } from "../../../src/node/timberline-node.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
-import { handle } from "../../../src/runner/handle.ts";
 import app from "../../../src/worker.ts";
 import type { Fault } from "./fault.ts";
 

@@ -38,6 +38,35 @@ export const handlers = commandSet("Show and control the functions that your Wor
     },
   }),
 
+  call: command({
+    about: "Append a JSON value to a log, and print what the handler returns for it.",
+    example: `ledger accounts/anna '{"amount":-80}' --id payment-7`,
+    takes: {
+      name,
+      log: argument("<log>", "the name of the log"),
+      value: argument("<value>", "the record's JSON value"),
+      id: option("--id <ID>", "an idempotency key: a repeat gets the first result (default: random)"),
+    },
+    async run({ name, log, value, id }) {
+      const result = await connect()
+        .timberline.handler(name)
+        .call(log, { jsonText: checkedJson(value) }, { id });
+      await printOutput({ result }, () =>
+        result === undefined ? `${name} returned nothing.` : jsonLines(result),
+      );
+    },
+  }),
+
+  state: command({
+    about: "Show a handler's state in one log, and the position that it reflects.",
+    example: "ledger accounts/anna",
+    takes: { name, log: argument("<log>", "the name of the log") },
+    async run({ name, log }) {
+      const read = await connect().timberline.handler(name).state(log);
+      await printOutput(read, () => `The state before record ${read.position}:\n${jsonLines(read.state)}`);
+    },
+  }),
+
   pause: command({
     about: "Pause a handler. It receives no records until you resume it.",
     example: "invoicing",
@@ -169,6 +198,17 @@ export const handlers = commandSet("Show and control the functions that your Wor
     },
   }),
 });
+
+const jsonLines = (value: unknown): string => visibleLines(JSON.stringify(value, null, 2));
+
+function checkedJson(text: string): string {
+  try {
+    JSON.parse(text);
+    return text;
+  } catch {
+    throw misuse(`The value must be JSON, such as '{"amount":5}' or '"text"'.`);
+  }
+}
 
 function selected({
   log,

@@ -57,7 +57,7 @@ const appendHeaders = z.object({
 const creations = { true: { creates: "typed" }, untyped: { creates: "untyped" }, false: {} } as const;
 
 /** Like `refusalProblem`, but explains that the token isn't allowed to create the missing log. */
-function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
+export function refusalWithoutAdmin(refusal: Refusal, log: string): ProblemError {
   const problem = refusalProblem(refusal, log);
   if (refusal.reason !== "log-not-found" || refusal.deleted) return problem;
   return new ProblemError(

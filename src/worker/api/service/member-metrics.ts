@@ -70,6 +70,14 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
     "The time from a read's arrival until its answer, without reads that wait for new records.",
     (node) => node.reads,
   ),
+  histogram(
+    "handler_call_duration_seconds",
+    "The time from the arrival of a handler's call at the leader until its result, or the end of its wait.",
+    (node) => node.handlerCalls,
+  ),
+  counter("handler_calls", "Answers to calls of handlers, by outcome,", (node) =>
+    by("outcome", node.callOutcomes),
+  ),
   counter("appended_records", "Records acknowledged as the leader", (node) => node.records),
   counter("appended_bytes", "Bytes of the records acknowledged as the leader", (node) => node.recordBytes),
   counter("refusals", "Commands refused because of a log's state, by reason,", (node) =>

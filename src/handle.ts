@@ -1,5 +1,10 @@
-import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } from "./definition.ts";
-import { register } from "./registry.ts";
+// Declaring a handler joins two parts that don't import each other: the runner and the Worker's client.
+
+import type { DeclaredHandler } from "./client/calls.ts";
+import { declaredHandler } from "./runner/declared-handler.ts";
+import { define, type HandlerContext, type HandlerOptions, type HandlerRecord } from "./runner/definition.ts";
+import { register } from "./runner/registry.ts";
+import { client } from "./worker/own-client.ts";
 
 /**
  * Calls a function with each new record of the given logs, in order within each log. Records that the
@@ -11,6 +16,7 @@ import { register } from "./registry.ts";
  * schema give the records their type.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @param run if a caller waits for the record, this returns its result: up to 64 KiB of JSON, or nothing
+ * @returns an object that calls the handler, and reads its state
  * @example
  * handle<{ price: number }>("invoicing", { logs: "orders" }, (order, { emit }) => {
  *   emit("invoices", { json: { order: order.seq, total: order.json.price } });
@@ -25,12 +31,14 @@ export function handle<
   Param extends string = string,
   State extends object | undefined = undefined,
   Result = unknown,
+  In = Json,
 >(
   name: string,
-  options: HandlerOptions<Json, Param, State>,
+  options: HandlerOptions<Json, Param, State, In>,
   run: (record: HandlerRecord<Json>, context: HandlerContext<Bindings, Param, NoInfer<State>>) => Result,
-): void {
+): DeclaredHandler<In, State, Awaited<Result>, Param> {
   register(define(name, options, { form: "record", run }));
+  return declaredHandler(client, name, options.logs);
 }
 
 /**
@@ -49,13 +57,15 @@ export function handleBatch<
   Param extends string = string,
   State extends object | undefined = undefined,
   Result = unknown,
+  In = Json,
 >(
   name: string,
-  options: HandlerOptions<Json, Param, State>,
+  options: HandlerOptions<Json, Param, State, In>,
   run: (
     records: readonly HandlerRecord<Json>[],
     context: HandlerContext<Bindings, Param, NoInfer<State>>,
   ) => Result,
-): void {
+): DeclaredHandler<In, State, Awaited<Result>, Param> {
   register(define(name, options, { form: "batch", run }));
+  return declaredHandler(client, name, options.logs);
 }

@@ -1,0 +1,146 @@
+/**
+ * The callers that wait at a leader for their results, and reads of a log's state (decision 44).
+ *
+ * Both look at the leader's whole Raft log, and are answered once that much is committed. A waiting caller
+ * costs no reads: its log is only looked at again when a cursor has moved, or the log itself has changed.
+ */
+
+import type { CallResult } from "../../core/handlers/app-state.ts";
+import { blockingRetry } from "../../core/handlers/plan.ts";
+import type { Cursor } from "../../core/handlers/state.ts";
+import { holds, movedTo } from "../../core/log/slot.ts";
+import { isIncomplete, isOver } from "../../core/log/state.ts";
+import type { CallOutcome, StateAnswer, StateRequest } from "../../protocol/transport/handlers.ts";
+import { readAppState, resultsAround } from "./app-state.ts";
+import type { HandlerStore } from "./store.ts";
+
+/** A call whose record is committed. */
+export interface WaitingCall {
+  readonly handler: string;
+  readonly log: string;
+  /** The incarnation that has the record. A fork that reuses the name can have another one at `seq`. */
+  readonly incarnation: number;
+  readonly seq: number;
+  /** May get `pending` many times before the final outcome. Null means that another leader must answer. */
+  readonly report: (outcome: CallOutcome | null) => void;
+}
+
+/** The waiting calls of one term. */
+export class Calls {
+  readonly #store: HandlerStore;
+  readonly #open = new Map<string, Set<WaitingCall>>();
+  /** The logs in `#open` that have to be looked at. */
+  readonly #changed = new Set<string>();
+  /** The outcomes that wait for the commit of `index`, in its order. */
+  readonly #decided = new Map<
+    WaitingCall,
+    { readonly index: number; readonly outcome: CallOutcome | null }
+  >();
+  #slotsUntil = 0;
+
+  constructor(store: HandlerStore) {
+    this.#store = store;
+    store.onChange = (log) => {
+      if (this.#open.has(log)) this.#changed.add(log);
+    };
+  }
+
+  /** Returns a function that ends the wait. The caller must use it, even after the final outcome. */
+  add(call: WaitingCall): () => void {
+    this.#open.set(call.log, (this.#open.get(call.log) ?? new Set()).add(call));
+    this.#changed.add(call.log);
+    return () => this.#remove(call);
+  }
+
+  #remove(call: WaitingCall): void {
+    const calls = this.#open.get(call.log);
+    calls?.delete(call);
+    if (calls?.size === 0) this.#open.delete(call.log);
+    this.#decided.delete(call);
+  }
+
+  /** Answers the calls whose outcomes are committed. Called after each cycle. */
+  settle(): void {
+    if (this.#open.size + this.#decided.size === 0) return;
+    const { slots, deps } = this.#store;
+    for (const log of slots.until === this.#slotsUntil ? this.#changed : this.#open.keys())
+      for (const [handler, calls] of Map.groupBy(this.#open.get(log) ?? [], (call) => call.handler))
+        this.#review(handler, log, calls);
+    this.#changed.clear();
+    this.#slotsUntil = slots.until;
+    for (const [call, { index, outcome }] of this.#decided) {
+      if (index > deps.raft.state.commitIndex) return;
+      call.report(outcome);
+    }
+  }
+
+  /** Sends all callers on to the next leader. */
+  abandon(): void {
+    for (const calls of [...this.#open.values(), this.#decided.keys()])
+      for (const call of calls) call.report(null);
+  }
+
+  #review(handler: string, log: string, calls: readonly WaitingCall[]): void {
+    const index = this.#store.deps.raft.state.lastIndex;
+    const outcomeOf = outcomesIn(this.#store, handler, log);
+    for (const call of calls.toSorted((a, b) => a.seq - b.seq)) {
+      const outcome = outcomeOf(call);
+      if (outcome?.status === "pending") call.report(outcome);
+      else {
+        this.#remove(call);
+        this.#decided.set(call, { index, outcome });
+      }
+    }
+  }
+}
+
+/** The first record that the handler has never got. A replay repeats records, but gives no new results. */
+const reachedBy = ({ position, replay }: Cursor): number => Math.max(position, replay?.until ?? 0);
+
+/** Returns a function that gives the outcomes of a log's calls, which must be passed in order. */
+function outcomesIn(
+  store: HandlerStore,
+  handler: string,
+  log: string,
+): (call: WaitingCall) => CallOutcome | null {
+  const incarnation = store.deps.logs.incarnation(log);
+  if (incarnation === null || !holds(store.slots, incarnation)) return () => null;
+  // During a deployment, the Worker may know the handler before the leader does.
+  const source = store.control(handler) && store.source(handler, log);
+  if (source === null) return () => ({ status: "pending", obstacle: null });
+  const cursors = store.cursorsOf(handler);
+  const cursor = cursors.peek(source);
+  const obstacle = source.control.isPaused
+    ? "The handler is paused."
+    : (blockingRetry(cursor)?.error ?? null);
+  let page: readonly CallResult[] = [];
+  return ({ seq, incarnation: id }) => {
+    if (incarnation.deleted || incarnation.id !== id) return { status: "gone" };
+    if (seq >= reachedBy(cursor)) return { status: "pending", obstacle };
+    if (seq > (page.at(-1)?.seq ?? -1)) page = resultsAround(cursors, log, seq);
+    const result = page.find((one) => one.seq === seq);
+    if (result === undefined) return { status: "gone" };
+    if ("error" in result) return { status: "failed", error: result.error };
+    return { status: "returned", json: result.json, index: store.deps.raft.state.lastIndex };
+  };
+}
+
+/** A log's state. Returns null if the leader can't accept an entry now. */
+export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
+  const { logs, host } = store.deps;
+  const slot = movedTo(name, logs.incarnation(name), logs, store.slots);
+  if (slot !== null) return { kind: "state-refused", refusal: { reason: "moved", slot } };
+  const source = store.control(handler) && store.source(handler, name);
+  if (source === null || isOver(source.incarnation, logs, host.now()))
+    return { kind: "state", json: null, position: 0 };
+  if (isIncomplete(source.incarnation))
+    return { kind: "state-refused", refusal: { reason: "log-incomplete" } };
+  const cursors = store.cursorsOf(handler);
+  // A position without effects is stored lazily. The next leader would repeat those records, and they might
+  // change the state this time. Two reads would then give different states for the same position.
+  if (cursors.loaded.get(name)?.unsavedRecords && !store.save(cursors)) return null;
+  const cursor = cursors.peek(source);
+  if (cursor.replay?.isRebuild)
+    return { kind: "state", json: cursor.replay.state, position: cursor.position };
+  return { kind: "state", json: readAppState(cursors, name).state, position: reachedBy(cursor) };
+}

@@ -1,0 +1,198 @@
+// Calls a handler, and reads its state in one log (decision 44).
+//
+// A result is only ever found through its call's id and record, never by its position.
+
+import { handles } from "../../../core/handlers/plan.ts";
+import type { AppendOutcome } from "../../../core/log/outcome.ts";
+import { appendCommand } from "../../../core/log/state.ts";
+import { declarations, type WorkerDeclaration } from "../../../isolate/declarations.ts";
+import { deadlockIn } from "../../../isolate/running-handler.ts";
+import { allows, type Grant } from "../../../protocol/auth/grant.ts";
+import { mediaTypes } from "../../../protocol/http/media-type.ts";
+import { idempotencyKey, logName, naturalParameter } from "../../../protocol/http/parameters.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
+import * as z from "../../../protocol/http/zod.ts";
+import { recordInput } from "../../../protocol/records/record-input.ts";
+import type { CallOutcome } from "../../../protocol/transport/handlers.ts";
+import { refusalProblem } from "../../../routing/refusal.ts";
+import { json, noWrite, queryWith, route } from "../../http/api-route.ts";
+import { endingWithRequest } from "../../http/request-context.ts";
+import { refusalWithoutAdmin } from "../logs/append.ts";
+import { callBatch } from "./call-record.ts";
+import { handlerNotFound, handlerParams, withoutDoubt } from "./operations.ts";
+
+const DEFAULT_WAIT_MS = 10_000;
+
+const handlerLogParams = handlerParams.extend({ log: logName });
+
+const callOutput = z
+  .object({
+    seq: z.int().describe("The sequence number of the call's record."),
+    duplicate: z.boolean().describe("Whether an earlier attempt had already stored the record."),
+    result: z.unknown().optional().describe("What the function returned. Missing if it returned nothing."),
+  })
+  .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
+
+const stateOutput = z
+  .object({
+    state: z
+      .record(z.string(), z.unknown())
+      .describe("Fields that were never stored have their initial values."),
+    position: z.int().describe("The state reflects the records before this sequence number."),
+  })
+  .meta({ ...z.named("StateAtPosition"), example: { state: { balance: 20 }, position: 8 } });
+
+const exposure = (use: string): string =>
+  `Unless the handler's option \`expose\` has \`"${use}"\`, the token must also allow \`read\` on all logs.`;
+
+/** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
+export const callHandler = route({
+  summary: "Append a record, and wait for the handler's result",
+  description:
+    "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
+    `same result for at least a day, and is not applied again. ${exposure("call")}`,
+  allows: "append",
+  problems: [
+    ...noWrite,
+    "not-found",
+    "call-failed",
+    "call-pending",
+    "call-deadlock",
+    "result-gone",
+    "invalid-value",
+    "log-closed",
+    "content-type-mismatch",
+    "stale-producer-epoch",
+    "batch-mismatch",
+    "batch-trimmed",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+  ],
+  params: handlerLogParams,
+  query: queryWith({
+    wait: naturalParameter(0, 60_000)
+      .default(DEFAULT_WAIT_MS)
+      .meta({ description: "The longest wait for the result, in ms.", default: DEFAULT_WAIT_MS }),
+    create: z
+      .enum(["true", "false"])
+      .default("true")
+      .meta({ description: "Whether the call may create the log, which needs `admin`.", default: "true" }),
+  }),
+  headers: z.object({
+    "idempotency-key": idempotencyKey.meta({
+      type: "string",
+      description:
+        "The call's id. The default is a random one, which you never learn if the response is lost.",
+    }),
+  }),
+  content: { required: true, content: { [mediaTypes.json]: { schema: recordInput } } },
+  responses: { 200: json("The handler has applied the record.", callOutput) },
+  async handle({ c, params, query, headers, grant, context }) {
+    const { handler, log } = params;
+    const declaration = declarationFor("call", params, grant);
+    const deadlock = deadlockIn(handler, log);
+    if (deadlock !== null) throw new ProblemError("call-deadlock", deadlock);
+    const id = headers["idempotency-key"] ?? crypto.randomUUID();
+    const { contentType, fingerprint, ...batch } = await callBatch(c.req.raw, declaration);
+    const isAdmin = allows(grant, "admin", log);
+    const command = appendCommand(log, batch, {
+      ...(isAdmin && query.create === "true" && { creates: "typed" }),
+      contentType,
+      producer: { id, epoch: 0, seq: 0, fingerprint },
+    });
+    const { api, call, shard } = endingWithRequest(c, await context(query.wait + query.timeout_ms));
+    const request = { kind: "command", command, call: { handler, waitMs: query.wait } } as const;
+    const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
+    const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
+    if (outcome.kind === "refused")
+      throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    if (result.status !== "returned") throw callProblem(result, { id, seq: outcome.start }, grant);
+    return resultResponse(outcome, result);
+  },
+});
+
+/** `GET /v1/handlers/{handler}/logs/{log}/state`. */
+export const getHandlerState = route({
+  summary: "Read a handler's state in one log",
+  description:
+    "The state includes every call that was answered before this request. A log that does not exist has " +
+    `the initial state, at position 0. ${exposure("state")}`,
+  allows: "read",
+  problems: ["not-found", "log-not-found", "log-incomplete"],
+  params: handlerLogParams,
+  responses: { 200: json("The committed state.", stateOutput) },
+  async handle({ c, api, params, grant, context }) {
+    const { handler, log: name } = params;
+    const { initialState } = declarationFor("state", params, grant);
+    if (initialState === null) throw new ProblemError("not-found", `The handler ${handler} has no state.`);
+    const ctx = await context();
+    const request = { kind: "state", handler, name } as const;
+    const answer = await withoutDoubt(ctx, api.shards.toLeader(ctx.call, ctx.shard, name, request));
+    if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
+    const state = { ...JSON.parse(initialState.json), ...JSON.parse(answer.json ?? "{}") };
+    return c.json({ state, position: answer.position });
+  },
+});
+
+/** Such a token can already see each handler's errors and dead letters. */
+const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
+
+/**
+ * Throws `forbidden`, `not-found` and `log-not-found`.
+ *
+ * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
+ * never meant to return anything. So a customer may only call a handler that says so.
+ */
+function declarationFor(
+  use: "call" | "state",
+  { handler, log }: z.output<typeof handlerLogParams>,
+  grant: Grant,
+): WorkerDeclaration {
+  const declaration = declarations.find(({ name }) => name === handler);
+  if (!seesHandlers(grant) && !declaration?.expose.includes(use))
+    throw new ProblemError("forbidden", exposure(use));
+  if (declaration === undefined) throw handlerNotFound(handler);
+  if (handles(declaration, log)) return declaration;
+  throw new ProblemError("log-not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
+}
+
+const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;
+
+function withId(error: unknown, id: string): never {
+  if (!(error instanceof ProblemError) || error.kind !== "outcome-unknown") throw error;
+  const members = { ...error.options.members, id };
+  throw new ProblemError(error.kind, `${error.message} ${howToAsk(id)}`, { members });
+}
+
+function resultResponse(
+  { start, duplicate }: AppendOutcome,
+  { json, index }: Extract<CallOutcome, { status: "returned" }>,
+): Response {
+  const body = `{"seq":${start},"duplicate":${duplicate}${json === null ? "" : `,"result":${json}`}}`;
+  return new Response(body, { headers: { "Content-Type": mediaTypes.json, "Timberline-Index": `${index}` } });
+}
+
+/** Only operators see errors, which may quote a secret, or the record of another caller. */
+function callProblem(
+  outcome: Exclude<CallOutcome, { status: "returned" }>,
+  members: { readonly id: string; readonly seq: number },
+  grant: Grant,
+): ProblemError {
+  const shown = (label: string, error: string | null): string =>
+    error !== null && seesHandlers(grant) ? ` ${label}: ${error.split("\n", 1)[0]}` : "";
+  switch (outcome.status) {
+    case "failed": {
+      const detail = `The handler gave up on the call, which had no effect.${shown("Cause", outcome.error)}`;
+      return new ProblemError("call-failed", detail, { members });
+    }
+    case "pending": {
+      const detail = `The call is stored, but has no result yet. ${howToAsk(members.id)}`;
+      return new ProblemError("call-pending", detail + shown("Its log waits", outcome.obstacle), { members });
+    }
+    case "gone": {
+      const detail = "The call was stored, and may have been applied. Its result is no longer known.";
+      return new ProblemError("result-gone", detail, { members });
+    }
+  }
+}

@@ -1,0 +1,261 @@
+import { describe, expect, it } from "vitest";
+import { appKeys } from "../../../src/core/handlers/app-state.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { range } from "../../core/handlers/records.ts";
+import { everything } from "../storage/fixture.ts";
+import { nameIn } from "./handler-app.ts";
+import { Ledger, returned } from "./ledger.ts";
+
+const hourMs = 3_600_000;
+
+/** With such a state, each result gets a page of its own. */
+const large = { state: { sum: 0, text: "x".repeat(5_000) } };
+const sizes = [
+  ["small", {}],
+  ["large", large],
+] as const;
+
+const pagesOf = (app: Ledger) => app.keys(appKeys.results("bill"), "in/a");
+
+describe("a log's state", () => {
+  it("outlives a trim, compaction and its leader", async () => {
+    const app = await new Ledger({ options: { trailingEntries: 1, obsoleteRowsMax: 1 } }).open();
+    for (const amount of [1, 2]) await app.add(amount);
+    app.trim(2);
+    await app.untilIdle();
+    app.down.add("main/1");
+    await app.until(() => app.ask({ kind: "read-index" }).kind === "read-index");
+    await app.add(4);
+    expect(app.state()).toEqual([7, 3]);
+  });
+
+  it.each(sizes)("moves in a split with its results, if it is %s", async (_, options) => {
+    const app = await new Ledger().open(options);
+    const log = nameIn("main~8", "in/");
+    await app.call(1, "first", log);
+    app.split();
+    await app.untilIdle();
+    expect(await app.call(2, "second", log, "main~8")).toMatchObject(returned(3));
+    expect(await app.call(1, "first", log, "main~8")).toMatchObject(returned(1));
+    expect(app.state(log, "main~8")).toEqual([3, 2]);
+    expect(() => app.state(log)).toThrow("moved");
+  });
+
+  it("ends with its log, even if a job is in flight", async () => {
+    const app = await new Ledger().open();
+    await app.add(1);
+    app.ioMs = 500;
+    await app.add(2);
+    app.do({ kind: "delete", name: "in/a" });
+    expect(app.state()).toEqual([null, 0]);
+    app.do(createCommand("in/a"));
+    await app.add(4);
+    await app.untilIdle();
+    expect(app.state()).toEqual([4, 3]);
+  });
+
+  it("renews no time to live", async () => {
+    const app = await new Ledger().open();
+    app.do(createCommand("in/a", { settings: { ...createCommand("").settings, ttlS: 20 } }));
+    app.ioMs = 15_000;
+    await app.add(1);
+    await app.pass(16_000);
+    expect(app.state()).toEqual([1, 1]);
+    await app.pass(12_000);
+    expect(app.state()).toEqual([null, 0]);
+  });
+
+  it("is not written again while it is unchanged", async () => {
+    const app = await new Ledger().open(large);
+    const version = () => {
+      const view = app.cluster.machine(1).storage.view(everything);
+      const log = view.incarnation("in/a");
+      return log && view.metadata(log.id, appKeys.state("bill"))?.version;
+    };
+    await app.add(1);
+    const first = version();
+    await app.add(0);
+    expect(await app.call(0, "query")).toMatchObject(returned(1));
+    expect([version(), app.state()]).toEqual([first, [1, 3]]);
+    await app.add(1);
+    expect(version()).not.toBe(first);
+  });
+
+  it("keeps its position while the code has no state", async () => {
+    const app = await new Ledger().open();
+    await app.add(1);
+    await app.deploy();
+    await app.add(2);
+    await app.untilIdle();
+    expect([app.seqs, app.state()]).toEqual([[0], [1, 1]]);
+    await app.open();
+    await app.untilIdle();
+    expect(app.state()).toEqual([3, 2]);
+  });
+
+  it("ignores a record that fails, and gets its retried dead letter on top", async () => {
+    const app = await new Ledger().open();
+    app.broken.add(2);
+    await app.add(1, 2, 4);
+    expect(app.state()).toEqual([5, 3]);
+    app.broken.clear();
+    app.redrive();
+    await app.untilIdle();
+    expect([app.state(), app.letters()]).toEqual([[7, 3], []]);
+  });
+
+  it("is deleted with its handler, so that a new one starts afresh", async () => {
+    const app = await new Ledger().open(large);
+    await app.call(1, "first");
+    expect(app.keys(appKeys.prefix, "in/a")).toHaveLength(2);
+    await app.deployAll([]);
+    expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
+    expect(app.keys(appKeys.prefix, "in/a")).toEqual([]);
+    await app.open();
+    await app.untilIdle();
+    expect(app.state()).toEqual([1, 1]);
+  });
+
+  it("is never read at a position that a crash could take back", async () => {
+    const app = await new Ledger().open();
+    await app.add(1);
+    app.factor = 0;
+    await app.add(2);
+    expect(app.state()).toEqual([1, 2]);
+    app.factor = 1;
+    app.restart();
+    await app.pass(10_000);
+    expect(app.state()).toEqual([1, 2]);
+  });
+
+  it("is not read at a leader that is cut off", async () => {
+    const app = await new Ledger().open();
+    await app.add(1);
+    app.down.add("main/1");
+    expect(app.cluster.ask(1, { kind: "state", handler: "bill", name: "in/a" }).kind).toBe("failure");
+  });
+});
+
+describe("a replay", () => {
+  /** Returns when the replay has applied the first of three records, at ten times its amount. */
+  async function rebuilding(log: string | null = "in/a"): Promise<Ledger> {
+    const app = await new Ledger().open();
+    await app.add(1, 2, 4);
+    Object.assign(app, { factor: 10, ioMs: 1_000 });
+    app.replay(log);
+    await app.pass(1_500);
+    return app;
+  }
+
+  it.each(["in/a", null])("of %s rebuilds the state on the side, and survives a restart", async (log) => {
+    const app = await rebuilding(log);
+    expect(app.state()).toEqual([7, 3]);
+    app.append("in/a", 8);
+    app.restart();
+    await app.untilIdle();
+    expect(app.state()).toEqual([150, 4]);
+  });
+
+  it("keeps the old state if the log is trimmed meanwhile, and says so", async () => {
+    const app = await rebuilding();
+    app.trim(3);
+    expect(await app.call(8, "next")).toMatchObject(returned(87));
+    expect(app.letters()).toMatchObject([{ error: expect.stringContaining("keeps its old state") }]);
+  });
+
+  it("is refused unless it begins at the first record", async () => {
+    const app = await new Ledger().open();
+    const refused = { reason: "state-needs-all-records" };
+    await app.add(1, 2);
+    expect(app.replay("in/a", 1)).toMatchObject(refused);
+    app.trim(1);
+    expect(app.replay()).toMatchObject(refused);
+    const count = { kind: "count", log: null, from: { timestamp: 0 }, after: null } as const;
+    expect(app.operate(count)).toMatchObject(refused);
+    app.replay(null);
+    await app.untilIdle();
+    expect(app.state()).toEqual([3, 2]);
+  });
+
+  it.each(sizes)("skips a call that failed days ago, with a %s state", async (_, options) => {
+    const app = await new Ledger().open(options);
+    app.broken.add(2);
+    await app.call(1, "first");
+    expect(await app.call(2, "second")).toMatchObject({ status: "failed" });
+    expect(app.letters()).toEqual([]);
+    app.broken.clear();
+    app.cluster.jumpClocks(100 * hourMs);
+    await app.call(4, "third");
+    app.factor = 10;
+    app.replay();
+    await app.untilIdle();
+    expect(app.state()).toEqual([50, 3]);
+    expect(await app.call(2, "second")).toMatchObject({ status: "failed" });
+    expect(await app.call(4, "third")).toMatchObject(returned(5));
+  });
+
+  it("skips open dead letters, whose retry waits for its end", async () => {
+    const app = await new Ledger().open({ maxBatchSize: 10 });
+    app.broken.add(100);
+    await app.add(...range(0, 70).map((at) => (at % 32 === 0 ? 100 : 1)));
+    app.broken.clear();
+    app.ioMs = 10;
+    app.replay();
+    app.redrive();
+    await app.untilIdle();
+    expect([app.state(), app.letters()]).toEqual([[367, 70], []]);
+  });
+
+  it("does not apply a record whose dead letter was retried before it twice", async () => {
+    const app = await new Ledger().open();
+    app.broken.add(2);
+    await app.add(1, 2);
+    app.broken.clear();
+    app.ioMs = 500;
+    app.redrive();
+    await app.pass(100);
+    app.replay();
+    await app.untilIdle();
+    expect([app.state(), app.letters()]).toEqual([[3, 2], []]);
+  });
+});
+
+describe("results", () => {
+  it("are not stored for records that nobody waits for", async () => {
+    const app = await new Ledger().open(large);
+    await app.add(1, 2);
+    expect([app.state(), pagesOf(app)]).toEqual([[3, 2], []]);
+  });
+
+  it("are found in their pages for a day, and then expire", async () => {
+    const app = await new Ledger().open({ state: { sum: 0, text: "x".repeat(3_900) } });
+    const expectAll = async () => {
+      for (const at of range(0, 20)) expect(await app.call(1, `${at}`)).toMatchObject(returned(at + 1));
+    };
+    await expectAll();
+    expect(pagesOf(app).length).toBeGreaterThan(1);
+    app.cluster.jumpClocks(24 * hourMs);
+    await expectAll();
+    await app.untilIdle();
+    app.restart();
+    app.cluster.jumpClocks(2 * hourMs);
+    await app.add(1);
+    expect(pagesOf(app)).toEqual([]);
+    for (const id of ["0", "19"]) expect(await app.call(1, id)).toEqual({ status: "gone" });
+    expect(app.state()).toEqual([21, 21]);
+  });
+
+  it("of failed calls expire once their records are trimmed", async () => {
+    const app = await new Ledger().open(large);
+    app.broken.add(2);
+    await app.add(1);
+    await app.call(2, "failing");
+    app.cluster.jumpClocks(26 * hourMs);
+    await app.add(1);
+    expect(pagesOf(app)).toHaveLength(1);
+    app.trim(2);
+    app.cluster.jumpClocks(27 * hourMs);
+    await app.add(1);
+    expect(pagesOf(app)).toEqual([]);
+  });
+});

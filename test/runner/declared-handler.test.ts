@@ -1,0 +1,38 @@
+import { expect, expectTypeOf, it } from "vitest";
+import * as z from "zod";
+import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../src/client/index.ts";
+import { runAs } from "../../src/isolate/running-handler.ts";
+import { declaredHandler } from "../../src/runner/declared-handler.ts";
+import { handle, handleBatch } from "./declaring.ts";
+
+const accounts = defineLog("accounts/:id", z.object({ amount: z.string().transform(Number) }));
+const client = new Timberline({ url: "http://log", fetch: async () => Response.json({ seq: 0, result: 1 }) });
+
+it("infers the types of the record, the state, the result and the parameters", () => {
+  const ledger = () =>
+    handle("ledger", { logs: accounts, state: { balance: 0 } }, async ({ json }, { state }) => ({
+      paid: state.balance >= json.amount,
+    }));
+  type Ledger = ReturnType<typeof ledger>;
+  expectTypeOf<Ledger>().toEqualTypeOf<
+    DeclaredHandler<{ amount: string }, { balance: number }, { paid: boolean }, "id">
+  >();
+  expectTypeOf<{ name: "anna" }>().not.toExtend<Parameters<Ledger["call"]>[0]>();
+  expectTypeOf(client.handler<Ledger>("ledger")).toEqualTypeOf<
+    Handler<{ amount: string }, { balance: number }, { paid: boolean }>
+  >();
+  expectTypeOf(client.handler("ledger").call).returns.resolves.toBeUnknown();
+
+  const counter = () =>
+    handleBatch("counter", { logs: "clicks", schema: z.int() }, (clicks) => clicks.length);
+  expectTypeOf(counter).returns.toEqualTypeOf<DeclaredHandler<number, undefined, number>>();
+  const untyped = () => handle<string>("notes", { logs: "notes" }, () => {});
+  expectTypeOf(untyped).returns.toEqualTypeOf<DeclaredHandler<string, undefined>>();
+});
+
+it("refuses a call from the function that handles the same log, until that has returned", async () => {
+  const call = () => declaredHandler(client, "ledger", accounts).call({ id: "anna" }, { json: 1 });
+  const running = { handler: "ledger", log: "accounts/anna", isOver: false };
+  await expect(runAs(running, call)).rejects.toThrow("would wait for itself");
+  expect(await runAs({ ...running, isOver: true }, call)).toBe(1);
+});

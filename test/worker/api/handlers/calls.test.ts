@@ -1,0 +1,246 @@
+/** Calls and reads of state, from the client through the Worker to real nodes and runners. */
+import { afterEach, describe, expect, test } from "vitest";
+import * as z from "zod";
+import { defineLog, OutcomeUnknownError, Timberline } from "../../../../src/client/index.ts";
+import { CALL_HEADER } from "../../../../src/core/handlers/app-state.ts";
+import { declarations } from "../../../../src/isolate/declarations.ts";
+import type { Action } from "../../../../src/protocol/auth/grant.ts";
+import { declaredHandler } from "../../../../src/runner/declared-handler.ts";
+import {
+  type Definition,
+  define,
+  type HandlerOptions,
+  type HandlerRecord,
+} from "../../../../src/runner/definition.ts";
+import { range } from "../../../core/handlers/records.ts";
+import { nameIn } from "../../../node/handlers/handler-app.ts";
+import { Ledger } from "../../../node/handlers/ledger.ts";
+import { ScriptedNodes } from "../../../simulation/scripted/nodes.ts";
+import { Harness, problem } from "../harness.ts";
+
+const path = "/v1/handlers/bill/logs/in%2Fa";
+const url = "http://timberline.localhost";
+
+afterEach(() => {
+  declarations.length = 0;
+});
+
+async function setUp(options: Partial<HandlerOptions> = {}, ...others: readonly Definition[]) {
+  const app = new Ledger();
+  const definitions = [app.definition(options), ...others];
+  declarations.push(...definitions);
+  await app.deployAll(definitions);
+  const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
+  const as = (actions: readonly Action[], prefix: string) =>
+    api.within("", { authorize: () => ({ actions, prefix }) });
+  const admin = as(["read", "append", "admin"], "");
+  const client = new Timberline({
+    url,
+    fetch: (address, init) => admin.request(init.method ?? "GET", address.slice(url.length), init),
+  });
+  const call = (json: unknown, id = "x", to = path) =>
+    admin.sendJson("POST", `${to}/calls`, { json }, { "Idempotency-Key": id });
+  return { app, api: admin, as, client, call, bill: client.handler("bill") };
+}
+
+const other = (run: Definition["run"], options: Partial<HandlerOptions> = {}) =>
+  define("other", { logs: "in/*", ...options }, { form: "record", run });
+
+test("an id belongs to one record and one handler", async () => {
+  const { call, bill } = await setUp(
+    {},
+    other(() => {}),
+  );
+  expect((await call(5)).json).toEqual({ seq: 0, duplicate: false, result: 5 });
+  expect((await call(5)).json).toEqual({ seq: 0, duplicate: true, result: 5 });
+  expect(await bill.call("in/a", { json: 5 }, { id: "x" })).toBe(5);
+  expect(await call(6)).toMatchObject(problem(422, "batch-mismatch"));
+  expect(await call(5, "x", path.replace("bill", "other"))).toMatchObject(problem(422, "batch-mismatch"));
+  expect((await call(5, "y", path.replace("bill", "other"))).json).toEqual({ seq: 1, duplicate: false });
+});
+
+test("a state has the fields that new code has added, under their own names", async () => {
+  const { app, client } = await setUp();
+  const ledger = declaredHandler(client, "bill", defineLog("in/:id", z.int()));
+  expect(await ledger.state({ id: "a" })).toEqual({ state: { sum: 0 }, position: 0 });
+  await ledger.call({ id: "a" }, { json: 5 });
+  declarations[0] = app.definition({ state: { sum: 0, credit_limit: 9 } });
+  expect(await ledger.state("in/a")).toEqual({ state: { sum: 5, credit_limit: 9 }, position: 1 });
+  await expect(declaredHandler(client, "bill", "in/*").state({})).rejects.toThrow("Pass a log's name");
+});
+
+test("bad input reaches no node", async () => {
+  const { api, call } = await setUp(
+    { schema: z.int() },
+    other(() => {}),
+  );
+  const post = (body: unknown) => api.sendJson("POST", `${path}/calls`, body);
+  const headers = Object.fromEntries(range(0, 64).map((at) => [at, ""]));
+  expect(await call("five")).toMatchObject(problem(422, "invalid-value", { issues: [{ path: [] }] }));
+  expect(await post({ data: "5" })).toMatchObject(problem(422, "invalid-value"));
+  for (const body of [{ amount: 5 }, {}, 5, { json: 5, headers }])
+    expect(await post(body)).toMatchObject(problem(400, "invalid-body"));
+  expect(await call("x".repeat(1_100_000))).toMatchObject(problem(413, "too-large"));
+  expect(await call(5, "x", path.replace("bill", "nobody"))).toMatchObject(problem(404, "not-found"));
+  expect(await call(5, "x", path.replace("in%2F", ""))).toMatchObject(problem(404, "log-not-found"));
+  expect(await api.send("GET", `${path.replace("bill", "other")}/state`)).toMatchObject(
+    problem(404, "not-found"),
+  );
+  expect(api.nodes.asked).toEqual([]);
+});
+
+test("a record is stored as its schema leaves it, and a random default does not spoil a retry", async () => {
+  const schema = z.object({ key: z.string().default(() => crypto.randomUUID()) });
+  const { app, client } = await setUp(
+    {},
+    other(({ json }: HandlerRecord) => json, { schema, logs: "keys" }),
+  );
+  const call = () =>
+    declaredHandler(client, "other", "keys").call({}, { json: { isAdmin: true } }, { id: "x" });
+  const result = await call();
+  expect([await call(), app.read("keys")]).toEqual([result, [result]]);
+});
+
+test("an append can't pass for a call", async () => {
+  const { app, api } = await setUp();
+  app.broken.add(5);
+  await api.appendRecords("in/a", { json: 5, headers: { [CALL_HEADER]: "bill", kept: "yes" } });
+  await app.pass(100);
+  expect((await api.read("in/a")).json.records[0].headers).toEqual({ kept: "yes" });
+  expect(app.letters()).toHaveLength(1);
+});
+
+describe("tokens", () => {
+  test.each<[("call" | "state")[], Action[], string, number[]]>([
+    [[], ["read", "append"], "", [200, 200]],
+    [[], ["append"], "", [403, 403]],
+    [[], ["read", "append", "admin"], "in/", [403, 403]],
+    [["call"], ["read", "append"], "in/", [200, 403]],
+    [["call", "state"], ["append"], "in/", [200, 403]],
+    [["call", "state"], ["read"], "in/", [403, 200]],
+    [["call", "state"], ["read", "append"], "in/b", [403, 403]],
+  ])(
+    "with expose %j, %j on %j gets %j for a call and the state",
+    async (expose, actions, prefix, statuses) => {
+      const { app, as } = await setUp({ expose });
+      await app.add(1);
+      const api = as(actions, prefix);
+      const answers = [
+        await api.sendJson("POST", `${path}/calls`, { json: 1 }),
+        await api.send("GET", `${path}/state`),
+      ];
+      expect(answers.map(({ status }) => status)).toEqual(statuses);
+    },
+  );
+
+  test("a tenant creates no log without admin, and does not see the handler's error", async () => {
+    const { app, as, call } = await setUp({ expose: ["call"] });
+    const asTenant = () => as(["read", "append"], "in/").sendJson("POST", `${path}/calls`, { json: 5 });
+    app.broken.add(5);
+    expect(await asTenant()).toMatchObject(problem(404, "log-not-found"));
+    expect(await call(5)).toMatchObject(
+      problem(422, "call-failed", { detail: expect.stringMatching(/out of ink$/) }),
+    );
+    expect(await asTenant()).toMatchObject(
+      problem(422, "call-failed", { detail: expect.not.stringContaining("ink") }),
+    );
+  });
+});
+
+describe("a call that takes long", () => {
+  test("says why, and how to ask again", async () => {
+    const { app, api, bill } = await setUp({ maxRetries: 99 });
+    app.broken.add(5);
+    const error = await bill.call("in/a", { json: 5 }, { timeout: "2s" }).catch((thrown) => thrown);
+    if (!(error instanceof OutcomeUnknownError) || !("id" in error.problem)) throw error;
+    const { id } = error.problem;
+    expect(error.message).toMatch(new RegExp(`repeat the call with the id ${id}.*out of ink`));
+    const bare = await api.sendJson("POST", `${path}/calls?wait=0`, { json: 1 });
+    expect(bare).toMatchObject(problem(504, "call-pending", { seq: 1 }));
+    app.broken.clear();
+    expect(await bill.call("in/a", { json: 5 }, { id })).toBe(5);
+    expect(await bill.call("in/a", { json: 1 }, { id: bare.json.id })).toBe(6);
+  });
+
+  test("can still fail for certain, and makes nobody suspect the leader", async () => {
+    const { app, api, bill } = await setUp();
+    app.ioMs = 12_000;
+    app.broken.add(5);
+    await expect(bill.call("in/a", { json: 5 })).rejects.toHaveProperty("problem.kind", "call-failed");
+    expect(api.nodes.asked).toHaveLength(2);
+    expect(api.nodes.probed.filter(({ node }) => node !== 1)).toEqual([]);
+  });
+
+  test("is not reported as refused if its result is gone", async () => {
+    const { app, bill, call } = await setUp();
+    await call(5);
+    app.cluster.jumpClocks(2 * 86_400_000);
+    await call(1, "y");
+    expect(await call(5)).toMatchObject(problem(410, "result-gone"));
+    await expect(bill.call("in/a", { json: 5 }, { id: "x" })).rejects.toThrow(OutcomeUnknownError);
+  });
+});
+
+describe("a call is applied once, and answered within three seconds,", () => {
+  const log = nameIn("main~8", "in/");
+
+  function hang({ cluster, nodes }: Harness, id: number): void {
+    cluster.isolate(id);
+    const call = cluster.network.call.bind(cluster.network);
+    cluster.network.call = (from, to, request, terms, done) =>
+      to.id === id
+        ? void cluster.world.after(terms.timeoutMs, () => done(null))
+        : call(from, to, request, terms, done);
+    nodes.hanging.add(`main/${id}`);
+  }
+
+  describe.each([-1, 100, 200])("if after %i ms", (afterMs) => {
+    test.each<[string, (api: Harness) => void]>([
+      ["the leader crashes", ({ cluster }) => cluster.stop(1)],
+      ["the leader's region hangs", (api) => hang(api, 1)],
+      ["a follower's region hangs", (api) => hang(api, 2)],
+      ["the leader hands over", ({ cluster }) => cluster.send(1, { kind: "transfer", to: 2 })],
+    ])("%s", async (_, fault) => {
+      const { app, api, bill } = await setUp();
+      await bill.call(log, { json: 1 });
+      app.cluster.network.latencyMs = 40;
+      app.ioMs = 50;
+      if (afterMs < 0) fault(api);
+      else app.cluster.world.after(afterMs, () => fault(api));
+      const sentAt = app.now;
+      expect(await bill.call(log, { json: 2 })).toBe(3);
+      expect(app.now - sentAt).toBeLessThan(3_000);
+      expect(await bill.state(log)).toEqual({ state: { sum: 3 }, position: 2 });
+    });
+  });
+
+  test("if a split moves its log", async () => {
+    const { app, as, bill } = await setUp();
+    app.ioMs = 1_000;
+    app.cluster.world.after(100, () => app.cluster.send(1, { kind: "split" }));
+    const sentAt = app.now;
+    expect(await bill.call(log, { json: 2 })).toBe(2);
+    expect(app.now - sentAt).toBeLessThan(3_000);
+    expect(app.seqs).toEqual([0, 0]);
+    const read = await as(["read"], "").send(
+      "GET",
+      `/v1/handlers/bill/logs/${encodeURIComponent(log)}/state`,
+    );
+    expect(read.json).toEqual({ state: { sum: 2 }, position: 1 });
+  });
+});
+
+test("a handler can call other logs and handlers, but not itself in its own log", async () => {
+  const relay = other(async ({ json }: HandlerRecord): Promise<unknown> => {
+    await app.io(100);
+    return Array.isArray(json) ? client.handler(json[0]).call(json[1], { json: 7 }) : json;
+  });
+  const { app, client } = await setUp({}, relay);
+  const call = (json: unknown) => client.handler("other").call("in/a", { json });
+  const meanwhile = app.io(50).then(() => call(0));
+  expect(await Promise.all([call(["other", "in/b"]), meanwhile])).toEqual([7, 0]);
+  expect(await call(["bill", "in/a"])).toBe(7);
+  const error = await call(["other", "in/a"]).catch(String);
+  for (const kind of ["call-failed", "call-deadlock"]) expect(error).toContain(kind);
+  expect(app.read("in/a")).toHaveLength(5);
+});
