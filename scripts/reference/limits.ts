@@ -1,3 +1,4 @@
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../src/core/handlers/app-state.ts";
 import { LETTER_COPY_BYTES_MAX } from "../../src/core/handlers/letters.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
@@ -20,7 +21,7 @@ import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { NODES_MAX } from "../../src/protocol/platform/placement.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
-import { EMIT_LOGS_MAX } from "../../src/runner/outputs.ts";
+import { EMIT_LOGS_MAX, TIMER_MS_MAX } from "../../src/runner/outputs.ts";
 import { HELD_BYTES_MAX } from "../../src/worker/http/held-bytes.ts";
 import { PAGE_RECORDS_MAX } from "../../src/worker/reading/read-parameters.ts";
 import { MESSAGES_MAX } from "../../src/worker/streams/messages.ts";
@@ -35,6 +36,7 @@ const mebibytes = (bytes: number): string => `${count(bytes / 1_048_576)} MiB`;
 const characters = (value: number): string => `${count(value)} characters`;
 
 const disconnected = ["the connection is closed"] as const;
+const recordFails = ["the record fails without retries"] as const;
 const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
 
 const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({
@@ -85,6 +87,9 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["records that one call emits", count(BATCH_RECORDS_MAX), emitThrows],
     ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
     ["logs that one call emits to", count(EMIT_LOGS_MAX), emitThrows],
+    ["delay of [a timer](state.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
+    ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
+    ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
     [
       "a dead letter's copy of its record",
       `${LETTER_COPY_BYTES_MAX / 1_024} KiB`,

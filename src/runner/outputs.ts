@@ -25,7 +25,7 @@ import { NonRetryableError } from "./errors.ts";
 export const EMIT_LOGS_MAX = 100;
 
 /** How far ahead a timer may be: a leap year. */
-const TIMER_MS_MAX = 366 * 86_400_000;
+export const TIMER_MS_MAX = 366 * 86_400_000;
 
 /**
  * A job ends once its outputs reach one of these. They are only checked between calls of the function, so the

@@ -39,7 +39,8 @@ test("the README's route stores no bad order", async () => {
   const post = (body: string) => fetch(`${shop.url}/orders`, { method: "POST", body });
 
   expect((await post("{")).status).toBe(400);
-  expect((await post('{"price":true}')).status).toBe(400);
-  expect(await (await post('{"price":30}')).json()).toMatchObject({ start: 0 });
-  expect((await post('{"price":30}'.padEnd(2_000))).status).toBe(413);
+  expect((await post('{"quantity":true}')).status).toBe(400);
+  expect(await (await post('{"quantity":3}')).json()).toBe("sold");
+  expect(await shop.client.log("orders").describe()).toMatchObject({ tail: 1 });
+  expect((await post('{"quantity":3}'.padEnd(2_000))).status).toBe(413);
 });

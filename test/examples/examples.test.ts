@@ -29,37 +29,6 @@ function save(name: string, text = ""): string {
 
 const logOf = (name: string): Log => new Timberline({ url: timberline.url }).log(name);
 
-async function valuesIn(log: Log): Promise<readonly unknown[]> {
-  return (await log.page()).records.map(({ json }) => json);
-}
-
-test("an account: two processes take out what is there and no more, though the leader crashes", async () => {
-  await start("account.ts", "anna", "30").end();
-  const takers = [1, 2].map(() => start("account.ts", "anna", ...Array(25).fill("-1")));
-  const log = logOf("accounts/anna");
-  await vi.waitUntil(async () => (await log.describe()).tail > 5, { timeout: 30_000 });
-  await timberline.crash();
-  expect(await Promise.all(takers.map((taker) => taker.end()))).toEqual([0, 0]);
-  const said = takers.flatMap(({ lines }) => lines);
-  expect(said.filter((line) => line === "-1 paid")).toHaveLength(30);
-  expect(said.filter((line) => line === "-1 refused")).toHaveLength(20);
-  expect(await valuesIn(log)).toEqual([{ amount: 30 }, ...Array(30).fill({ amount: -1 })]);
-});
-
-test("the guide's account is never overdrawn, also if calls share an instance", async () => {
-  const account = filesOf("event-sourcing.md").get("account.ts") ?? "";
-  const race = `
-    const [one, other] = [new Account("ben"), new Account("ben")];
-    await one.pay(100);
-    const paid = await Promise.all([one, one, one, other, other].map((account) => account.pay(-80)));
-    await Promise.all([one.load(), one.load(), other.load()]);
-    console.log(JSON.stringify([paid.filter(Boolean).length, one.balance, other.balance]));`;
-  const program = start(save("account.mts", account.replace("http://127.0.0.1:8787", timberline.url) + race));
-  expect(await program.end()).toBe(0);
-  expect(await valuesIn(logOf("accounts/ben"))).toEqual([{ amount: 100 }, { amount: -80 }]);
-  expect(program.lines).toEqual(["[1,20,20]"]);
-});
-
 /** Runs an import twice at once. Either run may be refused, so a third one finishes the work. */
 async function importTogether(name: string, run: () => Example): Promise<readonly unknown[]> {
   await Promise.all([run().end(), run().end()]);

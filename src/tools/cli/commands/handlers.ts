@@ -1,6 +1,6 @@
 import type { DeadLetterOptions } from "../../../client/handler.ts";
 import { replaySize } from "../../../wording/handlers.ts";
-import { count, exactSpan } from "../../../wording/text.ts";
+import { count, exactSpan, visibleLines } from "../../../wording/text.ts";
 import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";

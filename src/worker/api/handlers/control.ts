@@ -98,7 +98,7 @@ export const replayHandler = route({
   summary: "Replay records to a handler",
   description:
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
-    "check the handler's state before you send one again.",
+    "check the handler's status before you send one again.",
   allows: "admin",
   problems: ["not-found", "log-not-found", "conflict", "overtaken"],
   params: handlerParams,
