@@ -29,6 +29,8 @@ export interface Letter {
   readonly failedAt: number;
   /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
   readonly emits: boolean;
+  /** Set if the record failed while its log's state was rebuilt. The old state may include it. */
+  readonly isInOldState?: true;
 }
 
 /** How many consecutive records share a page. */

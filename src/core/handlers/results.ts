@@ -99,9 +99,10 @@ export function afterJob(before: Cursor, job: Job, handled: Handled, context: Re
   const failedCalls = givenUp.filter(
     ({ seq }) => replay === null && isCallTo(context.handler.name, recordAt(job, seq).records),
   );
+  const rebuilt = keepsOldState(replay, context.control) && ({ isInOldState: true } as const);
   const letters = givenUp
     .filter((one) => !failedCalls.includes(one))
-    .map(({ seq, error }) => opening(letterOf(job, seq, error, context)));
+    .map(({ seq, error }) => opening({ ...letterOf(job, seq, error, context), ...rebuilt }));
   if (replay !== null) {
     const rebuilding = { ...cursor, replay: { ...replay, state: state ?? replay.state } };
     return { ...onlyCursor(rebuilding), outputs, timers, letters };
@@ -111,6 +112,10 @@ export function afterJob(before: Cursor, job: Job, handled: Handled, context: Re
     .sort((a, b) => a.seq - b.seq);
   return { cursor, outputs, timers, letters, state: state ?? undefined, results };
 }
+
+/** Whether a log has an old state beside the one that a replay is building. */
+const keepsOldState = (replay: Cursor["replay"], { hasState }: Control): boolean =>
+  hasState && replay !== null && !replay.isRebuild;
 
 /** How often a batch is retried as a whole. Most failures pass, and have nothing to do with one record. */
 const WHOLE_RETRIES_MAX = 3;
@@ -152,12 +157,32 @@ export const placeOf = ({ name, state }: Incarnation, seq: number, failedAt: num
   failedAt,
 });
 
+/**
+ * Whether a letter is for a record of this log, and not of an earlier one with its name. The times need not
+ * be equal, because a fork that is restored without its source dates from its first inherited record.
+ */
+export const isLetterOf = ({ origin }: Letter, { state }: Incarnation): boolean =>
+  origin >= sortable(state.createdAt);
+
+/**
+ * Why a letter's record must not be applied to the log's state, or null if it may.
+ *
+ * Suppose that a record fails in a replay, and a trim then ends that replay. The log keeps its old state, so
+ * a retry would apply the record twice. Such a trim always removes the record too.
+ */
+export function whyNotApplied(letter: Letter, incarnation: Incarnation): string | null {
+  if (incarnation.deleted || !isLetterOf(letter, incarnation))
+    return "The log is deleted, and its state with it. ";
+  const mayBeIncluded = letter.isInOldState && letter.seq < incarnation.state.earliest;
+  return mayBeIncluded ? "The record failed in a replay and is trimmed, so the state may include it. " : null;
+}
+
 /** Handles records that were trimmed. The whole gap gets a single dead letter. */
 export function afterGap(before: Cursor, context: ResultContext): JobEffects {
   const { incarnation, control, now } = context;
   const { earliest } = incarnation.state;
   const letter = gapLetter(placeOf(incarnation, before.position, now), earliest, "were trimmed");
-  if (control.hasState && before.replay !== null && !before.replay.isRebuild) {
+  if (before.replay !== null && keepsOldState(before.replay, control)) {
     const { until } = before.replay;
     const error = "The log was trimmed during a replay, so it keeps its old state.";
     const letters = [opening({ ...letter, count: Math.min(earliest, until) - letter.seq, error })];

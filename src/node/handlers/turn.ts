@@ -18,11 +18,13 @@ import {
   afterReplay,
   CRASHED,
   endOfJob,
+  isLetterOf,
   isOnlyCursor,
   LOST_CALLS_MAX,
   onlyCursor,
   type RedriveResult,
   unreachedAgain,
+  whyNotApplied,
 } from "../../core/handlers/results.ts";
 import type { Cursor, Delay } from "../../core/handlers/state.ts";
 import { clipBatch } from "../../core/log/records.ts";
@@ -163,7 +165,7 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
   return {
     log: item.log,
     batches,
-    omitted: replay === null ? [] : omittedIn(turn, position, endOfJob({ batches })),
+    omitted: replay === null ? [] : omittedIn(turn, source, position, endOfJob({ batches })),
     attempts: retry?.attempts ?? 0,
     emits: replay?.emits ?? true,
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
@@ -179,14 +181,19 @@ const stateOf = ({ handler, cursors, item }: TurnContext): string | null =>
  * The records that a replay must not apply. The caller of a failed call was told that it had no effect. And a
  * record with an open dead letter would be in the state twice once that letter is retried.
  */
-function omittedIn({ handler, cursors, item }: TurnContext, from: number, until: number): readonly number[] {
+function omittedIn(
+  { handler, cursors, item }: TurnContext,
+  { incarnation }: HandlerSource,
+  from: number,
+  until: number,
+): readonly number[] {
   const { log } = item;
   const omitted: number[] = [];
   for (const result of resultsIn(cursors, log, from, until)) if ("error" in result) omitted.push(result.seq);
   if (!handler.hasState) return omitted;
   for (const letter of lettersIn(cursors, letterPrefix(log), letterPrefix(log, from))) {
     if (letterPrefix(log, letter.seq) > letterPrefix(log, until)) break;
-    if (letter.timestamp !== null) omitted.push(letter.seq);
+    if (letter.timestamp !== null && isLetterOf(letter, incarnation)) omitted.push(letter.seq);
   }
   return omitted;
 }
@@ -215,7 +222,6 @@ function* redrive(turn: TurnContext, source: HandlerSource): Coroutine<Delay | n
 }
 
 const GONE = "The record is no longer in its log, and was too large to copy. ";
-const NO_STATE = "The log is deleted, and its state with it. ";
 
 function* retryLetter(
   turn: TurnContext,
@@ -228,8 +234,9 @@ function* retryLetter(
   if (output !== null) return { outputs: [output], timers: [], state: null };
   // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
   if (timestamp === null) return { error: letter.error };
-  if (turn.handler.hasState && !isReadable(incarnation))
-    return incarnation.deleted ? impossible(NO_STATE) : "unavailable";
+  const why = turn.handler.hasState ? whyNotApplied(letter, incarnation) : null;
+  if (why !== null) return impossible(why);
+  if (turn.handler.hasState && !isReadable(incarnation)) return "unavailable";
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return impossible(GONE);
   const terms = { omitted: [], attempts, emits, skipsMax: 0, secret: secretOf(control, incarnation) };

@@ -104,6 +104,20 @@ describe("a log's state", () => {
     expect([app.state(), app.letters()]).toEqual([[7, 3], []]);
   });
 
+  it("does not get the dead letter of an earlier log with its name", async () => {
+    const app = await new Ledger().open();
+    app.broken.add(2);
+    await app.add(2);
+    app.broken.clear();
+    app.do({ kind: "delete", name: "in/a" });
+    app.do(createCommand("in/a"));
+    await app.add(4);
+    app.redrive();
+    await app.untilIdle();
+    expect(app.state()).toEqual([4, 2]);
+    expect(app.letters()[0]?.error).toContain("The log is deleted");
+  });
+
   it("is deleted with its handler, so that a new one starts afresh", async () => {
     const app = await new Ledger().open(large);
     await app.call(1, "first");
@@ -161,6 +175,21 @@ describe("a replay", () => {
     app.trim(3);
     expect(await app.call(8, "next")).toMatchObject(returned(87));
     expect(app.letters()).toMatchObject([{ error: expect.stringContaining("keeps its old state") }]);
+  });
+
+  it.each([
+    ["once it has ended", 0, 70],
+    ["unless a trim has kept the old state, which includes it", 3, 7],
+  ])("lets an operator retry a record that has failed in it, %s", async (_, before, sum) => {
+    const app = await rebuilding();
+    app.broken.add(2);
+    app.trim(before);
+    await app.untilIdle();
+    expect(app.letters()[0]?.seq).toBe(1);
+    app.broken.clear();
+    app.redrive();
+    await app.untilIdle();
+    expect(app.state()).toEqual([sum, 3]);
   });
 
   it("is refused unless it begins at the first record", async () => {

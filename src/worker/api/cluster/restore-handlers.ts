@@ -101,6 +101,7 @@ const letter = z.strictObject({
   error,
   attempts: natural,
   failedAt: timeSchema,
+  isInOldState: z.literal(true).exactOptional(),
   emits: z.boolean(),
 });
 

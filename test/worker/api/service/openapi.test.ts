@@ -90,6 +90,8 @@ describe("the OpenAPI document", () => {
       "get /v1/handlers",
       "get /v1/handlers-idle",
       "get /v1/handlers/{handler}",
+      "post /v1/handlers/{handler}/logs/{log}/calls",
+      "get /v1/handlers/{handler}/logs/{log}/state",
       "delete /v1/handlers/{handler}",
       "post /v1/handlers/{handler}/pause",
       "post /v1/handlers/{handler}/resume",

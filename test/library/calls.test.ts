@@ -1,0 +1,23 @@
+/** Calls in the real runtime, from a Worker's own code, from a handler, and from the command line. */
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { startTimberline } from "../../src/tools/testing.ts";
+import { Program } from "../tools/cli/program.ts";
+
+test("an account is never overdrawn, and can pay any account but itself", async () => {
+  const worker = join(import.meta.dirname, "worker/worker-ledger.ts");
+  await using bank = await startTimberline({ worker, path: "/log", nodes: 1 });
+  const program = new Program(tmpdir(), { TIMBERLINE_URL: bank.url });
+  const call = (json: string) => program.run("handlers", "call", "ledger", "accounts/anna", json);
+  const withdraw = async () => (await fetch(new URL("/withdraw/anna", bank.url), { method: "POST" })).json();
+
+  expect(await call('{"amount":10}')).toMatchObject({ stderr: "", stdout: '{\n  "paid": true\n}\n' });
+  expect((await call('{"amount":-3,"to":"ben"}')).stdout).toContain('"paid": true');
+  const deadlock = await call('{"amount":-3,"to":"anna"}');
+  expect(deadlock).toMatchObject({ code: 1, stderr: expect.stringContaining("would wait for itself") });
+  const results = await Promise.all(Array.from({ length: 10 }, withdraw));
+  expect(results.filter(({ paid }) => paid)).toHaveLength(7);
+  const { stdout } = await program.run("handlers", "state", "ledger", "accounts/ben");
+  expect(stdout).toBe('The state before record 1:\n{\n  "balance": 3\n}\n');
+});
