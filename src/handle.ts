@@ -10,7 +10,7 @@ import { client } from "./worker/own-client.ts";
  * Calls a function with each new record of the given logs, in order within each log. Records that the
  * function emits are stored exactly once. Its other side effects happen at least once. Call `handle` at the
  * top level of the Worker that exports Timberline's Durable Objects. Throws a `TypeError` for an invalid
- * option or a duplicate name.
+ * option, a duplicate name, or a call after the Worker has started, as in a lazily imported module.
  *
  * The types of the state and the result are inferred, unless you pass type arguments. So with `state`, let a
  * schema give the records their type.

@@ -97,7 +97,7 @@ test("each folder at the top of src/ is a place, and test/ has it too", () => {
 
 test.each(Object.entries(places))("%s/ imports only from %j", (place, others) => {
   // The trial Worker is an entry point, like those at the top of src/.
-  const trialWorker = ["tools/rehearsal/worker.ts", "tools/rehearsal/slow-handler.ts"];
+  const trialWorker = ["tools/rehearsal/worker.ts", "tools/rehearsal/handlers.ts"];
   const files = filesIn(place).filter((file) => !trialWorker.includes(file));
   const isAllowed = (target: string) => [place, ...others].some((name) => target.startsWith(`${name}/`));
   expect(files.flatMap(importsOf).filter(({ target }) => isFile(target) && !isAllowed(target))).toEqual([]);

@@ -4,8 +4,11 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly name: string;
   /** The pattern that selects the handler's logs, or null if the handler has been removed. */
   readonly pattern: string | null;
-  /** `removed` if the handler is no longer in the code, `paused`, or else the status of its worst log. */
-  readonly status: HandlerLog["status"] | "paused" | "removed";
+  /**
+   * `removed` if the handler is no longer in the code, and `missing` if the code of a shard's leader lacks
+   * it, as during a deployment. Otherwise `paused`, or the status of its worst log.
+   */
+  readonly status: HandlerLog["status"] | "paused" | "missing" | "removed";
   /** How many dead letters are open. */
   readonly deadLetters: number;
   /** How many timers are waiting. They don't count as lag. */

@@ -79,9 +79,9 @@ export interface HandlerHost {
   invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void;
   /**
    * Appends to a log in any shard. If there is no outcome, `done` gets the reason as a string, and the append
-   * may still take effect.
+   * may still take effect. No code that is newer than `version` has emitted the records.
    */
-  append(command: AppendCommand, done: (answer: Outcome | string) => void): void;
+  append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void;
 }
 
 /**

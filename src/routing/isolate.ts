@@ -77,9 +77,9 @@ export function appendsOfObject({ jurisdiction }: DurableObjectId, bindings: Env
   const env = { ...bindings, TIMBERLINE_JURISDICTION: jurisdiction ?? "" };
   const nodes = { ...objectNodes(env), ask: overKeptLinks(nodesOf(env)) };
   const { shards } = createApi(isolate);
-  return (command: AppendCommand): Promise<Outcome> => {
+  return (command: AppendCommand, version: number): Promise<Outcome> => {
     const beganAt = isolate.now();
-    const call = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null };
+    const call = { env, nodes, deadline: beganAt + timeoutMs, beganAt, location: null, header: { version } };
     return shards.command(call, firstShard(env), command);
   };
 }

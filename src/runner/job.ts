@@ -24,6 +24,8 @@ import { byteLength, JobState, resultJson } from "./state.ts";
 /** The runner's environment, which is either a Durable Object or the simulator. */
 export interface RunnerHost {
   readonly env: unknown;
+  /** The version of the code. Absent or 0 if it is unknown. */
+  readonly version?: number;
   readonly pool: Pick<PoolOptions, "connections" | "waitsMax">;
   readonly after: After;
   /** The current time, in ms since the epoch. */
@@ -97,6 +99,7 @@ export class RunningJob {
   }
 
   async run(): Promise<Handled> {
+    const { version } = this.#deps.host;
     await this.#handleAll();
     return {
       kind: "handled",
@@ -107,6 +110,7 @@ export class RunningJob {
       results: this.#results,
       skipped: this.#skipped,
       failure: this.#failure,
+      ...(version && { version }),
     };
   }
 

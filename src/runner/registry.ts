@@ -9,6 +9,7 @@ import type { Definition } from "./definition.ts";
 /** A frame of V8's stack trace API. */
 interface CallSite {
   isAsync(): boolean;
+  getFunctionName(): string | null;
   getScriptNameOrSourceURL(): string | null;
   /** Missing if a source map tool has wrapped the frame. */
   getScriptHash?(): string;
@@ -29,11 +30,37 @@ const registrations = new Map<string, Registration>();
 export const registeredHandler = (name: string): Definition | undefined =>
   registrations.get(name)?.definition;
 
-/** Adds a handler, or replaces the one from before a reload. Throws a `TypeError` for a duplicate name. */
+let isTooLate = (): boolean => false;
+
+/**
+ * Refuses declarations once the Worker has started. Suppose that a route imports its handlers lazily. Locally
+ * they would work, because the objects share the Worker's isolate. Deployed objects never run that route.
+ * Vite and Vitest load all modules after the start, including this one, so there the start says nothing.
+ */
+export function closeRegistryWhen(hasStarted: () => boolean): void {
+  if (!hasStarted()) isTooLate = hasStarted;
+}
+
+const DECLARE_EARLY =
+  "Declare it at the top level of a module that the Worker's main file imports statically.";
+
+/**
+ * Adds a handler, or replaces the one from before a reload. Throws a `TypeError` for a duplicate name, or if
+ * the Worker has already started.
+ */
 export function register(definition: Definition): void {
   const { name } = definition;
   if (registrations.get(name)?.isNew) throw new TypeError(`The handler "${name}" is declared twice.`);
-  const added = { definition, stack: callSites(), isNew: true };
+  if (isTooLate())
+    throw new TypeError(`The handler "${name}" is declared after the Worker has started. ${DECLARE_EARLY}`);
+  const sites = callSites();
+  if (isDynamicImport(sites))
+    console.error(
+      `The handler "${name}" is imported lazily, which fails once it is deployed. ${DECLARE_EARLY}`,
+    );
+  // Leave out the asynchronous frames, which are the importers. Editing an importer does not run the
+  // declaring module again, so its handlers must stay.
+  const added = { definition, stack: sites.filter((site) => !site.isAsync()), isNew: true };
   // Forget the handlers from an older version of the declaring file. If the developer has renamed a handler,
   // it would otherwise keep running under its old name too, and each output would appear twice.
   for (const [other, { stack, isNew }] of registrations)
@@ -55,12 +82,20 @@ function isEdited(before: readonly CallSite[], now: readonly CallSite[]): boolea
   });
 }
 
+/**
+ * Whether Cloudflare's Vite plugin runs a module that the main file's static imports don't lead to. This
+ * relies on names inside the plugin, so it is only good enough for a message.
+ */
+function isDynamicImport(sites: readonly CallSite[]): boolean {
+  const isEntry = (site: CallSite) => site.getScriptNameOrSourceURL()?.includes("cloudflare/worker-entry");
+  return sites.at(-1)?.getFunctionName() === "executeCallback" && !sites.some(isEntry);
+}
+
 function callSites(): readonly CallSite[] {
-  const original: unknown = Reflect.get(Error, "prepareStackTrace");
-  Reflect.set(Error, "prepareStackTrace", (_: Error, sites: readonly CallSite[]) => sites);
+  const wanted = { stackTraceLimit: Infinity, prepareStackTrace: (_: Error, sites: unknown) => sites };
+  const original = Object.keys(wanted).map((key) => [key, Reflect.get(Error, key)]);
+  Object.assign(Error, wanted);
   const { stack } = new Error();
-  Reflect.set(Error, "prepareStackTrace", original);
-  // Leave out the asynchronous frames, which are the importers. Editing an importer does not run the
-  // declaring module again, so its handlers must stay.
-  return Array.isArray(stack) ? stack.filter((site: CallSite) => !site.isAsync()) : [];
+  Object.assign(Error, Object.fromEntries(original));
+  return Array.isArray(stack) ? stack : [];
 }

@@ -6,12 +6,22 @@
  * A job only starts if a connection is free. The platform would otherwise queue its `fetch` while its timeout
  * runs, and a healthy record would fail because of other logs.
  */
-import { type Job, type JobResult, type Report, TIME_SLICE_MS } from "../core/handlers/invocation.ts";
+import {
+  type Invocation,
+  type Job,
+  type JobResult,
+  type Report,
+  TIME_SLICE_MS,
+} from "../core/handlers/invocation.ts";
 import type { Definition } from "./definition.ts";
 import { type RunnerHost, type RunnerUsage, RunningJob } from "./job.ts";
+import { mismatchOf } from "./rollout.ts";
 
 /** An invocation starts no further job once its results have this size. */
 const ENOUGH_BYTES = 1_000_000;
+
+/** If a restart has brought the wrong code again, the next one waits this long. */
+const RESTART_MS = 2_000;
 
 const otherVersion: JobResult = {
   kind: "unavailable",
@@ -21,6 +31,8 @@ const otherVersion: JobResult = {
 export class Runner {
   readonly #host: RunnerHost;
   readonly #usage: RunnerUsage = { waits: 0, abandoned: 0 };
+  readonly #startedAt: number;
+  #hasRun = false;
   #invocations = 0;
   #jobs = 0;
   /** Invocations start their jobs in turn, so that a job without I/O never makes another one decline. */
@@ -28,6 +40,20 @@ export class Runner {
 
   constructor(host: RunnerHost) {
     this.#host = host;
+    this.#startedAt = host.now();
+  }
+
+  /**
+   * Returns null if this runner has the right code for an invocation, and otherwise the result for all its
+   * jobs. With `restart`, the object should be reset instead, because a new instance gets the deployed code.
+   */
+  refusalOf(handler: Definition | undefined, invocation: Invocation): JobResult | "restart" | null {
+    const uptimeMs = this.#host.now() - this.#startedAt;
+    const error = mismatchOf(invocation, { handler, version: this.#host.version ?? 0, uptimeMs });
+    if (error === null) return null;
+    // A reset would end the calls in flight, which may take minutes. Another runner can take the new jobs.
+    if (this.#invocations > 0) return { kind: "declined" };
+    return this.#hasRun || uptimeMs >= RESTART_MS ? "restart" : { kind: "unavailable", error };
   }
 
   /**
@@ -46,6 +72,7 @@ export class Runner {
     send: (report: Report) => void,
   ): Promise<void> {
     if (handler === undefined) return send(jobs.map((_, at) => [at, otherVersion]));
+    this.#hasRun = true;
     this.#usage.waits = 0;
     this.#invocations += 1;
     try {

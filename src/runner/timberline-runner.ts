@@ -1,15 +1,19 @@
-import { DurableObject } from "cloudflare:workers";
-import type { Invocation, Report } from "../core/handlers/invocation.ts";
+import { DurableObject, exports } from "cloudflare:workers";
+import type { Invocation, JobResult, Report } from "../core/handlers/invocation.ts";
 import { decodeValue } from "../core/handlers/state.ts";
 import { outages } from "../isolate/outages.ts";
 import { byTimer } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { type NodeVars, pools } from "../protocol/platform/node-options.ts";
+import { codeVersionOf } from "../protocol/platform/version.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
 import { CLASS_PATH, RUNNER_CLASS } from "../protocol/transport/classes.ts";
 import { frameOf } from "../protocol/transport/reports.ts";
-import { registeredHandler } from "./registry.ts";
+import { closeRegistryWhen, registeredHandler } from "./registry.ts";
 import { Runner } from "./runner.ts";
+
+// The runtime fills in `exports` once the main module has run.
+closeRegistryWhen(() => Object.keys(exports).length > 0);
 
 /**
  * A Durable Object in the pool that runs one handler for one node. It has no storage or alarm. As a separate
@@ -20,6 +24,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
   readonly #origin = originOf(this.ctx.id);
   readonly #runner = new Runner({
     env: this.env,
+    version: codeVersionOf(this.env),
     pool: this.env.TIMBERLINE_PLAN === "paid" ? pools.paid : pools.free,
     after: byTimer,
     now: () => Date.now(),
@@ -41,9 +46,19 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     if (this.#runner.needsReset && this.#accepted === 0)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
     const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));
+    const refusal = this.#refusalOf(invocation);
+    if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
     const { readable, writable } = new IdentityTransformStream();
     this.ctx.waitUntil(this.#answer(invocation, writable.getWriter()));
     return new Response(readable);
+  }
+
+  /** After a reset, the leader repeats its call at once. */
+  #refusalOf(invocation: Invocation): JobResult | null {
+    const refusal = this.#runner.refusalOf(registeredHandler(invocation.handler), invocation);
+    if (refusal !== "restart") return refusal;
+    if (this.#accepted === 0) this.ctx.abort("restarting the runner, to get the deployed code");
+    return { kind: "declined" };
   }
 
   async #answer({ handler, jobs }: Invocation, writer: WritableStreamDefaultWriter): Promise<void> {

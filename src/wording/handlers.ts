@@ -36,6 +36,12 @@ const see = (what: string, name: string): string => `. See ${what}: \`timberline
 
 /** The checks of a handler, most severe first. Lag is ignored while a handler is paused. */
 const checks: readonly ((handler: HandlerSummary) => HandlerIssue | false)[] = [
+  ({ name, status }) =>
+    status === "missing" && {
+      name,
+      text: "is missing from the code of a shard's leader",
+      advice: ". Wait for the deployment to end, or declare it in the Worker that exports the objects.",
+    },
   ({ name, status, stoppedLogs }) =>
     status === "stopped" && {
       name,

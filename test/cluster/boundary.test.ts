@@ -85,7 +85,8 @@ test("a handler gets no forged record", async () => {
     omitted: [],
     state: null,
   };
-  const forged = { handler: "bill", runner: 0, jobs: [job] };
+  const expected = { pattern: "orders", hasState: false, version: 0, knownForMs: 0 };
+  const forged = { handler: "bill", runner: 0, expected, jobs: [job] };
   await send("/agents/timberline-runners/x", encodeValue(forged));
   await send("/parties/timberline-runners/x", encodeValue(forged));
   expect(await get("/order")).toEqual(["real"]);

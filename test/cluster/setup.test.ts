@@ -71,3 +71,8 @@ test.each(wrong)("%s: each call fails with the fix, which is logged once", async
 test.each(right)("%s: each call works", async (name) => {
   expect(await resultsOf(name)).toEqual(Array(5).fill("ok"));
 });
+
+test("a handler in a lazily imported module fails locally too", async () => {
+  const response = await miniflare.dispatchFetch("http://subclass/lazy");
+  expect(await response.text()).toContain('"lazy" is declared after the Worker has started');
+});

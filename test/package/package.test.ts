@@ -143,6 +143,8 @@ test("a local rehearsal takes every step", async () => {
     "wake from sleep",
     "new leader after a reset",
     "slow handlers",
+    "a long call",
+    "a deployment under load",
     "public suite",
     "removal",
   ])

@@ -1,5 +1,5 @@
 import { runInThisContext } from "node:vm";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { declarations } from "../../src/isolate/declarations.ts";
 import { registeredHandler } from "../../src/runner/registry.ts";
 import { handle } from "./declaring.ts";
@@ -45,4 +45,18 @@ it("an edit of a module keeps the handlers of the modules that it imports", asyn
   await load("main.ts", `await load("e.ts", 'await null; declare("e-imported")'); declare("e-old")`);
   await load("main.ts", 'declare("e-new")');
   expect(names("e")).toEqual(["e-imported", "e-new"]);
+});
+
+it("under Vite, only a handler that the main file does not lead to is reported", async () => {
+  const error = vi.spyOn(console, "error").mockImplementation(() => {});
+  onTestFinished(() => error.mockRestore());
+  async function executeCallback(file: string, code: string, done: () => void): Promise<void> {
+    await load(file, `await load("f.ts", 'await null; ${code}')`);
+    done();
+  }
+  const run = (file: string, code: string) =>
+    new Promise<void>((done) => void executeCallback(file, code, done));
+  await run("virtual:cloudflare/worker-entry", 'declare("f-static")');
+  await run("route.ts", 'declare("f-lazy")');
+  expect(error.mock.calls).toEqual([[expect.stringContaining('"f-lazy" is imported lazily')]]);
 });

@@ -37,7 +37,15 @@ export interface Invocation {
   readonly handler: string;
   /** Which runner of the handler's pool, from 0. */
   readonly runner: number;
+  readonly expected: Expectation;
   readonly jobs: readonly Job[];
+}
+
+/** What the leader expects of a runner's code (decision 48). */
+export interface Expectation extends Pick<Declaration, "pattern" | "hasState"> {
+  /** The newest version that has written to the shard, or 0, and the time since its first write. */
+  readonly version: number;
+  readonly knownForMs: number;
 }
 
 /** The next records of one log. */
@@ -87,6 +95,8 @@ export interface Handled {
   readonly skipped: readonly { readonly seq: number; readonly error: string }[];
   /** Why the record at `next` failed, or null if it wasn't attempted. */
   readonly failure: RecordFailure | null;
+  /** The version of the runner's code, if that is known. */
+  readonly version?: number;
 }
 
 export interface RecordFailure {

@@ -207,6 +207,13 @@ export interface Timer {
   readonly output: Output;
 }
 
+/** The newest code that has written to the shard, and when it first did. A restore leaves this out. */
+export interface NewestVersion {
+  /** When that code was uploaded. */
+  readonly version: number;
+  readonly seenAt: number;
+}
+
 /** The keys in `HANDLERS_LOG`. Names contain no spaces, so an empty last part gives a prefix to scan. */
 export const keys = {
   control: (handler: string) => `control ${handler}`,
@@ -219,6 +226,8 @@ export const keys = {
   timer: (handler: string, logAndId: string) => `timer ${handler} ${logAndId}`,
   /** The `Delay` after which a sleeping shard has work. */
   due: "due",
+  /** The `NewestVersion`. */
+  version: "version",
 } as const;
 
 /** A natural number as a part of a key, so that keys sort by it. */

@@ -116,5 +116,6 @@ const changesOf: Readonly<Record<HandlerSummary["status"], readonly (typeof repl
   failing: [pause, retryNow, replay],
   stopped: [pause, resume, replay],
   paused: [resume, replay],
+  missing: [],
   removed: [remove],
 };

@@ -5,6 +5,7 @@ import { decide } from "../../core/log/decide.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import type { HandlerDeps, HandlerMetadata } from "./metadata.ts";
+import type { Versions } from "./versions.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
 export function appendHere(store: HandlerMetadata, command: AppendCommand): Verdict | null {
@@ -32,6 +33,7 @@ export const rangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS
 /** See `TermContext`. */
 interface Term {
   readonly deps: HandlerDeps;
+  readonly store: { readonly versions: Versions };
   subrequestsLeft: number;
   readonly resume: () => void;
 }
@@ -59,7 +61,8 @@ export class Courier {
     inFlight.count += 1;
     inFlight.bytes += command.records.length;
     term.subrequestsLeft -= 1;
-    term.deps.host.handlers.append(command, (answer) => {
+    const { version } = term.store.versions.newest;
+    term.deps.host.handlers.append(command, version, (answer) => {
       inFlight.count -= 1;
       inFlight.bytes -= command.records.length;
       done(verdictOn(answer));

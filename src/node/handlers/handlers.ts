@@ -29,7 +29,8 @@ import { HandlerTerm, type TermHints } from "./term.ts";
 
 /**
  * How often a sleeping leader needs an event while it waits for a runner. The platform may evict an object
- * after 70 seconds without one, and the call's result would then be lost.
+ * after 70 seconds without one, and the call's result would then be lost. The call's timer rules out
+ * hibernation, and the runner needs nothing, because the leader's request to it stays open.
  */
 const KEEP_ALIVE_MS = 30_000;
 
@@ -81,6 +82,13 @@ export class Handlers implements BackgroundTask {
   operate(request: HandlerRequest): HandlerAnswer | null {
     const term = this.#current;
     return term && operate(term.store, term.cleanup, request);
+  }
+
+  /** See `Versions.record`. Without handlers, no version is stored. */
+  recordVersion(version: number | undefined): boolean {
+    return (
+      version === undefined || this.#declared.length === 0 || this.store?.versions.record(version) === true
+    );
   }
 
   /** Each entry that does not come from a handler passes through here: see `lifecycle.ts`. */

@@ -167,11 +167,16 @@ export class HandlerMetadata {
     return control;
   }
 
-  /** Null removes the control, which must be the handler's last key. */
-  writeControl(handler: string, control: Control | null): boolean {
+  /** Creates `HANDLERS_LOG`, unless it exists. */
+  createLog(): void {
     const { logs, host } = this.deps;
     const creation = decide(createCommand(HANDLERS_LOG), logs, host.now());
     if (creation.kind === "propose") this.propose(HANDLERS_LOG, creation.entry);
+  }
+
+  /** Null removes the control, which must be the handler's last key. */
+  writeControl(handler: string, control: Control | null): boolean {
+    this.createLog();
     this.#controls.delete(handler);
     this.#handlers = null;
     return this.write(keys.control(handler), control);

@@ -43,7 +43,7 @@ interface Deps {
 export class ObjectCalls implements HandlerHost {
   readonly #deps: Deps;
   readonly #runners = new Map<string, ObjectLink>();
-  #send: ((command: AppendCommand) => Promise<Outcome>) | null = null;
+  #send: ((command: AppendCommand, version: number) => Promise<Outcome>) | null = null;
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -62,8 +62,8 @@ export class ObjectCalls implements HandlerHost {
   invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
     const { until, guard } = this.#deps;
     const pending = new PendingJobs(invocation, (results) => {
-      // Drop the stub after a failure. It may be broken, or so deep that the handler's own calls fail.
-      if (results.some(([, result]) => isFailure(result))) this.#runners.delete(runnerOf(invocation));
+      if (results.some(([at, result]) => mayBeBadStub(result, invocation.jobs[at]?.attempts ?? 0)))
+        this.#runners.delete(runnerOf(invocation));
       guard(() => report(results));
     });
     void until(this.#invoke(invocation, pending, timeoutMs, true)).then((result) => pending.end(result));
@@ -117,22 +117,32 @@ export class ObjectCalls implements HandlerHost {
     return link;
   }
 
-  append(command: AppendCommand, done: (answer: Outcome | string) => void): void {
+  append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void {
     const { until, guard } = this.#deps;
-    void until(this.#append(command).catch(messageOf)).then((answer) => guard(() => done(answer)));
+    void until(this.#append(command, version).catch(messageOf)).then((answer) => guard(() => done(answer)));
   }
 
-  async #append(command: AppendCommand): Promise<Outcome> {
+  async #append(command: AppendCommand, version: number): Promise<Outcome> {
     // Imported lazily. In a cluster with one shard a node never needs it, and starts faster without it.
     const { appendsOfObject } = await import("../../routing/isolate.ts");
     this.#send ??= appendsOfObject(this.#deps.id, this.#deps.env, DELIVERY_MS);
-    return this.#send(command);
+    return this.#send(command, version);
   }
 }
 
 const runnerOf = ({ handler, runner }: Invocation): string => `${handler}/${runner}`;
 
-const isFailure = (result: JobResult): boolean =>
-  result.kind === "handled" ? result.failure !== null : result.kind !== "declined";
+/**
+ * Whether the stub may be broken, or so deep that the handler's own calls fail. A record's first failure
+ * usually says nothing about that. Suppose that a handler appends with the client, and sometimes fails. The
+ * node's latest event is then one of those appends, so each new stub would be two calls deeper than the last.
+ */
+function mayBeBadStub(result: JobResult, attempts: number): boolean {
+  if (result.kind !== "handled") return result.kind !== "declined";
+  const { failure } = result;
+  return (
+    failure !== null && (attempts > 0 || failure.cause === "cluster" || /depth limit/.test(failure.error))
+  );
+}
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -154,10 +154,12 @@ export class Pool {
   }
 
   #invoke(runner: Runner, jobs: readonly Running[]): void {
-    const { deps, resume } = this.#term;
+    const { deps, store, resume } = this.#term;
+    const { name, pattern, hasState } = this.handler;
     const invocation = {
-      handler: this.handler.name,
+      handler: name,
       runner: runner.number,
+      expected: { pattern, hasState, ...store.versions.newest },
       jobs: jobs.map(({ job }) => job),
     };
     // A job leaves this map with its report, so that a hanging one does not keep the others in memory.

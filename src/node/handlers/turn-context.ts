@@ -144,7 +144,9 @@ export class TurnContext {
     const results: JobResult[] = [];
     this.pool.submit(job, (result) => results.push(result));
     yield* this.until(() => results.length > 0, invocationMs(this.handler));
-    return results[0] ?? { kind: "lost" };
+    const result = results[0] ?? { kind: "lost" };
+    while (result.kind === "handled" && !this.term.store.versions.record(result.version)) yield;
+    return result;
   }
 
   /** Waits for calls that end within `timeoutMs`, and that then resume the term. */

@@ -154,6 +154,7 @@ function serveWrite(
   };
   if (quotas === "counting") awaitTurn(deps, request.tenant ?? "", pending, () => deps.enter(again));
   else if (needsBeganAt(deps, request, commands)) pending.answer(failure(deps, "undated"));
+  else if (!deps.handlers.recordVersion(request.version)) pending.answer(failure(deps, "not-leader"));
   else if (request.kind === "commands") {
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (request.call !== undefined) {
@@ -263,10 +264,15 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
  * Serves an operation on a handler. It may need several entries, of which a new leader might keep only the
  * first few. So once anything has been proposed, every failure is reported as `outcome-unknown`.
  */
-function serveHandler(deps: ServeDeps, request: HandlerRequest, pending: PendingRequest): void {
+function serveHandler(
+  deps: ServeDeps,
+  request: RequestHeader & HandlerRequest,
+  pending: PendingRequest,
+): void {
   const { raft, handlers } = deps;
   const before = raft.state.lastIndex;
-  const answer = handlers.operate(request);
+  // An operator who deploys a fix and then retries the dead letters expects the fix to get them.
+  const answer = handlers.recordVersion(request.version) ? handlers.operate(request) : null;
   const { lastIndex } = raft.state;
   pending.ifLate = () => failure(deps, lastIndex > before ? "outcome-unknown" : "not-leader");
   const fail = (): void => pending.answer(pending.ifLate());

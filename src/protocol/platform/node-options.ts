@@ -97,7 +97,7 @@ export const defaultDiscovery: DiscoveryOptions = {
  * and the free plan allows only 50. So there, each waiting job has a runner to itself.
  */
 export const pools = {
-  paid: { connections: 6, waitsMax: 200, runnersMax: 256, jobsMax: 192, subrequestsMax: 4_000 },
+  paid: { connections: 6, waitsMax: 200, runnersMax: 256, jobsMax: 192, subrequestsMax: 2_000 },
   free: { connections: 1, waitsMax: 1, runnersMax: 24, jobsMax: 8, subrequestsMax: 200 },
 } as const satisfies Record<string, PoolOptions>;
 
@@ -300,7 +300,10 @@ export interface PoolOptions {
   readonly runnersMax: number;
   /** How many jobs run at once without `maxConcurrency`. Jobs that seem to hang don't count. */
   readonly jobsMax: number;
-  /** The subrequests that all handlers may use for each request or alarm of the node. Raft needs the rest. */
+  /**
+   * The subrequests that all handlers may use for each request or alarm of the node. This is a fifth of the
+   * platform's limit, because each result may need a commit, and so calls to every follower.
+   */
   readonly subrequestsMax: number;
 }
 

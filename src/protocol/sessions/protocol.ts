@@ -65,8 +65,8 @@ export const closeCodes = {
 export type SocketKind = "session" | "events" | "watch";
 
 /**
- * What never changes about a socket. Its requests carry the tenant, limits and trace of the request that
- * opened it.
+ * What never changes about a socket. Its requests carry the tenant, limits, version and trace of the request
+ * that opened it.
  */
 export interface SocketContext extends Omit<RequestHeader, "slot"> {
   readonly kind: SocketKind;

@@ -85,6 +85,8 @@ export interface RequestHeader {
    * A request that can't create a log may name any slot of a shard, to look for its log there.
    */
   readonly slot?: number;
+  /** The version of the code that took the request from its client, if that is known: see `codeVersionOf`. */
+  readonly version?: number;
   /** The members that have failed to answer the sender. */
   readonly suspects?: readonly NodeId[];
   /**

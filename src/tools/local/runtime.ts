@@ -30,6 +30,8 @@ export interface RuntimeOptions {
   readonly objects: Readonly<Record<string, string>>;
   /** The binding names of buckets, if it has any. */
   readonly buckets?: readonly string[];
+  /** Further bindings by name, as Miniflare describes them. */
+  readonly bindings?: Readonly<Record<string, object>>;
   readonly vars: Readonly<Record<string, string>>;
   /** The directory of the objects' storage. */
   readonly data: string;
@@ -137,6 +139,7 @@ async function optionsOf(options: RuntimeOptions): Promise<MiniflareOptions> {
             ...Object.entries(options.vars).map(([key, value]) => [key, { type: "text", value }]),
             ...Object.entries(objects).map(([key, exportName]) => [key, { ...ownObject, exportName }]),
             ...buckets.map((bucket) => [bucket, { type: "r2", name: bucket }]),
+            ...Object.entries(options.bindings ?? {}),
           ]),
           exports: Object.fromEntries(
             classes.map((className) => [className, { type: "durable-object", storage: "sqlite" }]),

@@ -9,7 +9,11 @@ export const trialObjects = {
   PROBES: "Probe",
 } as const;
 
-export const trialPaths = { probe: "/rehearsal/probe", reset: "/rehearsal/reset" } as const;
+export const trialPaths = {
+  probe: "/rehearsal/probe",
+  reset: "/rehearsal/reset",
+  order: "/rehearsal/order",
+} as const;
 
 /** The log in which latencies are measured. */
 export const PROBED_LOG = "latency";
@@ -26,6 +30,20 @@ export const slowHandler = {
   outputs: "slow-outputs",
 } as const;
 
+/** The logs of the step "a long call". A record says how many milliseconds its call takes. */
+export const longHandler = { log: "long", begun: "long-begun", outputs: "long-outputs" } as const;
+
+/** The logs of the step "a deployment under load". */
+export const orderHandler = { log: "orders", outputs: "orders-handled" } as const;
+
+export interface HandledOrder {
+  readonly seq: number;
+  /** The versions of the code that appended the order, and of the code that handled it. */
+  readonly writer: number;
+  readonly handler: number;
+  readonly waitMs: number;
+}
+
 /** A request of a client, whose latency is measured. */
 export type TimedOperation = "append" | "first" | "linearizable" | "local";
 
@@ -40,11 +58,11 @@ export interface Outage {
 
 /**
  * Asks the probe in `region` to time one operation, in milliseconds. A numeric `op` pings the node with that
- * ID. For a burst or an outage, the probe reports the slowest request.
+ * ID. For a burst or an outage, the probe reports the slowest request. For `hold`, see `holdCall`.
  */
 export interface ProbeRequest {
   readonly region: string;
-  readonly op: TimedOperation | "burst" | Outage | number;
+  readonly op: TimedOperation | "burst" | Outage | { readonly hold: string } | number;
 }
 
 /** The size of each record in a rehearsal. */

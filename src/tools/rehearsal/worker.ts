@@ -16,12 +16,12 @@ import { linkTo, linkToObject, paths, requestAbort } from "../../protocol/transp
 import { serveOwn } from "../../worker/own-client.ts";
 import plain, { TimberlineNode as PlainNode } from "../../worker.ts";
 import { slowestOfBurst } from "./burst.ts";
+import { declareHandlers, holdCall, placeOrder } from "./handlers.ts";
 import { type Outage, PROBED_LOG, type ProbeRequest, perform, timed, trialPaths } from "./protocol.ts";
-import { declareSlowHandler } from "./slow-handler.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../worker.ts";
 
-declareSlowHandler();
+declareHandlers();
 
 interface TrialEnv extends Env {
   readonly PROBES: DurableObjectNamespace;
@@ -40,10 +40,11 @@ const addressOf = (env: Pick<Env, "TIMBERLINE_CLUSTER">, id: number) => ({
 export default {
   async fetch(request: Request, env: TrialEnv, ctx: ExecutionContext): Promise<Response> {
     const { pathname } = new URL(request.url);
-    if (pathname !== trialPaths.probe && pathname !== trialPaths.reset) return plain.fetch(request, env, ctx);
+    if (!Object.values<string>(trialPaths).includes(pathname)) return plain.fetch(request, env, ctx);
     const sent = request.headers.get("Authorization") ?? "";
     if (!env.TIMBERLINE_ADMIN_TOKEN || !(await timingSafeEqual(sent, `Bearer ${env.TIMBERLINE_ADMIN_TOKEN}`)))
       return new Response(null, { status: 401 });
+    if (pathname === trialPaths.order) return Response.json(await timed(() => placeOrder(env)));
     if (pathname === trialPaths.reset) {
       await requestAbort(env.TIMBERLINE_NODES, addressOf(env, await request.json<number>()));
       return Response.json(null);
@@ -106,6 +107,7 @@ export class TimberlineNode extends PlainNode {
   }
 }
 
+const HOLD_MS_MAX = 60_000;
 const OWN_URL = "https://timberline";
 
 /** A client in a region. Each call does one thing, so that no invocation comes near the platform's limits. */
@@ -117,6 +119,8 @@ export class Probe extends DurableObject<TrialEnv> {
 
   async #measure({ region, op }: ProbeRequest): Promise<number> {
     if (typeof op === "number") return timed(() => this.#call(op, ECHO_PATH));
+    if (typeof op === "object" && "hold" in op)
+      return timed(() => holdCall(op.hold, AbortSignal.timeout(HOLD_MS_MAX)));
     // The router finds the nearest node by `cf`, which the platform adds only to requests from outside.
     const { latitude, longitude } = locations[region as Region];
     const cf = { latitude: String(latitude), longitude: String(longitude) };

@@ -39,6 +39,8 @@ const unused = () => ({
 
 /** The plan of an account, and what it has used. */
 class SimulatedAccount {
+  /** When the code was last updated, in ISO 8601. Null if it is still the first version. */
+  updatedAt: string | null = null;
   conditions: Conditions = {};
   used = unused();
   /** Keyed by object ID. */

@@ -2,7 +2,9 @@
  * Enforces Cloudflare's limits on subrequests, connections and call depth, by wrapping bindings and `fetch`.
  */
 import { env as currentEnv, withEnv } from "cloudflare:workers";
+import { isVersionMetadata } from "../../protocol/platform/version.ts";
 import { type Activity, account, overlay } from "./account.ts";
+import { metered } from "./bindings.ts";
 import { failures, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */
@@ -86,27 +88,27 @@ export class IoContext<E extends object = object> {
 
   async #subrequest<T>(kind: "fetches" | "calls", send: () => Promise<T>): Promise<T> {
     if (this.isStopped) return new Promise(() => undefined);
-    if (this.#made[kind] >= account.plan[kind]) throw account.refuse(kind);
-    this.#made[kind] += 1;
-    account.used.subrequests = Math.max(account.used.subrequests, this.#made.fetches + this.#made.calls);
+    this.#charge(kind);
     const sent = send();
     return await (this.activity?.until(sent) ?? sent);
   }
 
-  #binding(binding: unknown): unknown {
-    if (typeof binding !== "object") return binding;
-    const kind = binding?.constructor?.name;
-    if (kind === "DurableObjectNamespace") return this.#namespace(binding as DurableObjectNamespace);
-    return kind === "R2Bucket" ? this.#bucket(binding as R2Bucket) : binding;
+  #charge(kind: "fetches" | "calls"): void {
+    if (this.#made[kind] >= account.plan[kind]) throw account.refuse(kind);
+    this.#made[kind] += 1;
+    account.used.subrequests = Math.max(account.used.subrequests, this.#made.fetches + this.#made.calls);
   }
 
-  #bucket(bucket: R2Bucket): R2Bucket {
-    const methods = (["head", "get", "put", "delete", "list"] as const).map((name) => [
-      name,
-      (...parameters: unknown[]) =>
-        this.connect("calls", () => Reflect.apply(bucket[name], bucket, parameters)),
-    ]);
-    return overlay(bucket, Object.fromEntries(methods));
+  #binding(binding: unknown): unknown {
+    if (typeof binding !== "object" || binding === null) return binding;
+    if (isVersionMetadata(binding)) return { ...binding, timestamp: account.updatedAt ?? binding.timestamp };
+    const kind = binding.constructor?.name;
+    if (kind === "DurableObjectNamespace") return this.#namespace(binding as DurableObjectNamespace);
+    return metered(
+      binding,
+      (send) => this.connect("calls", send),
+      () => this.#charge("calls"),
+    );
   }
 
   /**

@@ -61,7 +61,7 @@ export interface CloudflarePlan {
   readonly budget: Partial<Billed>;
   /** Subrequests of one invocation to the internet. */
   readonly fetches: number;
-  /** Subrequests of one invocation to objects and buckets. */
+  /** Subrequests of one invocation to objects, R2, KV, D1 and other Workers. */
   readonly calls: number;
   readonly accountBytes: number;
 }

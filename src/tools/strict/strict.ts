@@ -111,6 +111,7 @@ async function control(request: Request, env: object): Promise<Response> {
       account.conditions = JSON.parse(body);
       break;
     case "POST update":
+      account.updatedAt = new Date().toISOString();
       for (const [at, object] of objects.entries()) object.updateAt = performance.now() + at * Number(body);
       break;
     case "POST move": {

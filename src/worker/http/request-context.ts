@@ -5,6 +5,7 @@ import type { TenantLimits } from "../../core/log/metadata.ts";
 import type { ProblemError } from "../../protocol/http/problem.ts";
 import type { Env } from "../../protocol/platform/env.ts";
 import type { GeoLocation } from "../../protocol/platform/regions.ts";
+import { codeVersionOf } from "../../protocol/platform/version.ts";
 import { type Api, firstShardFor, type RequestContext } from "../../routing/context.ts";
 import type { Call, World } from "../../routing/world.ts";
 import { workingSets } from "./account.ts";
@@ -44,6 +45,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
   const traceparent = c.get("traceparent");
   const tenant = c.get("tenant");
   const limits = c.get("limits");
+  const version = codeVersionOf(c.env);
   const now = world.now();
   return {
     env: c.env,
@@ -58,6 +60,7 @@ export function callOf(c: Context<AppEnv>, world: World, timeoutMs: number): Cal
       ...(traceparent !== undefined && { traceparent }),
       ...(tenant && { tenant }),
       ...(limits && { limits }),
+      ...(version > 0 && { version }),
     },
   };
 }

@@ -18,7 +18,9 @@ const calls = [
 ];
 
 export default {
-  async fetch(): Promise<Response> {
+  async fetch({ url }: Request): Promise<Response> {
+    if (url.endsWith("/lazy"))
+      return new Response(await import("./lazy-handler.ts").then(() => "ok", String));
     const results: unknown[] = [];
     for (const call of calls)
       results.push(

@@ -60,6 +60,8 @@ export class HandlerApp {
   runnerFault: JobResult | null = null;
   /** Whether the answers to appends in other shards get lost. */
   losesAnswers = false;
+  /** The version of the code that a runner gets when it starts. Its handler finds it in `env`. */
+  version = 0;
   readonly #runners = new Map<string, Runner>();
   readonly #pool: NodeOptions["pool"];
   #definitions: readonly Definition[] = [];
@@ -246,9 +248,9 @@ export class HandlerApp {
         };
         this.cluster.world.spawn(this.#invoke(machine, invocation, send));
       },
-      append: (command, done) => {
+      append: (command, version, done) => {
         const to = { shard: machine.shard === "main" ? "main~8" : "main", id: 2, region: "enam" };
-        machine.ask(to, doing(command), DELIVERY_MS, (answer) =>
+        machine.ask(to, { ...doing(command), version }, DELIVERY_MS, (answer) =>
           done(answer?.kind === "outcome" && !this.losesAnswers ? answer.outcome : "no answer"),
         );
       },
@@ -258,21 +260,23 @@ export class HandlerApp {
   async #invoke(machine: ScriptedMachine, invocation: Invocation, send: (report: Report) => void) {
     const handler = this.#definitions.find(({ name }) => name === invocation.handler);
     if (handler === undefined) throw new Error(`${invocation.handler} is not declared`);
-    const runner = this.#runnerOf(machine, invocation);
+    const runner = this.#runnerOf(machine, invocation, handler);
     // The function must not run inside the node's cycle.
     await null;
-    const fault = this.runnerFault;
+    const fault = this.runnerFault ?? runner.refusalOf(handler, invocation);
+    if (fault === "restart") throw new Error("a runner has missed its restart");
     if (fault === null) await runner.invoke(handler, invocation.jobs, send);
     else send(invocation.jobs.map((_, at) => [at, fault]));
   }
 
   /** A runner lasts until it resets itself, or its node restarts. */
-  #runnerOf(machine: ScriptedMachine, invocation: Invocation): Runner {
+  #runnerOf(machine: ScriptedMachine, invocation: Invocation, handler: Definition): Runner {
     const name = `${machine.name} ${machine.workingInstance} ${invocation.handler} ${invocation.runner}`;
     const known = this.#runners.get(name);
-    if (known?.needsReset === false) return known;
+    if (known?.needsReset === false && known.refusalOf(handler, invocation) !== "restart") return known;
     const runner = new Runner({
-      env: null,
+      env: this.version,
+      version: this.version,
       pool: this.#pool,
       after: (ms, run) =>
         machine.after(ms, () => {

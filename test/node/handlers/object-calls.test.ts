@@ -4,7 +4,8 @@ import { declarations } from "../../../src/isolate/declarations.ts";
 import { ObjectCalls } from "../../../src/node/handlers/object-calls.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { frameOf } from "../../../src/protocol/transport/reports.ts";
-import { eachRecord, jobOf } from "../../runner/invoking.ts";
+import { refusals } from "../../../src/tools/strict/rules.ts";
+import { eachRecord, jobOf, runner } from "../../runner/invoking.ts";
 
 const callsOf = (shard: string, env: object) =>
   new ObjectCalls({
@@ -25,6 +26,7 @@ it("the nodes of an earlier TIMBERLINE_CLUSTER run no handlers", () => {
 });
 
 describe("a call to a runner", () => {
+  const expected = { pattern: "in/*", hasState: false, version: 0, knownForMs: 0 };
   const first: Report = [[1, { kind: "declined" }]];
   const second: Report = [[0, { kind: "declined" }]];
   const bytes = Buffer.concat([[], first, second].map(frameOf));
@@ -33,10 +35,14 @@ describe("a call to a runner", () => {
     const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName, get: () => ({ fetch }) } });
     const reports: Report[] = [];
     return new Promise((resolve) =>
-      calls.invoke({ handler: "bill", runner: 3, jobs: [jobOf([0]), jobOf([1])] }, 60_000, (report) => {
-        reports.push(report);
-        if (reports.flat().length >= 2) resolve(reports);
-      }),
+      calls.invoke(
+        { handler: "bill", runner: 3, expected, jobs: [jobOf([0]), jobOf([1])] },
+        60_000,
+        (report) => {
+          reports.push(report);
+          if (reports.flat().length >= 2) resolve(reports);
+        },
+      ),
     );
   }
 
@@ -60,6 +66,24 @@ describe("a call to a runner", () => {
       first,
       [[0, { kind: "lost" }]],
     ]);
+  });
+
+  it.each([
+    ["503", 0, 1],
+    ["503", 1, 2],
+    [refusals.depth, 0, 2],
+  ])("keeps its stub, unless that may be too deep (%#)", async (error, attempts, stubs) => {
+    const job = jobOf([0], { attempts });
+    const result = await runner().run(
+      eachRecord(() => Promise.reject(new Error(error))),
+      job,
+    );
+    const get = vi.fn(() => ({ fetch: async () => new Response(Buffer.from(frameOf([[0, result]]))) }));
+    const calls = callsOf("main", { TIMBERLINE_RUNNERS: { idFromName: String, get } });
+    const invocation = { handler: "bill", runner: 0, expected, jobs: [job] };
+    const invoke = () => new Promise((resolve) => calls.invoke(invocation, 60_000, resolve));
+    await invoke().then(invoke);
+    expect(get).toHaveBeenCalledTimes(stubs);
   });
 
   it("that breaks before its headers is made once more, and then blames no record", async () => {

@@ -3,8 +3,9 @@ import { globSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { Timberline } from "../../../src/client/index.ts";
+import { slotOf } from "../../../src/core/log/slot.ts";
 import { limits, plans } from "../../../src/tools/strict/rules.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 import { Socket } from "../../cluster/sockets.ts";
@@ -18,17 +19,21 @@ const vars = {
   TIMBERLINE_HEARTBEAT_MS: "500",
   TIMBERLINE_FOLLOW_WRITERS: "off",
 };
-const entryPoint = fileURLToPath(new URL("worker/handlers.ts", import.meta.url));
+const entryPoint = fileURLToPath(new URL("worker/worker-handlers.ts", import.meta.url));
 const cluster = useCluster({ entryPoint, vars, strict: { plan: "free" }, onLog: () => {} });
 const logOf = (name: string) => new Timberline({ url: cluster.url }).log(name);
 
+const shardOf = (log: string): number => slotOf(log) >> 15;
+const nameIn = (shard: number, prefix: string) =>
+  prefix + range(0, 99).find((at) => shardOf(prefix + at) === shard);
+
 /** The paths that handlers have fetched. */
 let fetched: string[] = [];
-/** Whether a request for `/hook` is never answered. */
+/** Whether a request for `/hook` is never answered, like one for `/open`. */
 let hangs = true;
 const server = createServer(({ url = "" }, response) => {
   fetched.push(url);
-  if (url !== "/hook" || !hangs) response.end(url);
+  if (url !== "/open" && (url !== "/hook" || !hangs)) response.end(url);
 });
 const recordFor = (path: string) => ({
   json: `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`,
@@ -65,10 +70,54 @@ test("a backlog of 100 with one fetch for each record makes 100 sends", async ()
   expect(fetched).toEqual(paths);
 });
 
+test("eight logs with eight fetches for each record don't use up each other's subrequests", async () => {
+  const records = Array(2).fill(recordFor("/chat"));
+  await outputsOf("chatted", 16, () =>
+    Promise.all(range(0, 8).map((at) => logOf(`chats/${at}`).append(records))),
+  );
+  expect(fetched).toHaveLength(16 * 8);
+});
+
+describe("on the paid plan", () => {
+  const paid = useCluster({ entryPoint, vars: { ...vars, TIMBERLINE_PLAN: "paid", TIMBERLINE_SHARDS: "1" } });
+
+  test("32 calls at once each have a connection, so none waits while its timeout runs", async () => {
+    const client = new Timberline({ url: paid.url });
+    await Promise.all(range(0, 40).map((at) => client.log(`wide/${at}`).append(recordFor("/open"))));
+    await expect.poll(() => fetched.length).toBe(32);
+    expect(await paid.platform.usage()).toMatchObject({ queued: 0 });
+  });
+});
+
+const writers: Readonly<Record<string, (log: string) => Promise<unknown>>> = {
+  HTTP: (log) => logOf(log).append({ json: [] }),
+  "Durable Streams": (log) =>
+    fetch(`${cluster.url}/v1/stream/${log}`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: "[[]]",
+    }),
+  async "a session"(log) {
+    const session = new Socket(cluster.url, `/v1/sessions?log=${log}`);
+    await session.until("welcome");
+    session.say({ kind: "append", id: 1, log, records: [{ json: [] }] });
+    await session.until("appended");
+    session.close();
+  },
+  "another shard": (log) => logOf(nameIn(1, "relay/")).append({ json: [log] }),
+};
+
+test.each(Object.entries(writers))("new code handles what new code wrote through %s", async (_, write) => {
+  const log = nameIn(0, "relay/");
+  await logOf(log).create({ contentType: "application/json" });
+  const [before] = await outputsOf("versions", 1, () => write(log));
+  const deploy = () => fetch(`${cluster.url}/deploy`).then(() => write(log));
+  expect(await outputsOf("versions", 1, deploy)).toEqual([Number(before) + 1]);
+});
+
 test("a handler whose fetches hang holds up no other, and recovers when its server does", async () => {
   await Promise.all(range(0, 8).map((at) => logOf(`hooks/${at}`).append(recordFor("/hook"))));
   await expect.poll(() => fetched.length).toBeGreaterThanOrEqual(limits.connections);
-  await expect.poll(async () => (await cluster.platform.usage()).queued).toBeGreaterThan(0);
   expect(await outputsOf("sent", 1, () => logOf("mails").append(recordFor("/good")))).toEqual(["/good"]);
   // The requests so far stay open. Only a reset of the runner frees their connections.
   const recovered = await outputsOf("hooked", 8, () => {
@@ -93,19 +142,21 @@ test("a backlog that needs more calls than one invocation may make is worked off
 });
 
 test("no client can append as the producer of a handler's outputs", async () => {
-  const mail = (path: string) => outputsOf("sent", 1, () => logOf("mails").append(recordFor(path)));
-  await mail("/before");
+  // Only an output to another shard has a producer.
+  const source = logOf(nameIn(1 - shardOf("versions"), "relay/"));
+  const relay = () => outputsOf("versions", 1, () => source.append({ json: [] }));
+  const before = await relay();
   const files = globSync(`${cluster.directory}/**/*.sqlite{,-wal}`).map((file) =>
     readFileSync(file, "latin1"),
   );
-  const [stolen = ""] = /handler.mail.\d+\.\d+\.\d{13}/.exec(files.join()) ?? [];
+  const [stolen = ""] = /handler relay [\w-]+\.\d+\.\d+/.exec(files.join()) ?? [];
   expect(stolen).not.toBe("");
 
   const epoch = 2 ** 50;
   const records = [{ json: "forged" }];
-  const session = new Socket(cluster.url, "/v1/sessions?log=sent");
+  const session = new Socket(cluster.url, "/v1/sessions?log=versions");
   await session.until("welcome");
-  session.say({ kind: "append", id: 1, log: "sent", records, producer: { id: stolen, epoch, seq: 0 } });
+  session.say({ kind: "append", id: 1, log: "versions", records, producer: { id: stolen, epoch, seq: 0 } });
   await expect.poll(() => session.saidTexts.join()).toContain("visible ASCII");
   session.close();
 
@@ -123,10 +174,10 @@ test("no client can append as the producer of a handler's outputs", async () => 
     });
     return `${response.status} ${await response.text()}`;
   };
-  for (const path of ["/v1/logs/sent/records", "/v1/stream/sent"]) {
+  for (const path of ["/v1/logs/versions/records", "/v1/stream/versions"]) {
     expect(await post(path, stolen)).toMatch(/^400 .*visible ASCII/);
     // If any interface decoded this id, its epoch would fence the handler out.
     await post(path, encodeURIComponent(stolen));
   }
-  expect(await mail("/after")).toEqual(["/after"]);
+  expect(await relay()).toEqual(before);
 });

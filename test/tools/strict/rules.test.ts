@@ -17,6 +17,11 @@ const { url, stop } = await startRuntime({
   script: await bundleWorker(join(import.meta.dirname, "worker/worker.ts")),
   objects: { OBJECTS: "Offender" },
   buckets: ["BUCKET"],
+  bindings: {
+    KV: { type: "kv", id: "kv" },
+    DB: { type: "d1", id: "db" },
+    SERVICE: { type: "worker", worker: "offender", exportName: "Service" },
+  },
   vars: { TIMBERLINE_ADMIN_TOKEN: "secret" },
   data,
   port: 0,
@@ -95,10 +100,13 @@ describe("calls", () => {
     expect(await ask("a", "repeat", 1, ...order)).toBe(null);
   });
 
-  test("calls to a bucket are subrequests", async () => {
-    await ask("a", "repeat", 3, "list");
-    expect(await platform.usage()).toMatchObject({ subrequests: 3 });
-  });
+  test.each(["list", "readKey", "query", "queryBatch", "fetchService", "callService"])(
+    "%s is one subrequest",
+    async (method) => {
+      expect(await ask("a", "repeat", 3, method)).toBe(null);
+      expect(await platform.usage()).toMatchObject({ subrequests: 3 });
+    },
+  );
 
   test("the seventh fetch of an object waits until another has its headers", async () => {
     const all = Promise.all(Array.from({ length: 7 }, () => ask("a", "get", `${hostUrl}/hold`)));

@@ -79,11 +79,15 @@ export class CloudflareDeployment implements Deployment {
     say(`If this program is killed, remove the Worker yourself: ${this.#removal}`);
     // Even a failed deployment may have uploaded the Worker.
     this.#mayExist = true;
-    await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
+    await this.update();
     const lines = (await readFile(this.#outputFile, "utf8")).trim().split("\n");
     const url = lines.map((line) => JSON.parse(line)).find(({ type }) => type === "deploy")?.targets?.[0];
     if (typeof url !== "string") throw new Error("Wrangler did not report the Worker's address.");
     return url;
+  }
+
+  async update(): Promise<void> {
+    await this.#wrangler("deploy", "--name", this.name, "--secrets-file", "secrets.json");
   }
 
   async billed(requests: number, signal: AbortSignal): Promise<Work> {
@@ -175,7 +179,9 @@ function credentialsIn(printed: string): {
 const trialConfig = {
   main: "worker.js",
   compatibility_date: COMPATIBILITY_DATE,
-  compatibility_flags: ["enable_request_signal", "no_web_socket_compression"],
+  // The last flag lets a handler fetch the Worker's own address.
+  compatibility_flags: ["enable_request_signal", "no_web_socket_compression", "global_fetch_strictly_public"],
+  version_metadata: { binding: "CF_VERSION_METADATA" },
   minify: true,
   workers_dev: true,
   preview_urls: false,

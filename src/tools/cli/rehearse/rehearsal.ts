@@ -11,8 +11,8 @@ import { PROBED_LOG } from "../../rehearsal/protocol.ts";
 import { sentenceOf } from "../failure.ts";
 import { say } from "../output.ts";
 import { cache } from "./cache.ts";
+import { deploymentUnderLoad, longCall, slowHandlers } from "./handlers.ts";
 import { pauses, splitPause } from "./pauses.ts";
-import { slowHandlers } from "./slow-handlers.ts";
 import { billFindings, steadyAppends, steadyLoad, steadyWork } from "./steady-load.ts";
 import { publicSuite } from "./suite.ts";
 import { failover, latencies, measureWake, roundTrips, throughput, trialStatus } from "./timings.ts";
@@ -84,19 +84,20 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "wake from sleep": measureWake,
     "new leader after a reset": failover,
     "slow handlers": slowHandlers,
+    "a long call": longCall,
     pauses,
     "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),
+    "a deployment under load": (trial) => deploymentUnderLoad(trial, deployment),
     "appends a second": throughput,
   };
 }
 
 async function start(plan: RehearsalPlan, { deployment, secrets, signal }: Context): Promise<Trial> {
   const token = secrets.keep(randomBytes(32).toString("hex"));
-  const url = await deployment.open(
-    { script: await trialScript(), vars: { TIMBERLINE_REGIONS: plan.regions.join(",") }, token },
-    signal,
-  );
+  // Only on the paid plan does a runner use all its connections. That works in a free account too.
+  const vars = { TIMBERLINE_REGIONS: plan.regions.join(","), TIMBERLINE_PLAN: "paid" };
+  const url = await deployment.open({ script: await trialScript(), vars, token }, signal);
   const client = new Timberline({ url, token });
   const deadline = performance.now() + READY_TIMEOUT_MS;
   for (;;) {

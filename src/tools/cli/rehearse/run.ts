@@ -80,6 +80,9 @@ const tableOf = (findings: readonly Finding[]): string =>
     findings.map(({ what, verdict, result }) => [what, verdict, result]),
   );
 
+/** Objects get new code one after the other, so the runners keep the old code for a while. */
+const RESETS_APART_MS = 200;
+
 /**
  * The trial Worker under the strict runtime. Unlike a usual local cluster, it has the variables of
  * production.
@@ -99,6 +102,7 @@ export class LocalDeployment implements Deployment {
       name: "rehearsal",
       script,
       objects: trialObjects,
+      bindings: { CF_VERSION_METADATA: { type: "version-metadata" } },
       vars: { ...vars, TIMBERLINE_ADMIN_TOKEN: token },
       data: join(this.#directory, "data"),
       port: 0,
@@ -106,6 +110,10 @@ export class LocalDeployment implements Deployment {
     });
     this.#platform = new Platform(this.#runtime.url, token);
     return this.#runtime.url;
+  }
+
+  async update(): Promise<void> {
+    await this.#platform?.update(RESETS_APART_MS);
   }
 
   async billed(): Promise<Work> {
@@ -120,10 +128,10 @@ export class LocalDeployment implements Deployment {
 }
 
 /** The work of one node for the whole public suite and the short steps: an estimate from a local run. */
-const restOfNode = { requests: 7_000, rows: 11_000 };
+const restOfNode = { requests: 8_000, rows: 13_000 };
 
 /** The time of all steps except the steady load. */
-const REST_MS = 900_000;
+const REST_MS = 1_200_000;
 
 /** The work of a whole rehearsal, if no appends share a message and all nodes are always active. */
 function estimatedWork(plan: RehearsalPlan): Work {

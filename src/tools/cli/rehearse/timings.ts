@@ -134,7 +134,7 @@ export async function failover(trial: Trial): Promise<readonly Finding[]> {
     await append();
     await append();
     const tookMs = await timed(async () => {
-      await Promise.all([post(trial, trialPaths.reset, old.id), append()]);
+      await Promise.all([askTrial(trial, trialPaths.reset, old.id), append()]);
       await append();
     });
     const next = await leaderOf(trial);
@@ -193,10 +193,10 @@ export async function leaderOf(trial: Trial): Promise<ClusterMember> {
 }
 
 export const probe = async (trial: Trial, what: ProbeRequest): Promise<number> =>
-  Number(await post(trial, trialPaths.probe, what));
+  Number(await askTrial(trial, trialPaths.probe, what));
 
 /** Posts to the trial Worker without retrying, because a repeated reset would hit the restarted node too. */
-function post({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
+export function askTrial({ url, token, signal }: Trial, path: string, json: unknown): Promise<unknown> {
   return askOnce(new URL(url + path), token, { method: "POST", body: JSON.stringify(json), signal });
 }
 

@@ -36,6 +36,8 @@ export interface Deployment {
   readonly title: string;
   /** Starts the Worker, and returns its address. */
   open(worker: TrialWorker, signal: AbortSignal): Promise<string>;
+  /** Deploys the same Worker again, as a new version. */
+  update(): Promise<void>;
   /**
    * What the platform has counted for the nodes so far. The nodes are known to have served at least
    * `requests`.

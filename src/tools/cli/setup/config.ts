@@ -40,7 +40,8 @@ const inherited = z.object({
 const section = inherited
   .extend({
     durable_objects: objects,
-    previews: z.object({ durable_objects: objects.optional() }),
+    version_metadata: z.object({}),
+    previews: z.object({ durable_objects: objects, version_metadata: z.object({}) }).partial(),
     pages_build_output_dir: z.string(),
     vars: z.record(z.string(), z.unknown()),
     secrets: z.object({ required: names.optional() }),

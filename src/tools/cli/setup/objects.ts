@@ -1,4 +1,4 @@
-/** Checks the bindings and class declarations of Timberline's two Durable Objects. */
+/** Checks Timberline's bindings, and the class declarations of its two Durable Objects. */
 import { classOf } from "../../../protocol/transport/classes.ts";
 import { type Environment, environmentsOf, type WranglerSettings } from "./config.ts";
 import { type Draft, lacking, type SetupIssue } from "./draft.ts";
@@ -31,6 +31,12 @@ function* bindingIssuesIn(
     } else if (binding.script_name !== undefined) {
       yield { file, text: `${name} must be bound to this Worker's own class. Remove its script_name.` };
     }
+  }
+  if (settings.version_metadata === undefined) {
+    yield lacking(file, "Without version_metadata, old handlers get new records during a deployment.", {
+      path: [...path, "version_metadata"],
+      value: { binding: "CF_VERSION_METADATA" },
+    });
   }
 }
 

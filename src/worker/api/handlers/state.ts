@@ -66,10 +66,10 @@ const summaryFields = {
     .nullable()
     .describe("The pattern that selects the handler's logs, or null if the handler was removed."),
   status: z
-    .enum(["active", "failing", "stopped", "paused", "removed"])
+    .enum(["active", "failing", "stopped", "paused", "missing", "removed"])
     .describe(
-      "`removed` if the handler is no longer in the code. Otherwise `paused`, or the status of its " +
-        "worst log.",
+      "`removed` if the handler is no longer in the code. `missing` if the code of a shard's leader lacks " +
+        "it, as during a deployment. Otherwise `paused`, or the status of its worst log.",
     ),
   ...progressFields,
   dead_letters: z.int().min(0).describe("How many dead letters are open."),
@@ -137,11 +137,11 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
   const sum = (count: (part: HandlerStatus) => number) => parts.reduce((all, part) => all + count(part), 0);
   // A pause that has reached only some shards must not look as if nothing ran.
   const isPaused = parts.length > 0 && parts.every((part) => part.isPaused);
-  const status = isPaused ? "paused" : (logs[0]?.status ?? "active");
-  const counted =
-    pattern === null
-      ? leaders.filter((leader) => leader?.handlers !== undefined)
-      : parts.filter((part) => part.isComplete && part.pattern !== null);
+  const progress = isPaused ? "paused" : (logs[0]?.status ?? "active");
+  const reporting = leaders.filter((leader) => leader?.handlers !== undefined);
+  const declaring = parts.filter((part) => part.pattern !== null);
+  const status = declaring.length < reporting.length ? "missing" : progress;
+  const counted = pattern === null ? reporting : declaring.filter((part) => part.isComplete);
   return {
     name,
     pattern,

@@ -100,7 +100,7 @@ export class SimulatedHandlerHost implements HandlerHost {
     return runner;
   }
 
-  append(command: AppendCommand, done: (answer: Outcome | string) => void): void {
+  append(command: AppendCommand, _version: number, done: (answer: Outcome | string) => void): void {
     const { world, nemesis } = this.#deps;
     const machine = this.#machine;
     const back = machine.wayBack();

@@ -109,7 +109,7 @@ describe("timberline rehearse", () => {
     await run.until("stderr", /Step: wake from sleep/);
     pressCtrlC();
     expect(await run.ended).toMatchObject({ code: 130 });
-    expect(statuses).toEqual([401, 401, 401, 404]);
+    expect(statuses).toEqual([401, 401, 401, 401, 404]);
     expect(report()).toContain("| cache | passed |");
     expect(report()).toContain("| writers and live readers | passed | 4 of 4 records");
     expect(report()).toContain(
@@ -149,10 +149,11 @@ describe("the deployment at Cloudflare", () => {
     expect(cloudflare.metadata).not.toHaveProperty("migrations");
     expect(cloudflare.metadata).toMatchObject({
       compatibility_date: usual.compatibility_date,
-      compatibility_flags: usual.compatibility_flags,
+      compatibility_flags: [usual.compatibility_flags, "global_fetch_strictly_public"].flat(),
       exports: usual.exports,
       bindings: expect.arrayContaining([
         { name: "TIMBERLINE_ADMIN_TOKEN", type: "secret_text", text: worker.token },
+        { name: "CF_VERSION_METADATA", type: "version_metadata" },
         { name: "PROBES", type: "durable_object_namespace", class_name: "Probe" },
       ]),
     });

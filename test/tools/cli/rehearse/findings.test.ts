@@ -1,5 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { CloudflareApi } from "../../../../src/tools/cli/rehearse/account.ts";
+import { deploymentFinding } from "../../../../src/tools/cli/rehearse/handlers.ts";
 import { estimateText } from "../../../../src/tools/cli/rehearse/run.ts";
 import { differenceOf } from "../../../../src/tools/cli/rehearse/steady-load.ts";
 import { suiteFinding } from "../../../../src/tools/cli/rehearse/suite.ts";
@@ -19,6 +20,17 @@ test.each([
 ])("the account of records: acknowledged %s, seen %s", (acknowledged, seen, fault) => {
   const entries = (text: string) => text.split(" ").map(([seq, data = ""]) => ({ seq: Number(seq), data }));
   expect(differenceOf(entries(acknowledged), entries(seen))).toBe(fault);
+});
+
+test.each([
+  [{}, 2, "passed"],
+  [{ handler: 1 }, 2, "failed"],
+  [{ writer: 1 }, 2, "failed"],
+  [{ seq: 0 }, 2, "failed"],
+  [{}, 3, "failed"],
+])("a deployment whose second output has %j, with %i records, has %s", (fields, placed, verdict) => {
+  const order = (seq: number) => ({ seq, writer: seq + 1, handler: seq + 1, waitMs: 0 });
+  expect(deploymentFinding(placed, [order(0), { ...order(1), ...fields }]).verdict).toBe(verdict);
 });
 
 test("the suite fails if a test failed, or if none ran", () => {

@@ -69,6 +69,7 @@ test.each(Object.entries(layouts))(
         { name: "TIMBERLINE_NODES", class_name: "TimberlineNode" },
         { name: "TIMBERLINE_RUNNERS", class_name: "TimberlineRunner" },
       ]);
+      expect(config.version_metadata).toEqual({ binding: "CF_VERSION_METADATA" });
       const classes = Object.fromEntries(sqliteClasses(config.migrations, config.exports));
       expect(classes).toMatchObject({ TimberlineNode: true, TimberlineRunner: true });
       const tags = config.migrations.map(({ tag }: { tag: string }) => tag);

@@ -1,8 +1,21 @@
-import { DurableObject } from "cloudflare:workers";
+import { DurableObject, WorkerEntrypoint } from "cloudflare:workers";
 
 interface Env {
   readonly OBJECTS: DurableObjectNamespace;
   readonly BUCKET: R2Bucket;
+  readonly KV: KVNamespace;
+  readonly DB: D1Database;
+  readonly SERVICE: Fetcher<Service>;
+}
+
+export class Service extends WorkerEntrypoint {
+  override fetch(): Response {
+    return new Response(null);
+  }
+
+  echo(text: string): string {
+    return text;
+  }
 }
 
 /** The name of an object, one of its methods, and the parameters. */
@@ -61,6 +74,11 @@ export class Offender extends DurableObject<Env> {
     return send(this.#kept, order);
   };
   list = async () => (await this.env.BUCKET.list()).objects;
+  readKey = () => this.env.KV.get("key");
+  query = () => this.env.DB.withSession().prepare("SELECT ?").bind(1).first();
+  queryBatch = () => this.env.DB.batch([1, 2].map((value) => this.env.DB.prepare("SELECT ?").bind(value)));
+  fetchService = () => this.env.SERVICE.fetch("https://service");
+  callService = () => this.env.SERVICE.echo("text");
   get = async (url: string) => (await fetch(url)).text();
   sql = (query: string, ...blobBytes: number[]) =>
     this.ctx.storage.sql.exec(query, ...blobBytes.map((bytes) => new ArrayBuffer(bytes))).toArray().length;

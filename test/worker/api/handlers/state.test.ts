@@ -75,11 +75,21 @@ test("without one leader, the state is incomplete, and no name is known to be wr
 });
 
 test.each([
-  ["paused", { isPaused: true }],
-  ["removed", { pattern: null }],
-])("a handler is %s only if it is so in all shards", async (status, facts) => {
-  expect((await (await reporting(facts, facts, facts)).send("GET", path)).json.status).toBe("active");
+  ["paused", { isPaused: true }, "active"],
+  ["removed", { pattern: null }, "missing"],
+])("a handler is %s only if it is so in all shards", async (status, facts, otherwise) => {
+  expect((await (await reporting(facts, facts, facts)).send("GET", path)).json.status).toBe(otherwise);
   expect((await (await reporting(facts, facts, facts, facts)).send("GET", path)).json.status).toBe(status);
+});
+
+test("a handler that only the Worker has is missing", async ({ onTestFinished }) => {
+  const api = await reporting();
+  declarations.push(define("new", { logs: "*" }, { form: "record", run: () => {} }));
+  onTestFinished(() => void declarations.pop());
+  expect((await api.send("GET", "/v1/handlers/new")).json).toMatchObject({
+    status: "missing",
+    complete: false,
+  });
 });
 
 test("a cluster that is not bootstrapped shows the Worker's handlers", async ({ onTestFinished }) => {
