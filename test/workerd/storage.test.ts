@@ -105,6 +105,7 @@ describe("sqlite", () => {
       explaining.heads(["a"], everything);
       explaining.entries(toIndex(1), toIndex(5), 9_000);
       explaining.batchEntries(batchesOfA);
+      explaining.keySizes({ log: toIndex(2), prefix: "k", after: "k", limit: 9, upTo: everything });
       explaining.presentKeys({ log: toIndex(2), prefix: "k", after: "k", limit: 9, upTo: everything });
       explaining.changes({ after: toIndex(1), upTo: everything, limit: 9 });
       explaining.due({ prefix: "timers ", after: null, limit: 9, upTo: everything });

@@ -228,7 +228,16 @@ export const keys = {
   due: "due",
   /** The `NewestVersion`. */
   version: "version",
+  /** Never has a value. An erasure removes it at its end, which makes each node collect its garbage. */
+  erased: "erased",
 } as const;
+
+/** The prefixes of a handler's keys for the logs whose names begin with `prefix`, in order. */
+export const keysOfLogs = (handler: string, prefix: string): readonly string[] =>
+  [keys.cursor, keys.letters, keys.timer].map((key) => key(handler, prefix));
+
+/** The log of such a key. Empty for any other. */
+export const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
 
 /** A natural number as a part of a key, so that keys sort by it. */
 export const sortable = (number: number): string => String(Math.ceil(number)).padStart(16, "0");

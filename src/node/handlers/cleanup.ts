@@ -2,7 +2,7 @@
 
 import { appKeys } from "../../core/handlers/app-state.ts";
 import type { Letter } from "../../core/handlers/letters.ts";
-import { blankCursor, keys } from "../../core/handlers/state.ts";
+import { blankCursor, keys, keysOfLogs, logOfKey } from "../../core/handlers/state.ts";
 import { isWhole } from "../../core/log/slot.ts";
 import type { Cursors } from "./cursors.ts";
 import type { HandlerStore } from "./store.ts";
@@ -13,11 +13,9 @@ const PAGE_MAX = 200;
 
 /** The next keys of a handler that belong to a log, in order. */
 function logKeys({ store, handler }: Cursors, after: string | null): readonly string[] {
-  const prefixes = [keys.cursor, keys.letters, keys.timer].map((key) => key(handler, ""));
+  const prefixes = keysOfLogs(handler, "");
   return prefixes.flatMap((prefix) => store.keys(prefix, PAGE_MAX, after)).slice(0, PAGE_MAX);
 }
-
-const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
 
 /** The positions of these passes are in memory. A new leader starts them again. */
 export class Cleanup {

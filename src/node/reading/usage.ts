@@ -1,16 +1,16 @@
 // Counts the logs and bytes under a prefix, for tenants' quotas and for reports of their usage.
 
-import { keys } from "../../core/handlers/state.ts";
 import { compareUtf8 } from "../../core/log/bytes.ts";
-import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../core/log/limits.ts";
+import { ALIASES_LOG, systemLogs } from "../../core/log/limits.ts";
 import { ITEM_BYTES } from "../../core/log/metadata.ts";
-import { allSlots, hasSlot, holds, slotOf } from "../../core/log/slot.ts";
+import { allSlots, hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import { type LogId, toSeq } from "../../core/log/types.ts";
 import { firstNeeded } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { UsagePart, UsageQuery } from "../../protocol/transport/requests.ts";
 import type { LogHead, NameRange, Storage } from "../storage/contract.ts";
 import { toStoredBatch } from "../storage/row.ts";
+import { AFTER_NAMES, HandlerUsage } from "./handler-usage.ts";
 
 /** The maximum number of names counted in one step. A step blocks the node, so it must be short. */
 const NAMES_MAX = 500;
@@ -18,66 +18,62 @@ const NAMES_MAX = 500;
 /** The number of rows that a tenant is charged for each fork that a count examines. */
 const FORK_ROWS = 5;
 
-/** Counts one page of the logs under a prefix, starting after the name `after`, as of the index `upTo`. */
+/** Counts one page of what a prefix uses, as of the index `upTo`. `handler-usage.ts` explains `after`. */
 export function usageOf(
-  { prefix, after }: Omit<UsageQuery, "kind">,
+  query: Omit<UsageQuery, "kind">,
   storage: Storage,
   upTo: Index,
   slots = allSlots,
 ): UsagePart {
-  const range = { prefix, after, limit: NAMES_MAX, upTo };
+  const { prefix } = query;
+  const after = query.after ?? "";
+  const handlers = new HandlerUsage(storage, upTo, slots);
+  const isPastNames = after.startsWith(AFTER_NAMES);
+  const inSameLog = isPastNames ? null : handlers.resumeAt(after);
+  const part =
+    isPastNames || inSameLog !== null
+      ? { logs: 0, bytes: 0, rows: 0, next: inSameLog }
+      : countNames({ prefix, after, limit: NAMES_MAX, upTo }, storage, slots, handlers);
+  const next = part.next ?? handlers.addOwnKeys(prefix, isPastNames ? after : AFTER_NAMES);
+  return {
+    ...part,
+    kind: "usage",
+    bytes: part.bytes + handlers.bytes,
+    rows: part.rows + handlers.rows,
+    next,
+  };
+}
+
+function countNames(range: NameRange, storage: Storage, slots: Slots, handlers: HandlerUsage) {
+  const { upTo } = range;
   const aliases = aliasesIn(range, storage);
   const found = storage.usages(range);
   // Logs and aliases are listed separately. End the page at the lowest name where either list was cut off, or
   // the next page would skip the rest of that list.
   const lists = [found.map(({ incarnation }) => incarnation.name), aliases];
-  const [next = null] = lists.flatMap((names) => names[NAMES_MAX - 1] ?? []).sort(compareUtf8);
+  let [next = null] = lists.flatMap((names) => names[NAMES_MAX - 1] ?? []).sort(compareUtf8);
   const isInPart = (name: string): boolean => next === null || compareUtf8(name, next) <= 0;
-  const usages = found.filter(({ incarnation }) => isInPart(incarnation.name) && holds(slots, incarnation));
-  const ownAliases = aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name)));
   const needed = new Map<LogId, number>();
-  const names = usages.map(({ incarnation }) => incarnation.name);
   let logs = 0;
-  let bytes = ownAliases.length * ITEM_BYTES + letterBytes(names, storage, upTo);
-  for (const { metadataKeys, appSnapshotBytes, hasForks, ...head } of usages) {
-    if (systemLogs.includes(head.incarnation.name)) continue;
-    const { id, deleted } = head.incarnation;
+  let bytes = 0;
+  for (const { metadataKeys, appSnapshotBytes, hasForks, hasAppKeys, ...head } of found) {
+    const { id, name, deleted } = head.incarnation;
+    if (!isInPart(name) || !holds(slots, head.incarnation) || systemLogs.includes(name)) continue;
     const first = hasForks ? firstNeeded(id, storage.view(upTo), needed) : Number.POSITIVE_INFINITY;
     bytes += ITEM_BYTES + heldBytes(head, first, storage, upTo);
     if (!deleted) logs += 1;
     // The rows of a log's metadata entries and producers are removed only with its last record.
     if (!deleted || Number.isFinite(first))
       bytes += metadataKeys * ITEM_BYTES + appSnapshotBytes + head.producerBytes;
+    // A log's state comes after its name, so that of the last name belongs to the next page.
+    if (hasAppKeys && name !== next) next = handlers.addAppKeys(head.incarnation) ?? next;
   }
+  bytes += aliases.filter((name) => isInPart(name) && hasSlot(slots, slotOf(name))).length * ITEM_BYTES;
   const rows = found.reduce(
     (sum, { metadataKeys }) => sum + 1 + metadataKeys,
     aliases.length + needed.size * FORK_ROWS,
   );
-  return { kind: "usage", logs, bytes, rows, next };
-}
-
-/**
- * The size of the dead letters of these logs. They include the outputs that a target has refused, which
- * are charged to the source. Otherwise a tenant could delete the target, append to the source and delete it,
- * over and over, and fill the shard with outputs that count against nobody.
- */
-function letterBytes(names: readonly string[], storage: Storage, upTo: Index): number {
-  const view = storage.view(upTo);
-  const log = view.incarnation(HANDLERS_LOG)?.id;
-  if (log === undefined) return 0;
-  const prefix = keys.control("");
-  let bytes = 0;
-  for (const control of storage.presentKeys({ log, prefix, after: null, limit: NAMES_MAX, upTo }))
-    for (const name of names) {
-      const range = {
-        log,
-        prefix: keys.letters(control.slice(prefix.length), `${name} `),
-        after: null,
-        upTo,
-      };
-      for (const { value } of storage.listMetadata({ ...range, limit: NAMES_MAX })) bytes += value.length;
-    }
-  return bytes;
+  return { logs, bytes, rows, next };
 }
 
 /** The names in a range that have or had an alias. */

@@ -19,12 +19,13 @@ import {
   type Usage,
 } from "../../core/log/metadata.ts";
 import { autoCreates } from "../../core/log/state.ts";
-import type { Command, LogEntry } from "../../core/log/types.ts";
+import type { Command, LogEntry, SetMetadataEntry } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
+import { handlerCharge, handlerGrowth } from "../reading/handler-usage.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
 import { usageOf } from "../reading/usage.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
@@ -40,7 +41,7 @@ const HINTED_MAX = 500;
 
 /** The usage under a prefix that has been counted so far. */
 interface Count extends Record<keyof Usage, number> {
-  /** The last name counted so far, or null once the count is complete. */
+  /** The last position counted so far, or null once the count is complete. */
   upTo: string | null;
   /**
    * The first entry that may have freed something after the count began. From that entry on, the true usage
@@ -133,12 +134,22 @@ export class Quotas implements BackgroundTask {
     if (log === TENANTS_LOG) this.#stored.clear();
     // This may be the step of a split that moves logs away. Only this shard's own logs count.
     if (log === SHARDS_LOG) this.#counts.clear();
-    const name = countedName(log, entry);
-    if (this.#counts.size === 0 || systemLogs.includes(name)) return;
+    if (this.#counts.size === 0) return;
+    const charge = entry.kind === "metadata" ? handlerCharge(log, entry.key) : null;
+    const name = charge?.name ?? countedName(log, entry);
+    if (systemLogs.includes(name)) return;
     for (let length = 0; length <= name.length; length += 1) {
       const count = this.#counts.get(name.slice(0, length));
-      if (count !== undefined) this.#note(count, name, entry);
+      if (count === undefined) continue;
+      if (charge === null || entry.kind !== "metadata") this.#note(count, name, entry);
+      else this.#noteHandler(count, charge.position, entry);
     }
+  }
+
+  #noteHandler(count: Count, position: string, entry: SetMetadataEntry): void {
+    // The growth is an estimate, so a removal may have freed a little more.
+    if (entry.value === null) this.#markStale(count);
+    if (count.upTo === null || position <= count.upTo) count.bytes += handlerGrowth(entry, this.#view);
   }
 
   #note(count: Count, name: string, entry: LogEntry): void {

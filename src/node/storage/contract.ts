@@ -25,7 +25,7 @@ import type { SweepIndex } from "./sweep-index.ts";
  *
  * Reads verify the checksums of the rows that they return, and throw `StorageError` for a damaged one. The
  * exceptions are those that only estimate or say where to look, such as `touched`, `freed`, `lastFreeing`,
- * `obsoleteBytes`, `keys` and `presentKeys`.
+ * `obsoleteBytes`, `keys`, `presentKeys` and `keySizes`.
  */
 export interface Storage extends LogReader {
   /**
@@ -89,6 +89,8 @@ export interface Storage extends LogReader {
   keys(range: MetadataRange): readonly string[];
   /** Like `keys`, but without the removed entries. */
   presentKeys(range: MetadataRange): readonly string[];
+  /** Like `presentKeys`, with the size of each entry. It reads no value. */
+  keySizes(range: MetadataRange): readonly KeySize[];
   /** The next rows that belong to any log, in order. */
   changes(range: ChangeRange): readonly LogChange[];
   /** The metadata entries whose keys in the index by due time are in a range, in the order of those keys. */
@@ -191,7 +193,9 @@ export interface LogHead {
 
 /** The newest incarnation of a name, with its metadata entries and forks, which take space too. */
 export interface LogUsage extends LogHead {
-  /** How many metadata keys have rows. A removed metadata entry keeps a row. */
+  /** Whether handlers may have state or results in this log. */
+  readonly hasAppKeys: boolean;
+  /** How many other metadata keys have rows, even if they are removed. It is 0 for a system log. */
   readonly metadataKeys: number;
   /** The size of the entry that holds the application's snapshot of this log, or 0 if there is none. */
   readonly appSnapshotBytes: number;
@@ -199,6 +203,11 @@ export interface LogUsage extends LogHead {
   readonly producerBytes: number;
   /** Whether `LogView.forksOf` finds any. */
   readonly hasForks: boolean;
+}
+
+export interface KeySize {
+  readonly key: string;
+  readonly bytes: number;
 }
 
 /** A range of the keys of one log's metadata entries. */

@@ -5,6 +5,7 @@
  * condition, and `CROSS JOIN` fixes the order of a join.
  */
 
+import { appKeys } from "../../core/handlers/app-state.ts";
 import { ALIASES_LOG } from "../../core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -14,6 +15,7 @@ import type {
   BatchRange,
   ChangeRange,
   DueEntry,
+  KeySize,
   LogChange,
   LogHead,
   LogUsage,
@@ -61,6 +63,22 @@ const HEAD_COLUMNS = ["named", "last"].map(headerColumnsOf).join();
 
 const LAST_BATCH = `WHERE idx = ${lastBatchOf("?1", "?2")}`;
 
+const lastChange = (change: KeyChange): string => lastChangeOfKey("?5", "asked.key", "?4", change);
+
+/** Up to ?3 keys of the log ?5 that have the prefix ?1, sort after ?2, and have a value as of ?4. */
+const PRESENT_KEYS = `
+  FROM (
+    SELECT DISTINCT key FROM entries AS anchor
+    WHERE ${isKeyAnchor("?5", "sets")}
+      AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
+    ORDER BY key) AS asked
+  WHERE ${lastChange("sets")} > ${lastChange("removes")}
+  ${limitTo(3)}`;
+
+/** Bounds around the keys of state and results. A handler's name begins with a letter or a digit. */
+const AFTER_APP_KEYS = `'${appKeys.prefix}~'`;
+const APP_KEYS = `BETWEEN '${appKeys.prefix}' AND ${AFTER_APP_KEYS}`;
+
 /** The half of `SqliteStorage` that reads logs from the rows. `Storage` explains the methods. */
 export class SqliteReads {
   protected readonly sql: Sql;
@@ -90,16 +108,16 @@ export class SqliteReads {
   }
 
   presentKeys({ log, prefix, after, limit, upTo }: MetadataRange): readonly string[] {
-    const last = (change: KeyChange): string => lastChangeOfKey("?5", "asked.key", "?4", change);
+    return column<string>(this.sql, `SELECT key ${PRESENT_KEYS}`, prefix, after ?? "", limit, upTo, log);
+  }
+
+  keySizes({ log, prefix, after, limit, upTo }: MetadataRange): readonly KeySize[] {
     const query = `
-      SELECT key FROM (
-        SELECT DISTINCT key FROM entries AS anchor
-        WHERE ${isKeyAnchor("?5", "sets")}
-          AND key >= max(?1, ?2) AND key < ?1 || CAST(x'FF' AS TEXT) AND key <> ?2
-        ORDER BY key) AS asked
-      WHERE ${last("sets")} > ${last("removes")}
-      ${limitTo(3)}`;
-    return column<string>(this.sql, query, prefix, after ?? "", limit, upTo, log);
+      SELECT key, (SELECT length(data) FROM entries WHERE idx = ${lastChange("sets")}) AS bytes
+      ${PRESENT_KEYS}`;
+    return this.sql
+      .exec<{ key: string; bytes: number }>(query, prefix, after ?? "", limit, upTo, log)
+      .toArray();
   }
 
   changes({ after, upTo, limit }: ChangeRange): readonly LogChange[] {
@@ -184,11 +202,14 @@ export class SqliteReads {
     const query = `
       SELECT name,
         (WITH RECURSIVE keys (found) AS (
-           SELECT ${firstKey("key >= ''")}
+           SELECT ${firstKey("key >= ''")} WHERE named.name NOT GLOB '_*'
            UNION ALL
-           SELECT ${firstKey("key > found")}
+           SELECT ${firstKey(`key > iif(found ${APP_KEYS}, ${AFTER_APP_KEYS}, found)`)}
            FROM keys WHERE found IS NOT NULL)
-         SELECT count(found) FROM keys) AS metadataKeys,
+         SELECT count(found) FROM keys WHERE found NOT ${APP_KEYS}) AS metadataKeys,
+        EXISTS (
+          SELECT 1 FROM entries AS anchor
+          WHERE ${isKeyAnchor("named.log", "sets")} AND key ${APP_KEYS}) AS appKeys,
         (SELECT length(data) FROM entries
          WHERE idx = ${lastRowOfKey("named.log", `'${APP_SNAPSHOT_KEY}'`, "?4")}
            AND removes IS NULL) AS snapshot,
@@ -200,6 +221,7 @@ export class SqliteReads {
       .exec<{
         name: string;
         metadataKeys: number;
+        appKeys: number;
         snapshot: number | null;
         producers: number | null;
         forks: number;
@@ -211,6 +233,7 @@ export class SqliteReads {
       metadataKeys: rows[at]?.metadataKeys ?? 0,
       appSnapshotBytes: rows[at]?.snapshot ?? 0,
       producerBytes: rows[at]?.producers ?? 0,
+      hasAppKeys: rows[at]?.appKeys === 1,
       hasForks: rows[at]?.forks === 1,
     }));
   }

@@ -73,6 +73,7 @@ export class WriteBehind implements Storage {
   readonly heads: Storage["heads"] = (...args) => this.#current.heads(...args);
   readonly listMetadata: Storage["listMetadata"] = (...args) => this.#current.listMetadata(...args);
   readonly keys: Storage["keys"] = (...args) => this.#current.keys(...args);
+  readonly keySizes: Storage["keySizes"] = (...args) => this.#current.keySizes(...args);
   readonly presentKeys: Storage["presentKeys"] = (...args) => this.#current.presentKeys(...args);
   readonly changes: Storage["changes"] = (...args) => this.#current.changes(...args);
   readonly due: Storage["due"] = (...args) => this.#current.due(...args);

@@ -329,6 +329,7 @@ export class Disk extends BaseDisk implements Storage {
     return this.#inner.freed(after, upTo);
   }
 
+  readonly keySizes: Storage["keySizes"] = (range) => this.#inner.keySizes(range);
   readonly presentKeys: Storage["presentKeys"] = (range) => this.#inner.presentKeys(range);
   readonly due: Storage["due"] = (range) => this.#inner.due(range);
   readonly endAt: Storage["endAt"] = (log, upTo) => this.#inner.endAt(log, upTo);
