@@ -32,6 +32,7 @@ export type {
 export type { LogRecord, RecordInput, Snapshot, SnapshotInput } from "./codec.ts";
 export type { Consumer, ConsumerChange, ConsumerState } from "./consumer.ts";
 export type { ConsumeOptions, Consumption } from "./consumption.ts";
+export type { Erased, EraseOptions } from "./erasure.ts";
 export type { Problem, ProblemKind } from "./errors.ts";
 export { isProblem, OutcomeUnknownError, TimberlineError } from "./errors.ts";
 export type {

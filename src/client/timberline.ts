@@ -7,6 +7,7 @@ import { ArgumentError, aSchema, checkedOptions } from "./arguments.ts";
 import type { TypesOf } from "./calls.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
+import { type Erased, type EraseOptions, runErasure } from "./erasure.ts";
 import { Handler } from "./handler.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { Log } from "./log.ts";
@@ -132,6 +133,16 @@ export class Timberline {
     const { signal, limit, cursor, consistency } = checkedOptions(options, logsPageRules);
     const query = { ...logsQuery(options), ...consistencyParameters(this.#connection(), consistency) };
     return this.#connection().ask("GET", "logs", { query: { ...query, limit, cursor }, signal });
+  }
+
+  /**
+   * Erases a customer. It deletes a log or all logs with a prefix, and removes the copies in dead letters,
+   * timers and waiting outputs. This needs `admin` on all logs. After an `OutcomeUnknownError`, call it
+   * again. See docs/guides/erasure.md for what stays, and for how long.
+   * @example const { logs, forks } = await client.erase({ prefix: "customers/17/" });
+   */
+  erase(options: EraseOptions): Promise<Erased> {
+    return runErasure(this.#connection(), options);
   }
 
   /**

@@ -16,6 +16,7 @@ import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { NoSqliteError } from "../protocol/transport/classes.ts";
+import type { EraseRequest } from "../protocol/transport/erasure.ts";
 import type { HandlerRequest, IdleRequest, StateRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
@@ -42,6 +43,7 @@ export type RoutedRequest =
   | TransferRequest
   | MembersRequest
   | SplitRequest
+  | EraseRequest
   | HandlerRequest
   | IdleRequest
   | StateRequest;
@@ -319,6 +321,7 @@ function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "command") return canRepeat(request.command);
   if (request.kind === "commands") return request.commands.every(canRepeat);
   if (request.kind === "handler" || request.kind === "idle" || request.kind === "state") return true;
+  if (request.kind === "erase") return true;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

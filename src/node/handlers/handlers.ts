@@ -11,6 +11,7 @@ import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import type { SleepState } from "../../core/raft/types.ts";
+import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
 import type {
   HandlerAnswer,
   HandlerRequest,
@@ -78,10 +79,13 @@ export class Handlers implements BackgroundTask {
     return this.#current?.calls ?? null;
   }
 
-  /** See `operate`. Returns null unless this node is the leader. */
-  operate(request: HandlerRequest): HandlerAnswer | null {
+  /** See `operate` and `Erasures`. Returns null unless this node is the leader. */
+  operate(request: HandlerRequest | EraseRequest): HandlerAnswer | EraseAnswer | null {
     const term = this.#current;
-    return term && operate(term.store, term.cleanup, request);
+    if (term === null) return null;
+    return request.kind === "erase"
+      ? term.erasures.serve(request)
+      : operate(term.store, term.cleanup, request);
   }
 
   /** See `Versions.record`. Without handlers, no version is stored. */

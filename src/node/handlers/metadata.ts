@@ -95,9 +95,14 @@ export class HandlerMetadata {
   }
 
   /** Reads a key in the metadata of a log. */
-  read<T>(key: string, log = HANDLERS_LOG): Versioned<T> | null {
+  entry(key: string, log = HANDLERS_LOG): Versioned<Uint8Array> | null {
     const incarnation = this.deps.logs.incarnation(log);
-    const entry = incarnation && this.deps.logs.metadata(incarnation.id, key);
+    return incarnation && this.deps.logs.metadata(incarnation.id, key);
+  }
+
+  /** Like `entry`, with the value decoded. */
+  read<T>(key: string, log = HANDLERS_LOG): Versioned<T> | null {
+    const entry = this.entry(key, log);
     return entry && { value: decodeValue<T>(entry.value), version: entry.version };
   }
 

@@ -3,6 +3,7 @@ import { expireResults } from "./app-state.ts";
 import { Calls } from "./calls.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Courier } from "./courier.ts";
+import { Erasures } from "./erasure.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import { Reporter } from "./report.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -32,6 +33,7 @@ export class HandlerTerm implements TermContext {
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
   readonly calls: Calls;
+  readonly erasures: Erasures;
   subrequestsLeft: number;
   sleptAt: number;
   /** Whether there is work that the stored due time does not cover, so a sleeping shard must wake now. */
@@ -50,6 +52,7 @@ export class HandlerTerm implements TermContext {
     this.deps = deps;
     this.store = new HandlerStore(deps, hints?.store);
     this.reporter = new Reporter(this.store);
+    this.erasures = new Erasures(this.store);
     this.cleanup = new Cleanup(this.store);
     this.calls = new Calls(this.store);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;

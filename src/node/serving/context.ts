@@ -81,6 +81,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   members: "outcome-unknown",
   split: "outcome-unknown",
   handler: "outcome-unknown",
+  erase: "outcome-unknown",
   idle: "timeout",
   state: "timeout",
   transfer: "timeout",

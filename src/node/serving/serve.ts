@@ -9,6 +9,7 @@ import { isOvertaken } from "../../core/log/decide.ts";
 import type { Command } from "../../core/log/types.ts";
 import type { ConfigurationChange } from "../../core/raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
+import type { EraseRequest } from "../../protocol/transport/erasure.ts";
 import type { HandlerRequest, IdleRequest } from "../../protocol/transport/handlers.ts";
 import type {
   Answer,
@@ -112,6 +113,7 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       serveSplit(deps, request, pending);
       break;
     case "handler":
+    case "erase":
       serveCoalesced(deps);
       serveHandler(deps, request, pending);
       break;
@@ -261,12 +263,12 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
 }
 
 /**
- * Serves an operation on a handler. It may need several entries, of which a new leader might keep only the
- * first few. So once anything has been proposed, every failure is reported as `outcome-unknown`.
+ * Serves an operation on a handler, or a step of an erasure. It may need several entries, of which a new
+ * leader might keep only the first few. So once anything is proposed, every failure is `outcome-unknown`.
  */
 function serveHandler(
   deps: ServeDeps,
-  request: RequestHeader & HandlerRequest,
+  request: RequestHeader & (HandlerRequest | EraseRequest),
   pending: PendingRequest,
 ): void {
   const { raft, handlers } = deps;

@@ -3,7 +3,7 @@
  * that queries can search. Both checksums are verified before a row is returned as an entry.
  */
 
-import { sortable } from "../../core/handlers/state.ts";
+import { keys, sortable } from "../../core/handlers/state.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
 import { encodeLogState } from "../../core/log/state-codec.ts";
 import { sweepTime } from "../../core/log/sweep.ts";
@@ -135,7 +135,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     source: state?.fork?.source ?? null,
     until: logged.kind === "archive" ? logged.segment.until : null,
     swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,
-    frees: mayFree(sql, kind, name) ? 1 : null,
+    frees: mayFree(sql, kind, name) || metadata?.key === keys.erased ? 1 : null,
     removes: metadata?.value === null ? 1 : null,
     state: state && encodeLogState(state),
   };

@@ -30,6 +30,7 @@ const answerKinds = {
   transfer: ["transferring"],
   members: ["members", "members-refused"],
   split: ["split", "split-refused"],
+  erase: ["erase"],
   handler: ["handler", "handler-refused"],
   idle: ["idle"],
   state: ["state", "state-refused"],

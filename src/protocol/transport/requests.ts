@@ -16,6 +16,7 @@ import type { LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
 import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
+import type { EraseAnswer, EraseRequest } from "./erasure.ts";
 import type {
   CallOutcome,
   CallTerms,
@@ -57,6 +58,7 @@ export type Request = RequestHeader &
     | TransferRequest
     | MembersRequest
     | SplitRequest
+    | EraseRequest
     | HandlerRequest
     | IdleRequest
     | StateRequest
@@ -360,6 +362,7 @@ export type Answer = AnswerHeader &
     | MembersRefused
     | SplitAnswer
     | HandlerAnswer
+    | EraseAnswer
     | IdleAnswer
     | StateAnswer
     | BootstrapAnswer
@@ -457,7 +460,7 @@ export interface UsagePart extends Usage {
   readonly kind: "usage";
   /** How many logs and metadata entries were looked at. */
   readonly rows: number;
-  /** The name to continue after, or null if there are no more logs. */
+  /** The position to continue after, or null if the count is complete. */
   readonly next: string | null;
 }
 

@@ -9,6 +9,7 @@ import { bench, rehearse } from "./commands/bench.ts";
 import { consumers } from "./commands/consumers.ts";
 import { context } from "./commands/context.ts";
 import { dev } from "./commands/dev.ts";
+import { erase } from "./commands/erase.ts";
 import { handlers } from "./commands/handlers.ts";
 import { init } from "./commands/init.ts";
 import { logs } from "./commands/logs.ts";
@@ -43,6 +44,7 @@ const sections = {
     transfer,
     backup,
     restore,
+    erase,
     purge,
     tenants,
     context,

@@ -27,6 +27,7 @@ const modules = [
     closeLog: `post ${LOG}/close`,
     deleteLog: `delete ${LOG}`,
   }),
+  routesIn(() => import("./logs/erase.ts"), "logs", { eraseLogs: "post /v1/erase" }),
   routesIn(() => import("./logs/app-snapshot.ts"), "logs", {
     putSnapshot: `put ${LOG}/snapshot`,
     getSnapshot: `get ${LOG}/snapshot`,

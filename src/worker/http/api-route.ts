@@ -45,6 +45,8 @@ interface Definition<Params, Query, Headers, Body>
   readonly query?: Query;
   readonly headers?: Headers;
   readonly body?: Body;
+  /** By default `BODY_BYTES_MAX`. */
+  readonly bodyBytesMax?: number;
   /** The responses that are not problems. */
   readonly responses: Operation["responses"];
   /** Schemas for the document that only a description refers to, by name. */
@@ -83,7 +85,13 @@ export function route<
   Headers extends z.ZodObject,
   Body extends z.ZodType,
   Query extends z.ZodObject | null = typeof timeoutQuery,
->({ handle, schemas = {}, neverFails, ...definition }: Definition<Params, Query, Headers, Body>): Route {
+>({
+  handle,
+  schemas = {},
+  neverFails,
+  bodyBytesMax,
+  ...definition
+}: Definition<Params, Query, Headers, Body>): Route {
   const { allows, params, headers, body, query = allows ? timeoutQuery : noQuery } = definition;
   const responses = { ...definition.responses, ...(!neverFails && errorResponses) };
   return (routes, api, endpoint) => {
@@ -106,7 +114,7 @@ export function route<
         query: asked,
         params: params && validated(params, "path", c.req.param()),
         headers: headers && validatedHeaders(c, headers),
-        body: body && (await bodyOf(c.req.raw, body)),
+        body: body && (await bodyOf(c.req.raw, body, bodyBytesMax)),
         context: (timeoutMs = asked.timeout_ms ?? TIMEOUT_MS) => contextOf(c, api, timeoutMs),
       } as Checked<Params, Query, Headers, Body>);
     });
@@ -125,8 +133,8 @@ const BODY_BYTES_MAX = 4_096;
  * The small JSON body of a request. Throws the problems of `readBody`, `invalid-body` and
  * `unsupported-media-type`.
  */
-async function bodyOf(request: Request, schema: z.ZodType): Promise<unknown> {
-  const bytes = await readBody(request, BODY_BYTES_MAX);
+async function bodyOf(request: Request, schema: z.ZodType, bytesMax = BODY_BYTES_MAX): Promise<unknown> {
+  const bytes = await readBody(request, bytesMax);
   if (bytes.length === 0) {
     if (schema instanceof z.ZodOptional) return undefined;
     throw new ProblemError("invalid-body", "The body is empty.");

@@ -8,6 +8,7 @@ const options = { logs: "orders/*", schema: z.object({ price: z.number() }), max
 
 handle("invoicing", options, async ({ json }, { emit, env }: HandlerContext<{ CURRENCY: string }>) => {
   emit("invoices", { json: `${json.price} ${env.CURRENCY}` });
+  if (json.price >= 1_000) emit("reviews", { json: json.price }, { delay: "1d" });
   // This append has no id, so it shows each call, also in a replay.
   await client.log("calls").append({ json: json.price });
 });

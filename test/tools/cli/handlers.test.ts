@@ -84,6 +84,29 @@ test("dead letters show in the status, keep their JSON, and are retried and dism
   expect(listed).toMatch(/error\norders\/us +0 .+ago +2 .+fit the schema.+\norders\/us +2 .+ago +2 .+\n$/);
 });
 
+test("an erasure removes dead letters, names a fork, and keeps a timer for another log", async () => {
+  const orders = shop.client.log("orders/anna-1");
+  await orders.append([{ json: { price: 1_000 } }, { json: "invalid" }]);
+  await orders.fork("copy");
+  await shop.client.handlersIdle();
+  const erase = ["erase", "--prefix", "orders/anna-"];
+  expect(await shop.refusal(...erase)).toContain("Add --yes");
+  expect(await shop.refusal(...erase, "--yes")).toContain("stay in the fork copy");
+  expect(await shop.client.erase({ log: "copy" })).toEqual({ logs: 1, keptOutputs: 0, forks: [] });
+  expect(await shop.run(...erase, "--yes")).toContain("Kept 1 waiting output");
+  expect(await shop.client.handlers()).toMatchObject([{ deadLetters: 2, timers: 1 }]);
+});
+
+test("timers are listed, and fired early", async () => {
+  expect(await shop.run("handlers", "timers", "invoicing")).toMatch(/anna-1 +0 .+in 24 h\) +reviews/);
+  const { output } = JSON.parse(await shop.run("handlers", "timers", "invoicing", "--json"));
+  expect(output).toEqual({ log: "reviews", records: [{ headers: {}, json: 1_000 }] });
+  const fire = ["handlers", "fire-timers", "invoicing", "--all", "--within", "1d", "--yes"];
+  expect(await shop.run(...fire)).toContain("Fired 1 timer.");
+  await shop.client.handlersIdle();
+  expect(await shop.values("reviews")).toEqual([1_000]);
+});
+
 test("the state of a handler is deleted once it is no longer in the code", async () => {
   expect(await shop.refusal("handlers", "rm", "invoicing", "--yes")).toContain("still declares invoicing");
   await shop.stop();

@@ -1,4 +1,4 @@
-// A change that is too large for one request. Each request takes one bounded step in every shard, and its
+// A change that is too large for one request. Each request takes bounded steps in every shard, and its
 // cursor says where each shard continues.
 
 import { firstSlotOf, SHARDS_MAX } from "../../../core/log/slot.ts";
@@ -6,10 +6,11 @@ import { parsedText } from "../../../protocol/http/parameters.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { cursorOf, nameIn } from "../../http/query-and-headers.ts";
+import { shardsKnown, statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
 import { changeEachShard } from "./operations.ts";
 
 /** Each position applies from its slot up to the next one. Null means that those slots are done. */
-type Positions<Position> = readonly (readonly [slot: number, position: Position | null])[];
+export type Positions<Position> = readonly (readonly [slot: number, position: Position | null])[];
 
 /** The `cursor` in the body of such a request. */
 export function positionsCursor<Position>(position: z.ZodType<Position>) {
@@ -29,26 +30,30 @@ export function positionsCursor<Position>(position: z.ZodType<Position>) {
     .describe("The `cursor` from the previous response.");
 }
 
-/** A shard that has split off since the last request continues where its parent was then. */
-export async function stepInEachShard<Position>(
+/** A shard that has split off since the last step continues where its parent was then. */
+export async function stepInEachShard<Position, Result extends { readonly next: Position | null }>(
   ctx: RequestContext,
   positions: Positions<Position>,
-  step: (shard: RequestContext, position: Position) => Promise<{ count: number; next: Position | null }>,
-): Promise<{ count: number; cursor: string | null }> {
-  // The cursor may know of a shard that this isolate does not. Its position must not get lost.
+  step: (shard: RequestContext, position: Position) => Promise<Result>,
+): Promise<{ results: readonly Result[]; positions: Positions<Position> }> {
+  // The cursor may know of a shard that this isolate does not, and the others may be done already.
+  const known = shardsKnown(ctx).map(({ name }) => firstSlotOf(name));
+  if (positions.some(([slot]) => !known.includes(slot))) await statusOfCluster(withGrace(ctx));
   const reached = new Map(positions);
-  const counts = await changeEachShard(ctx, (there) => {
+  const results = await changeEachShard(ctx, (there) => {
     const slot = firstSlotOf(there.shard.name);
     const position = positions.findLast(([from]) => from <= slot)?.[1] ?? null;
     if (position === null) return null;
-    return step(there, position).then(({ count, next }) => {
-      reached.set(slot, next);
-      return count;
+    return step(there, position).then((result) => {
+      reached.set(slot, result.next);
+      return result;
     });
   });
-  const left = [...reached].sort(([a], [b]) => a - b);
-  return {
-    count: counts.reduce((sum, count) => sum + count, 0),
-    cursor: left.every(([, position]) => position === null) ? null : cursorOf(JSON.stringify(left)),
-  };
+  return { results, positions: [...reached].sort(([a], [b]) => a - b) };
 }
+
+export const isFinished = (positions: Positions<unknown>): boolean =>
+  positions.every(([, position]) => position === null);
+
+export const cursorAt = (positions: Positions<unknown>): string | null =>
+  isFinished(positions) ? null : cursorOf(JSON.stringify(positions));

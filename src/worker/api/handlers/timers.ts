@@ -16,7 +16,7 @@ import {
   send,
 } from "./operations.ts";
 import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson } from "./pages.ts";
-import { positionsCursor, stepInEachShard } from "./steps.ts";
+import { cursorAt, positionsCursor, stepInEachShard } from "./steps.ts";
 
 const ofLog = logName.optional().meta({ description: "Select only the timers that this log's records set." });
 
@@ -117,10 +117,10 @@ export const fireTimers = route({
       const dueBy = Math.min(Math.ceil(clock + within_ms), Number.MAX_SAFE_INTEGER);
       return [slot, { setBy: index, dueBy, after: null as string | null }] as const;
     });
-    const fired = await stepInEachShard(ctx, cursor ?? start, async (shard, position) => {
+    const { results, positions } = await stepInEachShard(ctx, cursor ?? start, async (shard, position) => {
       const { count, next } = await send(shard, handler, { kind: "fire", log: log ?? null, ...position });
       return { count, next: next === null ? null : { ...position, after: next } };
     });
-    return c.json(fired);
+    return c.json({ count: results.reduce((sum, { count }) => sum + count, 0), cursor: cursorAt(positions) });
   },
 });

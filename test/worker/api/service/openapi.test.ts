@@ -87,6 +87,7 @@ describe("the OpenAPI document", () => {
     ];
     const others = [
       "get /metrics",
+      "post /v1/erase",
       "get /v1/handlers",
       "get /v1/handlers-idle",
       "get /v1/handlers/{handler}",

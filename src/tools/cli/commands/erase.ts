@@ -1,0 +1,32 @@
+import { count, formatList } from "../../../wording/text.ts";
+import { argument, command, name, option, yes } from "../command.ts";
+import { connect } from "../connect.ts";
+import { CliError, misuse } from "../failure.ts";
+import { askToConfirm, printOutput } from "../output.ts";
+
+export const erase = command({
+  about: "Erase a customer: delete logs, and remove the copies that handlers keep.",
+  notes: "This can't be undone, but backups are kept. If the command is interrupted, run it again.",
+  example: "--prefix customers/17/",
+  takes: {
+    log: argument("[log]", "the name of one log", name),
+    prefix: option("--prefix <PREFIX>", "erase all logs whose names begin with this", name),
+    yes,
+  },
+  async run({ log, prefix, yes }) {
+    if ((log === undefined) === (prefix === undefined)) throw misuse("Pass either a log or --prefix.");
+    const what = log ?? `all logs under ${prefix}`;
+    await askToConfirm(`This erases ${what} for good, including state, dead letters and timers.`, yes);
+    const erased = await connect().timberline.erase({ log, prefix });
+    const { logs, keptOutputs, forks } = erased;
+    const kept = keptOutputs === 0 ? "" : ` Kept ${count(keptOutputs, "waiting output")} for other logs.`;
+    await printOutput(
+      erased,
+      () => `Deleted ${count(logs, "log")}, and removed the handlers' copies.${kept}`,
+    );
+    if (forks.length > 0)
+      throw new CliError(
+        `Records stay in the ${formatList("fork", forks)}. Erase each fork, and run this again.`,
+      );
+  },
+});

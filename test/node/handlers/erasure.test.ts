@@ -1,0 +1,129 @@
+import { expect, it } from "vitest";
+import { createCommand } from "../../../src/core/log/state.ts";
+import type { EraseRequest, ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
+import { range } from "../../core/handlers/records.ts";
+import { doing, newNodes } from "../splitting.ts";
+import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+
+const SECRET = "anna@example.com";
+const anna = nameIn("main", "in/anna/");
+const farAnna = nameIn("main~8", "in/anna/");
+const bob = nameIn("main", "in/bob/");
+const farBob = nameIn("main~8", "in/bob/");
+
+/** A record `[target, value, delay?]` emits. `{ keep }` becomes the state, and `{ fail }` an error. */
+function deploy(app: HandlerApp, onFailure?: "stop"): Promise<HandlerApp> {
+  const options = {
+    logs: "in/**",
+    maxRetries: 0,
+    state: {},
+    allowLoops: true,
+    ...(onFailure && { onFailure }),
+  };
+  return app.deploy(
+    options as object,
+    ({ json }, context) => {
+      const { keep, fail } = Object(json);
+      if (fail) throw new Error(fail);
+      if (keep) Object.assign(Reflect.get(context, "state"), { keep });
+      if (Array.isArray(json))
+        context.emit(json[0], { json: json[1] ?? SECRET }, json[2] && { delay: json[2] });
+    },
+    null,
+  );
+}
+
+function erase(app: HandlerApp, name = "in/anna/", between = () => {}) {
+  const all = { logs: 0, keptOutputs: 0, requests: [] as EraseRequest[] };
+  let position: ErasurePosition | null = { part: "logs", after: "", needsCopies: true, nonce: null };
+  while (position !== null) {
+    const request: EraseRequest = { kind: "erase", name, isPrefix: name.endsWith("/"), position };
+    const answer = app.ask(request);
+    if (answer.kind !== "erase") throw new Error(JSON.stringify(answer));
+    all.logs += answer.logs;
+    all.keptOutputs += answer.keptOutputs;
+    all.requests.push(request);
+    position = answer.next;
+    between();
+  }
+  return all;
+}
+
+/** How many rows of all nodes contain the secret. */
+function copies(app: HandlerApp): number {
+  const query = "SELECT idx FROM entries WHERE instr(data, CAST(? AS BLOB))";
+  return app.cluster.machines.flatMap(({ database }) => database.sql.exec(query, SECRET).toArray()).length;
+}
+
+it.each(["declared", "removed"])(
+  "no node keeps a copy of a deleted log, if its handler is %s",
+  async (is) => {
+    const app = await deploy(new HandlerApp());
+    app.append(anna, { keep: SECRET }, { fail: SECRET }, [anna, null, "7d"]);
+    app.append(bob, { fail: "bob" }, [anna, null, "7d"], [bob, 1, "7d"]);
+    await app.pass(2_000);
+    app.do({ kind: "delete", name: anna });
+    app.append(bob, [anna]);
+    await app.pass(15_000);
+    if (is === "removed") await app.deployAll([]);
+    expect([copies(app), app.status()]).toMatchObject([3 * 4, { openLetters: 3, timers: 3 }]);
+    erase(app);
+    await app.pass(11_000);
+    expect([copies(app), app.status()]).toMatchObject([0, { openLetters: 1, timers: 1 }]);
+  },
+);
+
+it("erases the state and the error of a stopped log on a full shard, and spares a similar name", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1, options: { storageBytesMax: 1_000_000 } }), "stop");
+  app.append(anna, { keep: SECRET }, { fail: SECRET });
+  app.append(`${anna}0`, 1);
+  await app.untilAsleep();
+  const answers = range(0, 40).map(() => app.ask(doing(appending("filler", ["x".repeat(20_000)]))));
+  expect([answers.at(-1), app.status()]).toMatchObject([{ reason: "storage-full" }, { stoppedLogs: 1 }]);
+  expect(erase(app, anna).logs).toBe(1);
+  await app.pass(11_000);
+  expect([copies(app), app.status()?.stoppedLogs, app.read(`${anna}0`)]).toEqual([0, 0, [1]]);
+});
+
+it.each([100, minuteMs])(
+  "after %d ms, drops outputs to erased logs and keeps those to others",
+  async (ms) => {
+    const app = await deploy(new HandlerApp());
+    app.split();
+    app.do(createCommand(bob, { closed: true }));
+    await app.untilIdle();
+    for (const node of newNodes) app.down.add(node);
+    app.append(anna, [farBob, 1], [farBob, 2, "2m"], [bob, 3], [farAnna]);
+    app.append(nameIn("main", "in/carl/"), [farAnna], [farBob, 4]);
+    await app.pass(ms);
+    expect(erase(app)).toMatchObject({ logs: 1, keptOutputs: 3 });
+    await app.pass(11_000);
+    expect(copies(app)).toBe(0);
+    app.down.clear();
+    await app.untilIdle(5 * minuteMs);
+    expect([app.read(farBob).toSorted(), app.read(farAnna)]).toEqual([[1, 2, 4], []]);
+    expect(app.letters()).toMatchObject([{ output: { log: bob } }]);
+  },
+);
+
+it("takes bounded steps, and continues after a restart", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1 }));
+  const commands = range(0, 210).map((at) => appending(`in/anna/${at}`, [{ fail: SECRET }]));
+  app.ask({ kind: "commands", commands });
+  await app.untilIdle();
+  expect(app.status()?.openLetters).toBe(210);
+  const ends = [app.entries];
+  const { logs } = erase(app, "in/anna/", () => ends.push(app.entries) % 2 === 1 && app.restart());
+  expect(Math.max(...ends.map((end, at) => end - (ends[at - 1] ?? end)))).toBeLessThan(210);
+  await app.untilIdle();
+  expect([logs, copies(app)]).toEqual([210, 0]);
+});
+
+it("a late step erases nothing of a customer who has come back", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1 }));
+  const { requests } = erase(app);
+  app.append(anna, { fail: "new" });
+  await app.untilIdle();
+  for (const request of requests) app.ask(request);
+  expect([app.read(anna).length, app.letters().length]).toEqual([1, 1]);
+});
