@@ -5,10 +5,11 @@ import { letterRange } from "../../wording/handlers.ts";
 import { count } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
-import { shownOf } from "../logs/record-item.tsx";
+import { valueText } from "../logs/record-item.tsx";
 import { recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, ErrorNotice, Refresh, Time } from "../widgets.tsx";
 import { ErrorText } from "./handler-card.tsx";
+import { firstItems, OutputRecords } from "./stored.tsx";
 
 /** The maximum number of dead letters to show. */
 const SHOWN_MAX = 100;
@@ -26,7 +27,10 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
   // is active, and a forgotten tab doesn't keep waking the cluster.
   const followed = useRef(deadLetters);
   if (isUserActive) followed.current = deadLetters;
-  const query = useQuery((signal) => firstLetters(handler, signal), followed.current);
+  const query = useQuery(
+    (signal) => firstItems(handler.deadLetters({ signal }), SHOWN_MAX),
+    followed.current,
+  );
   const onChanged = (): void => {
     query.refetch();
     onDone();
@@ -47,11 +51,16 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
       <ErrorNotice of={query.error} />
       <ul class="stack">
         {query.value?.map((letter) => (
-          <li key={`${letter.log} ${letter.seq} ${letter.failedAt}`} class="card stack reader">
+          <li
+            key={`${letter.log} ${letter.seq} ${letter.failedAt} ${letter.output?.log}`}
+            class="card stack reader"
+          >
             <div class="row">
               <span class="grow">
-                <a href={recordHref(letter.log, letter.seq)}>Record {letterRange(letter)}</a> of{" "}
-                <LogLink to={letter.log} />{" "}
+                <a href={recordHref(letter.log, letter.seq)}>
+                  {letter.output ? "An output of record" : "Record"} {letterRange(letter)}
+                </a>{" "}
+                of <LogLink to={letter.log} />{" "}
                 <span class="state">
                   <Time at={letter.failedAt} />, after {count(letter.attempts, "attempt")}
                 </span>
@@ -59,27 +68,19 @@ export function DeadLetters({ of: { name, status, deadLetters }, onDone }: DeadL
               {buttonsFor(letter)}
             </div>
             <ErrorText of={letter.error} />
-            {letter.record && <pre>{shownOf(letter.record).text}</pre>}
+            {letter.record && <pre>{valueText(letter.record)}</pre>}
+            {letter.output && <OutputRecords of={letter.output} />}
           </li>
         ))}
       </ul>
       {deadLetters > SHOWN_MAX && (
         <p class="soft">
-          These are the first {SHOWN_MAX}. <code>timberline handlers dead-letters {name}</code> lists all.
+          These are the first {SHOWN_MAX}. <code>timberline handlers dead-letters {name}</code> lists more.
         </p>
       )}
       <Refresh of={query} />
     </section>
   );
-}
-
-async function firstLetters(handler: Handler, signal: AbortSignal): Promise<readonly DeadLetter[]> {
-  const letters: DeadLetter[] = [];
-  for await (const letter of handler.deadLetters({ signal })) {
-    letters.push(letter);
-    if (letters.length === SHOWN_MAX) break;
-  }
-  return letters;
 }
 
 // These select all dead letters when `letter` is omitted.
@@ -91,15 +92,19 @@ const recordsOf = (letter?: DeadLetter): string =>
 
 const retry = (handler: Handler, letter?: DeadLetter): ConfirmedAction => ({
   name: letter ? "Retry" : "Retry all",
-  says:
-    `The handler ${handler.name} receives ${recordsOf(letter)} once more. ` +
-    "If it succeeds, the dead letter is closed.",
+  says: letter?.output
+    ? `This tries again to append all refused outputs of ${recordsOf(letter)}.`
+    : `The handler ${handler.name} receives ${recordsOf(letter)} once more. ` +
+      "If it succeeds, the dead letter is closed. A refused output is appended without the handler.",
   run: () => handler.retryDeadLetters(selectionOf(letter)),
 });
 
 const dismiss = (handler: Handler, letter?: DeadLetter): ConfirmedAction => ({
   name: letter ? "Dismiss" : "Dismiss all",
-  says: `The handler ${handler.name} leaves ${recordsOf(letter)} unhandled, and the letter is closed.`,
+  says: letter?.output
+    ? `This discards all refused outputs of ${recordsOf(letter)}.`
+    : `The handler ${handler.name} leaves ${recordsOf(letter)} unhandled, and the letter is closed. ` +
+      "A refused output is discarded.",
   isFinal: true,
   run: () => handler.dismissDeadLetters(selectionOf(letter)),
 });

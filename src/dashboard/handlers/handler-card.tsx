@@ -1,11 +1,12 @@
 import type { Handler } from "../../client/handler.ts";
 import type { HandlerError, HandlerSummary } from "../../client/handler-state.ts";
-import { errorSummary } from "../../wording/handlers.ts";
+import { errorSummary, slowLogText } from "../../wording/handlers.ts";
 import { span, visibleLines } from "../../wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
 import { handlerHref, recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, Fact, ReaderCard, Time } from "../widgets.tsx";
 import { replay } from "./replay.tsx";
+import { StateAndTimers } from "./stored.tsx";
 
 interface HandlerCardProps {
   readonly state: HandlerSummary;
@@ -16,7 +17,7 @@ interface HandlerCardProps {
 
 /** A handler's progress across all its logs, with the actions that an operator can take. */
 export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
-  const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters } = state;
+  const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters, timers, slowLog } = state;
   const { client, allows } = useSession();
   const href = handlerHref(name);
   const changes = changesOf[status].map((change) => change(client.handler(name), log));
@@ -41,9 +42,12 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
             </a>
           )}
         </Fact>
+        {timers > 0 && <Fact name="Timers">{timers.toLocaleString("en")}</Fact>}
       </dl>
+      {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
       {lastError && <LastError of={lastError} />}
+      {(log !== undefined || timers > 0) && <StateAndTimers handler={name} log={log} />}
       {allows("admin") && (
         <div class="row">
           {changes.map((change) => (
@@ -105,7 +109,7 @@ const retryNow = (handler: Handler): ConfirmedAction => ({ ...resume(handler), n
 const remove = (handler: Handler): ConfirmedAction => ({
   name: "Delete",
   says:
-    `This deletes the positions and dead letters of ${handler.name}. ` +
+    `This deletes the positions, state, timers and dead letters of ${handler.name}. ` +
     "If you deploy it again, it starts as a new handler.",
   isFinal: true,
   run: () => handler.delete(),

@@ -108,12 +108,17 @@ export interface ShownRecord extends LogRecord {
 }
 
 export function shownOf(record: LogRecord): ShownRecord {
-  const { json, jsonText = JSON.stringify(json), data, bytes } = record;
-  return {
-    ...record,
-    jsonText,
-    text: visibleLines(data ?? (bytes === undefined ? formatJson(jsonText) : hexOf(bytes))),
-  };
+  const { json, jsonText = JSON.stringify(json) } = record;
+  return { ...record, jsonText, text: valueText({ ...record, jsonText }) };
+}
+
+export function valueText({
+  json,
+  jsonText = JSON.stringify(json),
+  data,
+  bytes,
+}: Partial<LogRecord>): string {
+  return visibleLines(data ?? (bytes === undefined ? formatJson(jsonText) : hexOf(bytes)));
 }
 
 /** Whether a record's value, headers or number contain `part`, which is in lower case. */

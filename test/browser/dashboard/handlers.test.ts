@@ -119,6 +119,20 @@ test("a failing handler is listed first, the warning links to it, and a chart fo
   await page.close();
 });
 
+test("a log shows its state and its timers, and a dead letter its refused output", async () => {
+  await log("reports").append({ json: 0 }, { close: true });
+  await log("sales/4").append([{ json: 5 }, { json: 1_000 }]);
+  const opened = await openView(browser, cluster.url, "logs/sales/4");
+  const card = opened.page.getByRole("article", { name: "Handler audit" }).filter({ hasText: "Timers1" });
+  await card.getByText("State and timers of this log").click();
+  await card.filter({ hasText: /"total": 1005.+in 3 d for reviews.+"review": ?1000/s }).waitFor();
+  await expectSound(opened);
+  await card.getByRole("link", { name: "1 open" }).click();
+  const letter = opened.page.getByRole("listitem").filter({ hasText: "An output of record 1 of sales/4" });
+  expect(await letter.innerText()).toMatch(/to reports: log-closed.+"report": ?1000/s);
+  await opened.page.close();
+});
+
 test("a handler that is no longer in the code is deleted", async () => {
   await cluster.stop();
   await withCluster({ data: join(cluster.directory, "data"), nodes: 3, port: 0 }, async ({ url }) => {
