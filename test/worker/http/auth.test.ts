@@ -152,6 +152,12 @@ describe("a signed token", () => {
     expect(await send({ actions: [action] })).toMatchObject(problem(400, "invalid-request"));
   });
 
+  test("may erase only with admin on all logs", async () => {
+    const api = new Harness({ TIMBERLINE_JWT_SECRET });
+    for (const grant of [{ prefix: "h" }, { actions: ["read", "append"] }])
+      expect(await api.send("POST", "/v1/erase", { headers: await bearer(grant) })).toMatchObject(forbidden);
+  });
+
   test.each([
     ["GET", "consumers", null, "read"],
     ["GET", "consumers/c", null, "read"],
