@@ -25,7 +25,7 @@ function deploy(app: HandlerApp, onFailure?: "stop"): Promise<HandlerApp> {
     ({ json }, context) => {
       const { keep, fail } = Object(json);
       if (fail) throw new Error(fail);
-      if (keep) Object.assign(Reflect.get(context, "state"), { keep });
+      if (keep) Object.assign(context.state as object, { keep });
       if (Array.isArray(json))
         context.emit(json[0], { json: json[1] ?? SECRET }, json[2] && { delay: json[2] });
     },

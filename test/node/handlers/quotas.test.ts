@@ -28,7 +28,7 @@ function usage(app: HandlerApp, prefix = "in/a/") {
 }
 
 it.each<[string, (context: HandlerContext) => unknown]>([
-  ["state", (context) => Object.assign(Reflect.get(context, "state"), large)],
+  ["state", (context) => Object.assign(context.state as object, large)],
   ["a timer", ({ emit }) => emit("out", large, { delay: "7d" })],
   ["a dead letter", ({ emit }) => emit(closed, large)],
   ["an outbox", ({ emit }) => emit(nameIn("main~8", "out"), large)],

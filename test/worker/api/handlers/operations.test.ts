@@ -70,6 +70,12 @@ async function scripted(script: Script = {}) {
 const output = { ...batchOf([{ a_b: 1 }, 2]), log: "out", seq: 3, isJson: true };
 const shownOutput = { log: "out", records: [{ a_b: 1 }, 2].map((json) => ({ headers: {}, json })) };
 
+async function collect(items: AsyncIterable<object>): Promise<readonly object[]> {
+  const all: object[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
 const unknownOutcome = { problem: { kind: "outcome-unknown" } };
 
 describe("a change", () => {
@@ -190,14 +196,14 @@ describe("dead letters", () => {
   test("show a refused output", async () => {
     const letter = { ...facts, log: "a", seq: 3, output };
     const { handler } = await scripted({ letters: () => ({ letters: [letter], next: null }) });
-    expect(await Array.fromAsync(handler.deadLetters())).toMatchObject([{ output: shownOutput }]);
+    expect(await collect(handler.deadLetters())).toMatchObject([{ output: shownOutput }]);
   });
 
   test("of a log are listed during a replay", async () => {
     const { handler } = await scripted({
       count: (_, { from }) => (from === null ? { logs: 1, records: 0, next: null } : "replay-in-progress"),
     });
-    expect(await Array.fromAsync(handler.deadLetters({ log: "a" }))).toEqual([]);
+    expect(await collect(handler.deadLetters({ log: "a" }))).toEqual([]);
   });
 
   test("are each retried once, by their own shard", async () => {
@@ -228,7 +234,7 @@ describe("timers", () => {
     const { handler } = await scripted({
       timers: (shard) => ({ timers: [{ ...timer, log: `log${3 - shard}` }], next: null }),
     });
-    expect(await Array.fromAsync(handler.timers())).toEqual(
+    expect(await collect(handler.timers())).toEqual(
       shards.map((_, at) => ({ log: `log${at}`, seq: 3, dueAt: 7, output: shownOutput })),
     );
   });
