@@ -5,7 +5,14 @@
 // `split`. The slots change owner exactly at the `split` step, and never come back once it has committed. A
 // shard that was split off also has the earlier splits of the shard that it came from in its log.
 
-import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../core/log/limits.ts";
+import {
+  ALIASES_LOG,
+  FORGOTTEN_LOG,
+  HANDLERS_LOG,
+  SHARDS_LOG,
+  systemLogs,
+  TENANTS_LOG,
+} from "../core/log/limits.ts";
 import { firstSlotsOf, hasSlot, isWhole, type Slots, slotOf, slotOfLog } from "../core/log/slot.ts";
 import { isStep, NEVER, type Split, type SplitPoint, splitsIn } from "../core/log/splits.ts";
 import type { LogId } from "../core/log/types.ts";
@@ -21,7 +28,7 @@ import { toLogEntry } from "./storage/row.ts";
 const PULLED_ROWS_MAX = 2_000;
 
 /** The system logs whose metadata entries a new shard inherits. */
-const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG];
+const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG, FORGOTTEN_LOG];
 
 export class Splits {
   readonly #raft: Raft;

@@ -5,6 +5,7 @@ import type { Quotas } from "./requests/quotas.ts";
 import { Growth } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
 import { Compaction } from "./tasks/compaction.ts";
+import { Forgetter } from "./tasks/forgetter.ts";
 import { Placement } from "./tasks/placement.ts";
 import { Replacer } from "./tasks/replacer.ts";
 import { Scrubber } from "./tasks/scrubber.ts";
@@ -28,6 +29,7 @@ export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, q
     placement,
     new Replacer(deps),
     new Sweeper(deps, hints),
+    new Forgetter(deps, compaction, hints),
     ...archiving,
     storageLimit,
     quotas,

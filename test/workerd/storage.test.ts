@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { encodeManifestPage, manifestKey } from "../../src/core/log/manifest.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toSeq } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
@@ -7,7 +8,7 @@ import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
 import { account } from "../../src/tools/strict/account.ts";
 import { type StorageAccess, strictStorage } from "../../src/tools/strict/storage.ts";
 import { storageContract } from "../node/storage/contract.ts";
-import { appendTo, begun, everything, noop, persist, run } from "../node/storage/fixture.ts";
+import { appendTo, begun, command, everything, noop, persist, run } from "../node/storage/fixture.ts";
 import { dump } from "../node/storage/random.ts";
 import { inObject } from "./bare.ts";
 
@@ -45,6 +46,17 @@ function faultOf(body: () => unknown): { fault: StorageFault; index: number | nu
 }
 
 describe("sqlite", () => {
+  it("lists a log for the manifest, and removes it when a snapshot's page leaves it out", () =>
+    withNode((storage) => {
+      const [after, upTo, index] = [toIndex(0), toIndex(5), toIndex(9)];
+      expect(storage.inventory(storage.scan(after, upTo, 9).rows, upTo).rows).toEqual([2]);
+      const value = encodeManifestPage({ after, upTo, rows: [], dropped: [] });
+      const position = { log: toIndex(8), start: toSeq(0), bytes: 0, timestamp: 0 };
+      const rows = [command(index, { kind: "metadata", ...position, key: manifestKey(upTo), value }, 2)];
+      storage.write(persist({ snapshot: { metadata: { index, term: 2, readableIndex: index }, rows } }));
+      expect(storage.view(index).incarnation("a")).toBeNull();
+    }));
+
   it("asks whether its object is current in a way that an old instance fails, and writes nothing for it", () =>
     inObject(({ id, storage }) => {
       const accesses: StorageAccess[] = [];

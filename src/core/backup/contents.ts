@@ -6,9 +6,10 @@
  * ends (decision 16). Early sections can therefore hold rows that later ones replace. Only the newest state
  * of a log and the newest incarnation of a name count. A row is *late* if it comes after the restore point.
  */
+
 import type { Control } from "../handlers/state.ts";
 import { batchOf } from "../log/entry-codec.ts";
-import { HANDLERS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
+import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
 import {
   APP_SNAPSHOT_KEY,
   CONSUMER_PREFIX,
@@ -29,6 +30,8 @@ import {
   type SetMetadataEntry,
   toSeq,
 } from "../log/types.ts";
+import { type Index, toIndex } from "../raft/types.ts";
+import { namePagesIn, obsoleteAmong } from "./forgotten.ts";
 import { type FoundLog, type RecordRange, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
 import type { Extent } from "./handler-steps.ts";
@@ -55,6 +58,8 @@ export interface Contents {
   readonly limits: readonly (readonly [prefix: string, limits: TenantLimits])[];
   /** The newest control of each handler, by name. */
   readonly controls: ReadonlyMap<string, Control>;
+  /** The names of the logs that were deleted long ago: see `encodeNames`. */
+  readonly forgotten: readonly Uint8Array[];
   /** What a salvage could not read, with the name of the shard. */
   readonly losses: readonly (Loss & { readonly shard: string })[];
 }
@@ -95,6 +100,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   // Pick the newest incarnation of each name first, and only then drop those that a split has moved away. In
   // the opposite order, an older incarnation of a moved log could come back to life.
   const ofShards = [...Map.groupBy(incarnations.values(), ({ shard }) => shard).values()];
+  for (const own of ofShards) applyManifest(own, losses);
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
   const limits = [...(counted.find(({ name }) => name === TENANTS_LOG)?.metadata ?? [])]
@@ -120,7 +126,26 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
   const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
   const controls = mergedControls(handlers.values());
-  return { cluster, shards: [...shards.values()], logs: whole, limits, controls, losses };
+  const forgotten = forgottenIn(inShards, shards);
+  return { cluster, shards: [...shards.values()], logs: whole, limits, controls, forgotten, losses };
+}
+
+/** Removes the logs and keys of one shard whose tombstones went away before the backup got to them. */
+function applyManifest(logs: readonly Incarnation[], losses: Contents["losses"]): void {
+  const stored = logs.find(({ name }) => name === FORGOTTEN_LOG);
+  if (stored === undefined) return;
+  // If a log's newest state is damaged, an obsolete one is all that can save its records.
+  if (losses.some(({ shard, cause }) => shard === stored.shard && cause === "damaged-row")) return;
+  const rows = logs.flatMap((log) => log.newestRows);
+  const obsolete = obsoleteAmong(rows, stored.metadata);
+  for (const log of logs) log.discard(obsolete);
+}
+
+function forgottenIn(logs: readonly Incarnation[], shards: Shards): readonly Uint8Array[] {
+  return logs.flatMap(({ name, shard, metadata }) => {
+    const slots = shards.get(shard)?.end.slots;
+    return name === FORGOTTEN_LOG && slots !== undefined ? namePagesIn(metadata, slots) : [];
+  });
 }
 
 /**
@@ -155,6 +180,9 @@ class Incarnation {
   /** The rows up to the restore point that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
+  #stateRow = toIndex(0);
+  /** The newest row of each key that has a value. */
+  readonly #keyRows = new Map<string, Index>();
   #deleted = false;
   /** Where the records end at the restore point, or null if there are no rows up to that point. */
   #end: number | null = null;
@@ -206,6 +234,8 @@ class Incarnation {
 
   add({ entry, index }: LogRow, late: boolean): void {
     if (entry.kind === "metadata") {
+      if (entry.value === null) this.#keyRows.delete(entry.key);
+      else this.#keyRows.set(entry.key, index);
       if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
       if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#addMetadata(entry);
       else if (!late)
@@ -218,8 +248,24 @@ class Incarnation {
     if (entry.kind === "append") return;
     this.name = entry.name;
     this.#state = entry.state;
+    this.#stateRow = index;
     this.#deleted = entry.kind === "delete";
     if (entry.kind === "alter" && entry.batch === null) this.#closedBy = entry.producer ?? this.#closedBy;
+  }
+
+  /** The rows that hold the state and the values of the keys. */
+  get newestRows(): readonly Index[] {
+    return [this.#stateRow, ...this.#keyRows.values()];
+  }
+
+  /** Drops what these rows hold. An incarnation without a name is not restored. */
+  discard(obsolete: ReadonlySet<Index>): void {
+    for (const [key, row] of this.#keyRows) {
+      if (!obsolete.has(row)) continue;
+      this.#addMetadata({ key, value: null, start: toSeq(0) });
+      if (key === APP_SNAPSHOT_KEY) this.#snapshots.length = 0;
+    }
+    if (obsolete.has(this.#stateRow)) this.name = null;
   }
 
   /** Adds an archived row. Only its records count, because the row of their segment has a newer state. */
@@ -247,7 +293,7 @@ class Incarnation {
    * Adds a metadata entry, even a late one. Compaction removes old values, so the value at the restore point
    * can't be known.
    */
-  #addMetadata({ key, value, start }: SetMetadataEntry): void {
+  #addMetadata({ key, value, start }: Pick<SetMetadataEntry, "key" | "value" | "start">): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
       if (value === null) this.metadata.delete(key);
@@ -320,12 +366,14 @@ export interface Selection {
   readonly extent: Extent;
   readonly targets: readonly RestoreTarget[];
   readonly sources: ReadonlyMap<string, RestoreSource>;
+  /** See `Contents.forgotten`. Only a restore of the whole cluster has any. */
+  readonly forgotten?: readonly Uint8Array[];
 }
 
 const everything = { from: 0, until: Number.POSITIVE_INFINITY, isInherited: false };
 
 /** Selects all logs. A fork stays a fork if the backup has its source. */
-export function allLogs({ logs }: Contents): Selection {
+export function allLogs({ logs, forgotten }: Contents): Selection {
   const present = new Set(logs.map(({ shard, id }) => logKey(shard, id)));
   const targets = logs.map((log) => {
     const { fork } = log.state;
@@ -337,6 +385,7 @@ export function allLogs({ logs }: Contents): Selection {
   });
   return {
     extent: "cluster",
+    forgotten,
     targets,
     sources: new Map(
       targets.map((target) => [logKey(target.log.shard, target.log.id), { target, ...everything }]),

@@ -8,7 +8,7 @@
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
 import { batchOf } from "../log/entry-codec.ts";
-import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
+import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
 import { sliceBatch } from "../log/records.ts";
 import { isIncomplete, keepAll } from "../log/state.ts";
@@ -61,6 +61,10 @@ export async function* stepsOf(
       throw new BackupError("damaged", "Some records are missing from the backup.");
   } while (replay.leftOut.size > 0);
   for (const target of selection.targets) yield* replay.reach(target);
+  // Any earlier, and a fork that has reused a forgotten name would get no alias. Any later, and a handler's
+  // output could bring a deleted log back.
+  for (const value of selection.forgotten ?? [])
+    yield { kind: "restore", name: FORGOTTEN_LOG, from: options.from, step: { kind: "forgotten", value } };
   if (selection.targets.some(({ log }) => log.snapshotRow !== null))
     yield* pass(read(), (shard, row) => replay.snapshot(shard, row));
   for (const target of selection.targets) yield* replay.finish(target, selection.extent);

@@ -4,7 +4,9 @@
  * The version of a metadata entry is the Raft index of its last write. Versions therefore never repeat, and
  * can be used for compare-and-set and as fencing tokens. Leases are judged by the leader's clock.
  */
+
 import { answer, type Decision, entryBase, propose, refuse, type Subject, sizeRefusal } from "./decision.ts";
+import { forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG } from "./limits.ts";
 import {
   APP_SNAPSHOT_KEY,
@@ -20,6 +22,7 @@ import { aliasOf } from "./slot.ts";
 import {
   type AppSnapshotCommand,
   type ConsumerCommand,
+  type LogId,
   type MetadataCommand,
   type SetMetadataEntry,
   toSeq,
@@ -46,7 +49,17 @@ export function decideMetadata(command: MetadataCommand, subject: Subject): Deci
 function aliasRefusal(name: string, view: LogView): Refusal | null {
   if (view.incarnation(name) !== null) return { reason: "name-taken" };
   const slot = aliasOf(name, view);
-  return slot === null ? null : { reason: "moved", slot };
+  if (slot !== null) return { reason: "moved", slot };
+  return forgottenEnd(name, view) === null ? null : { reason: "name-taken" };
+}
+
+/**
+ * The latest time at which a key can have changed, in ms since the epoch. A missing key may have lost its
+ * tombstone. The result is the same whether or not this node has removed that row yet.
+ */
+export function keyChangedAt(log: LogId, key: string, view: LogView): number {
+  const changedAt = view.metadata(log, key)?.timestamp;
+  return changedAt ?? Math.max(view.metadataChangedAt(log, key), forgottenUpTo(view));
 }
 
 /** The Raft entry that sets a metadata entry. */
@@ -78,10 +91,10 @@ export function decideAppSnapshot(command: AppSnapshotCommand, subject: Subject)
 
 /**
  * When the log's snapshot was deleted, in ms since the epoch, so that a late command can't bring it back.
- * Returns 0 if the log has a snapshot or never had one.
+ * Returns 0 if the log has a snapshot.
  */
 export function appSnapshotDeletedAt({ id }: Incarnation, view: LogView): number {
-  return view.metadata(id, APP_SNAPSHOT_KEY) === null ? view.metadataChangedAt(id, APP_SNAPSHOT_KEY) : 0;
+  return view.metadata(id, APP_SNAPSHOT_KEY) === null ? keyChangedAt(id, APP_SNAPSHOT_KEY, view) : 0;
 }
 
 export function decideConsumer(command: ConsumerCommand, subject: Subject): Decision {
@@ -119,7 +132,7 @@ export function consumerChangedAt(
   const metadata = view.metadata(id, key);
   // An expected version does not help here: a deleted consumer has version 0, like a consumer that never
   // existed.
-  if (metadata === null) return view.metadataChangedAt(id, key);
+  if (metadata === null) return keyChangedAt(id, key, view);
   const isRelease = position === null && leaseMs === 0;
   if (expectedVersion !== null || isRelease) return 0;
   const consumer = consumerIn(metadata);

@@ -7,6 +7,7 @@
  * - Records keep their sequence numbers and timestamps.
  * - A finished log has no gaps after its earliest record.
  */
+
 import { type Cursor, decodeValue } from "../handlers/state.ts";
 import { metadataChange } from "./decide-metadata.ts";
 import {
@@ -21,9 +22,11 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
+import { decodeNames, endOfName, nameWrites, slotOfDigest } from "./forgotten.ts";
+import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
-import { holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
+import { hasSlot, holds, type Scope, slotOfLog, slotToStore } from "./slot.ts";
 import { archiveByDefault, isIncomplete, isOver, plainState } from "./state.ts";
 import {
   type AppSnapshotStep,
@@ -31,6 +34,7 @@ import {
   type BeginStep,
   type ConsumerStep,
   type FinishStep,
+  type ForgottenStep,
   type HandlerStep,
   type LogEntry,
   type LogState,
@@ -41,11 +45,12 @@ import {
   type SkipStep,
   toSeq,
 } from "./types.ts";
-import { endOfName, isHeld, type LogView, lineageOf } from "./view.ts";
+import { isHeld, type LogView, lineageOf } from "./view.ts";
 
 /** Decides a step of a restore. A log of the same name that didn't come from this file is never changed. */
 export function decideRestore(command: RestoreCommand, view: LogView, now: number, scope: Scope): Decision {
   const { name, from, step } = command;
+  if (step.kind === "forgotten") return restoreForgotten(step, view, now, scope);
   const incarnation = view.incarnation(name);
   const isOurs = incarnation?.state.restored?.from === from;
   // If the log was deleted while it was incomplete, its restore starts over.
@@ -109,7 +114,7 @@ function begin(
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
   const own = {
     ...plainState(start, createdAt),
-    beyond: toSeq(Math.max(step.beyond, endOfName(newest, view))),
+    beyond: toSeq(Math.max(step.beyond, endOfName(name, view))),
     contentType,
     archive,
     restored: { from, denseFrom: start, until: null },
@@ -234,4 +239,14 @@ function finish({ tail: end, state, producer, deleted }: FinishStep, subject: Su
     return proposed(deletion({ ...subject, incarnation: last }), tail.seq, true);
   }
   return proposed({ ...alteration(subject, change), producer }, tail.seq, true);
+}
+
+function restoreForgotten({ value }: ForgottenStep, view: LogView, now: number, { slots }: Scope): Decision {
+  const incarnation = view.incarnation(FORGOTTEN_LOG);
+  if (incarnation === null) return refuse({ reason: "log-not-found" });
+  const tail = view.tail(incarnation.id);
+  const own = decodeNames(value).filter(({ digest }) => hasSlot(slots, slotOfDigest(digest)));
+  const [write] = nameWrites(own, view);
+  if (write === undefined) return progress(tail.seq, true);
+  return proposed(metadataChange({ incarnation, tail, view, now }, ...write), tail.seq);
 }

@@ -7,6 +7,7 @@
  * Decisions take uncommitted entries into account, so that commands can be pipelined. An outcome, even a
  * refusal, may therefore only reach the client once those entries are committed (decision 1).
  */
+
 import { toIndex } from "../raft/types.ts";
 import {
   decideAppend,
@@ -23,6 +24,7 @@ import {
   decideAppSnapshot,
   decideConsumer,
   decideMetadata,
+  keyChangedAt,
 } from "./decide-metadata.ts";
 import { decideRestore } from "./decide-restore.ts";
 import {
@@ -36,6 +38,7 @@ import {
   refuse,
   type Subject,
 } from "./decision.ts";
+import { endOfName, forgottenEnd, forgottenUpTo } from "./forgotten.ts";
 import { ALIASES_LOG, FORK_DEPTH_MAX, TENANTS_LOG } from "./limits.ts";
 import type { Refusal } from "./outcome.ts";
 import type { Settings } from "./settings.ts";
@@ -52,7 +55,7 @@ import {
   type Seq,
   toSeq,
 } from "./types.ts";
-import { endOfName, type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
+import { type Incarnation, isHeld, type LogView, lineageOf } from "./view.ts";
 
 /**
  * Decides `command` against the leader's whole log, including uncommitted entries. `now` is the leader's wall
@@ -91,15 +94,15 @@ export function isOvertaken(command: Command, view: LogView, now: number, beganA
   if (beganAt >= now || command.kind === "renew") return false;
   const incarnation = view.incarnation(command.name);
   // After `begin`, the steps of a restore only apply to the log that came from their file.
-  if (incarnation === null || (command.kind === "restore" && command.step.kind !== "begin")) return false;
+  if (command.kind === "restore" && command.step.kind !== "begin") return false;
   // Suppose that two appends race to create a log. The loser began before the log existed, but must still
   // succeed: the name was never used before, so it can't have been meant for another log.
-  if (incarnation.state.isAutoCreated && mayAutoCreate(command)) return false;
+  if (incarnation?.state.isAutoCreated && mayAutoCreate(command)) return false;
   // A time in the future comes from an earlier leader whose clock was ahead. If it counted, commands would be
   // refused until this leader's clock had caught up.
   const isNewer = (at: number): boolean => beganAt < at && at <= now;
-  if (command.kind === "metadata" && isNewer(view.metadataChangedAt(incarnation.id, command.key)))
-    return true;
+  if (incarnation === null) return isNewer(forgottenUpTo(view)) && forgottenEnd(command.name, view) !== null;
+  if (command.kind === "metadata" && isNewer(keyChangedAt(incarnation.id, command.key, view))) return true;
   // The logs of the tenants and of the aliases have only one incarnation. So a command that began before its
   // log was created can't have been meant for an earlier one.
   if (command.kind === "metadata" && [TENANTS_LOG, ALIASES_LOG].includes(command.name)) return false;
@@ -130,14 +133,15 @@ function decideIfOnTime(command: Command, view: LogView, times: Times, scope: Sc
   if (slot !== null) return refuse({ reason: "moved", slot });
   if (command.kind === "create") return decideCreate(command, incarnation, view, times, scope);
   if (command.kind === "restore") return decideRestore(command, view, now, scope);
-  if (incarnation === null) return decideNewName(command, now, scope);
+  if (incarnation === null) return decideUnknown(command, view, now, scope);
   const subject = { incarnation, tail: view.tail(incarnation.id), view, now };
   if (incarnation.deleted) return refuse(absence(subject));
   if (!isExpired(incarnation.state, subject.tail, now)) return decideOn(command, subject);
   return command.kind === "renew" ? expire(subject) : refuse(absence(subject));
 }
 
-function decideNewName(command: Command, now: number, scope: Scope): Decision {
+function decideUnknown(command: Command, view: LogView, now: number, scope: Scope): Decision {
+  if (forgottenEnd(command.name, view) !== null) return refuse({ reason: "log-not-found", deleted: true });
   if (command.kind === "append" && mayAutoCreate(command)) return decideFirstAppend(command, now, scope);
   return refuse({ reason: "log-not-found" });
 }
@@ -195,7 +199,7 @@ function decideCreate(
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);
-  const beyond = endOfName(newest, view);
+  const beyond = endOfName(command.name, view);
   if (command.fork !== null) return decideFork(command, command.fork, view, { now, beyond, scope });
   // A new incarnation continues the old sequence numbers, so that a reader's saved position never points to a
   // different record. Timestamps do start afresh, because an earlier clock may have been wrong.

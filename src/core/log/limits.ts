@@ -79,6 +79,9 @@ export const SHARDS_LOG = "_shards";
 /** The log whose metadata entries are the state of handlers (decision 36). */
 export const HANDLERS_LOG = "_handlers";
 
+/** The log whose metadata entries take the place of old tombstones (decision 46). */
+export const FORGOTTEN_LOG = "_forgotten";
+
 /** The logs that are hidden from clients. Each shard can have its own, and a split never moves them. */
 export const systemLogs: readonly string[] = [
   BACKUPS_LOG,
@@ -86,4 +89,5 @@ export const systemLogs: readonly string[] = [
   ALIASES_LOG,
   SHARDS_LOG,
   HANDLERS_LOG,
+  FORGOTTEN_LOG,
 ];

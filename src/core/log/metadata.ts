@@ -94,7 +94,7 @@ export interface Usage {
   readonly bytes: number;
 }
 
-/** The quota charged for each log, alias and consumer. A deleted one leaves a row, so it still counts. */
+/** The quota charged for each log, alias and consumer. A deleted one counts until its tombstone goes. */
 export const ITEM_BYTES = 1_024;
 
 /**

@@ -2,6 +2,7 @@
  * Defaults for log states and commands, and the rules for when a log expires or is created by an append.
  * "Plain" means that every option has its default.
  */
+import { wasUsed } from "./forgotten.ts";
 import type { ArchiveRule, Settings } from "./settings.ts";
 import { mapSettings } from "./settings.ts";
 import type { AppendCommand, Batch, Command, CreateCommand, LogState, Seq } from "./types.ts";
@@ -118,7 +119,7 @@ export function mayAutoCreate(command: Command): boolean {
  * records back.
  */
 export const autoCreates = (command: Command, view: LogView): boolean =>
-  mayAutoCreate(command) && view.incarnation(command.name) === null;
+  mayAutoCreate(command) && !wasUsed(command.name, view);
 
 /** The name of the source, if the command begins a fork. */
 export function sourceOf(command: Command): string | undefined {

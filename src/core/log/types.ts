@@ -307,7 +307,18 @@ export type RestoreStep =
   | ConsumerStep
   | AppSnapshotStep
   | HandlerStep
-  | FinishStep;
+  | FinishStep
+  | ForgottenStep;
+
+/**
+ * Adds forgotten names to `FORGOTTEN_LOG`, which must exist. A shard takes only those of its own slots. Each
+ * command changes one page, so repeat it until its outcome is `whole`.
+ */
+export interface ForgottenStep {
+  readonly kind: "forgotten";
+  /** See `encodeNames`. */
+  readonly value: Uint8Array;
+}
 
 /** Creates the log, unless the same file has created it. */
 export interface BeginStep extends Pick<LogState, "start" | "beyond" | "createdAt" | "contentType"> {

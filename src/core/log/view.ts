@@ -72,7 +72,7 @@ export interface MetadataEntry {
 
 /** The state of all logs after a prefix of the Raft log, read from its rows. */
 export interface LogView {
-  /** The newest incarnation of `name`, deleted or not, or null if there never was one. */
+  /** The newest incarnation of `name`, deleted or not. Null for a new or forgotten name: see `wasUsed`. */
   incarnation(name: string): Incarnation | null;
   /** The incarnation with this id, or null if no rows of it are left. */
   incarnationOf(log: LogId): Incarnation | null;
@@ -99,7 +99,7 @@ export interface LogView {
    */
   oldestTombstone(log: LogId): ProducerBatch | null;
   metadata(log: LogId, key: string): MetadataEntry | null;
-  /** When a key was last set or removed, in ms since the epoch, or 0 if it never was. */
+  /** When a key was last set or removed, in ms since the epoch, or 0 if it has no row. */
   metadataChangedAt(log: LogId, key: string): number;
 }
 
@@ -155,7 +155,3 @@ export function lineageOf({ id, state }: Incarnation, at: Seq): readonly Ancesto
   const clipped = inherited.map(({ log, until }) => ({ log, until: toSeq(Math.min(until, at)) }));
   return [...clipped, { log: id, until: at }];
 }
-
-/** The first sequence number beyond all records that any incarnation of a name has had. */
-export const endOfName = (newest: Incarnation | null, view: LogView): Seq =>
-  toSeq(newest === null ? 0 : Math.max(view.tail(newest.id).seq, newest.state.beyond));

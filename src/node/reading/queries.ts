@@ -10,6 +10,7 @@
  */
 
 import { decodeLogEntry } from "../../core/log/entry-codec.ts";
+import { forgottenEnd } from "../../core/log/forgotten.ts";
 import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
 import { isIncomplete, plainState } from "../../core/log/state.ts";
@@ -91,8 +92,10 @@ export function evaluate(
   const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
-  if (newest === null)
-    return query.kind === "page" && query.allowMissing ? missingPage(query) : { kind: "log-not-found" };
+  if (newest === null) {
+    const mayWait = query.kind === "page" && query.allowMissing && forgottenEnd(query.name, view) === null;
+    return mayWait ? missingPage(query) : { kind: "log-not-found" };
+  }
   const incarnation = asSeen(newest);
   // This check comes first, so that `log-gone` can't reveal a private log to an anonymous reader.
   if (query.kind === "page" && query.onlyPublic && !incarnation.state.public)

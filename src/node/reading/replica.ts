@@ -4,6 +4,7 @@
  * to reach the index that it needs.
  */
 
+import { wasUsed } from "../../core/log/forgotten.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { isMember } from "../../core/raft/configuration.ts";
@@ -90,8 +91,8 @@ export class Replica {
    */
   hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
     const { view } = this.#reading(upTo);
+    if (log === MISSING_LOG) return wasUsed(name, view);
     const newest = view.incarnation(name);
-    if (log === MISSING_LOG) return newest !== null;
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
     return isOver || !holds(this.#deps.splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
   }

@@ -4,7 +4,7 @@
  * answer as of that Raft index. Compaction keeps the entries that still matter, and removes the rest.
  */
 
-import type { LogId, Seq } from "../../core/log/types.ts";
+import type { LogId, LogState, Seq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, MetadataEntry, Tail } from "../../core/log/view.ts";
 import type { Identity, Phase } from "../../core/raft/configuration.ts";
 import type { Persist } from "../../core/raft/ready.ts";
@@ -64,7 +64,8 @@ export interface Storage extends LogReader {
   logNameOf(index: Index): string | null;
   /**
    * The last entry in (after, upTo] that makes a compaction worthwhile, if there is one. Such an entry trims,
-   * archives or ends a log, or pushes the size of replaced states and metadata over a threshold.
+   * archives or ends a log, changes the manifest, or pushes the size of replaced states and metadata over a
+   * threshold.
    */
   lastFreeing(after: Index, upTo: Index): Index | null;
   /** Estimates the bytes of records that are trimmed or deleted as of `upTo`, but still stored. */
@@ -97,6 +98,12 @@ export interface Storage extends LogReader {
   due(range: NameRange): readonly DueEntry[];
   /** The end of a log's last batch up to `upTo` that still has its row, or 0. `upTo` may be compacted. */
   endAt(log: LogId, upTo: Index): number;
+  /** The state in the oldest row that has one. */
+  firstState(upTo: Index): LogState | null;
+  /** Scans at most `limit` rows in (after, upTo] for states and metadata. Also returns how far it came. */
+  scan(after: Index, upTo: Index, limit: number): { readonly rows: readonly Index[]; readonly upTo: Index };
+  /** What is left of the rows with these indexes. */
+  inventory(indexes: readonly Index[], upTo: Index): Inventory;
   /** The steps of all splits, committed or not. Throws `StorageError` if one is missing or has changed. */
   steps(): readonly MetadataEntry[];
   /**
@@ -175,6 +182,23 @@ export interface DueEntry {
   readonly due: string;
   readonly log: LogId;
   readonly key: string;
+}
+
+export interface Inventory {
+  /** The rows that still hold a state or metadata, in order. */
+  readonly rows: readonly Index[];
+  /** The tombstones among them, except for that of a key in the last row of its log. */
+  readonly tombstones: readonly Tombstone[];
+}
+
+/** A row that deletes a log, or removes a metadata entry. */
+export type Tombstone = { readonly index: Index; readonly incarnation: Incarnation } | KeyTombstone;
+
+export interface KeyTombstone {
+  readonly index: Index;
+  readonly log: LogId;
+  readonly key: string;
+  readonly timestamp: number;
 }
 
 export interface NameRange {

@@ -8,6 +8,7 @@
  * - batches that have been archived in segments;
  * - batches and segments that are trimmed or belong to a deleted log, unless a fork still reads them;
  * - all incarnations of a name except the newest, whose tail is where the next incarnation will start;
+ * - tombstones of names and keys that a page of the manifest drops (decision 46);
  * - incarnations that a received snapshot left without a state (see `removeOrphans`).
  *
  * Invariants:
@@ -17,9 +18,10 @@
  */
 
 import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
+import { isManifestKey } from "../../core/log/manifest.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
-import type { Index, SnapshotMetadata } from "../../core/raft/types.ts";
+import { type Index, type SnapshotMetadata, toIndex } from "../../core/raft/types.ts";
 import type { CompactedRows, StateChange, VisitedRow } from "./sqlite-garbage.ts";
 
 /** The state of one call of `removeObsoleteRows`. */
@@ -99,8 +101,25 @@ function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number 
     case "archive":
       return removeBeforeState(pass, row, rowsMax);
     case "metadata":
+      if (isManifestKey(row.key)) return removeBeforePage(pass, row, rowsMax);
       return rows.removeOldVersions(row.log, row.key, rowsMax);
   }
+}
+
+/**
+ * Removes the tombstones that a page of the manifest drops, and its earlier versions. Its later versions stay
+ * until they are visited, because each drops other tombstones.
+ */
+function removeBeforePage(pass: Pass, page: VisitedRow & { kind: "metadata" }, rowsMax: number): number {
+  const { rows } = pass;
+  const tombstones = rows.headersAt(rows.droppedBy(page.index)).slice(0, rowsMax);
+  const ofKeys = tombstones.filter(({ key }) => key !== null);
+  rows.discard(ofKeys);
+  let removed = ofKeys.length;
+  for (const { idx, name } of tombstones)
+    if (name !== null) removed += removeEarlier(pass, name, toIndex(idx + 1), rowsMax - removed);
+  if (removed >= rowsMax) return removed;
+  return removed + rows.removeOldVersions(page.log, page.key, rowsMax - removed, page.index);
 }
 
 /**

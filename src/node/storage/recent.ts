@@ -4,6 +4,7 @@
  * and both must be notified of each change so that they agree with the rows.
  */
 
+import { isManifestKey } from "../../core/log/manifest.ts";
 import { type AppendEntry, type LogEntry, type LogId, toSeq } from "../../core/log/types.ts";
 import type { Incarnation, LogView, ProducerBatch, Tail } from "../../core/log/view.ts";
 import type { Persist } from "../../core/raft/ready.ts";
@@ -160,6 +161,8 @@ export class RecentLogs implements LogView {
     else if (entry.kind === "metadata")
       this.#tails.set(entry.log, { seq: entry.start, bytes: entry.bytes, timestamp: entry.timestamp });
     else this.#changed(entry);
+    // A page of the manifest may drop the tombstone of any name.
+    if (entry.kind === "metadata" && isManifestKey(entry.key)) this.#incarnations.clear();
   }
 
   #appended(

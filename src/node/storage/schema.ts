@@ -60,11 +60,11 @@ const NODE_TABLE = `
  * - `until` is set for a segment of the archive, and is the position at which the segment ends.
  * - `swept` is 1 in a state that the sweeper must check, and `EMPTIED` in a batch without its records.
  * - `sweep_at` is when the sweeper must next check such a state. It is null if only an append can bring work.
- * - `frees` is 1 if the row makes a compaction worthwhile. It may make records obsolete, or it ends an
- *   erasure, or the total in `obsolete` has reached its threshold.
+ * - `frees` is 1 if the row makes a compaction worthwhile. It may make records or tombstones obsolete, or
+ *   it ends an erasure, or the total in `obsolete` has reached its threshold.
  * - `obsolete` estimates the bytes of states and metadata that were replaced since the last row with `frees`.
  *   Because this running total is kept in the rows, it survives a restart without an extra write.
- * - `removes` is 1 if the row removes a metadata entry. Garbage collection keeps such rows, so
+ * - `removes` is 1 if the row removes a metadata entry. Garbage collection keeps such rows for days, so
  *   `entries_by_key` sorts them separately, and a listing can skip them. For the same reason,
  *   `entries_by_living_name` leaves out deleted logs.
  * - `previous` is the index of the log's previous batch: see `sqlite-pages.ts`.

@@ -142,8 +142,8 @@ export const isProducerAnchor = (log: string, producer: string, hasRun: boolean)
    AND (anchor.producer_run > 0) = ${Number(hasRun)}`;
 
 /** A table that pairs each `anchor` with every row `it` of its run, itself included. */
-export const runRows = (column: RunColumn): string => `
-  entries AS anchor CROSS JOIN entries AS it NOT INDEXED
+export const runRows = (column: RunColumn, indexedBy = ""): string => `
+  entries AS anchor ${indexedBy} CROSS JOIN entries AS it NOT INDEXED
     ON it.idx BETWEEN anchor.idx AND max(anchor.idx, anchor.${column})
       AND abs(it.${column}) = +anchor.${column}`;
 

@@ -5,6 +5,7 @@
 
 import { keys, sortable } from "../../core/handlers/state.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
+import { isManifestKey } from "../../core/log/manifest.ts";
 import { encodeLogState } from "../../core/log/state-codec.ts";
 import { sweepTime } from "../../core/log/sweep.ts";
 import { type LogEntry, type LogState, toSeq } from "../../core/log/types.ts";
@@ -135,7 +136,7 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
     source: state?.fork?.source ?? null,
     until: logged.kind === "archive" ? logged.segment.until : null,
     swept: state !== null && traitsOf(kind).effect !== "ends" && needsSweeps(state) ? 1 : null,
-    frees: mayFree(sql, kind, name) || metadata?.key === keys.erased ? 1 : null,
+    frees: mayFree(sql, kind, name) || (metadata !== null && isFreeingKey(metadata.key)) ? 1 : null,
     removes: metadata?.value === null ? 1 : null,
     state: state && encodeLogState(state),
   };
@@ -145,6 +146,8 @@ function columnsOf(sql: Sql, logged: LogEntry, index: Index): Columns {
 function needsSweeps({ ttlS, expiresAt, retention: { ageMs, bytes, records } }: LogState): boolean {
   return [ttlS, expiresAt, ageMs, bytes, records].some((bound) => bound !== null);
 }
+
+const isFreeingKey = (key: string): boolean => key === keys.erased || isManifestKey(key);
 
 /**
  * Whether a new row may make records obsolete. That includes creating a log under a name that was used

@@ -11,13 +11,14 @@
  */
 
 import { encodeLogEntry } from "../../core/log/entry-codec.ts";
+import { decodeManifestPage } from "../../core/log/manifest.ts";
 import { producerBytes } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
 import { createEntry } from "../../core/raft/messages.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
 import { column, firstValue, limitTo, type Sql, type SqlValue } from "./database.ts";
-import { IS_FREEING, PLAIN, type RowKind, SEGMENT, toLogEntry } from "./row.ts";
+import { IS_FREEING, PLAIN, type RowKind, SEGMENT, toLogEntry, toMetadataValue } from "./row.ts";
 import { EMPTIED } from "./schema.ts";
 import {
   batchesFrom,
@@ -39,6 +40,7 @@ import {
   headerColumnsOf,
   readHeader,
   readHeaders,
+  readHeadersAt,
   rowsOf,
   toHeader,
   tupleOf,
@@ -137,11 +139,15 @@ export class CompactedRows {
     return readHeader(this.#sql, newest, name, index)?.log ?? null;
   }
 
-  /** At most `max` incarnations that have batches, metadata or segments, but no row with a state. */
+  /** At most `max` incarnations that have left anything behind, but have no row with a state. */
   orphans(max: number): readonly LogId[] {
     const indexed = ["run >= 0 AND key IS NULL", "run >= 0 AND key IS NOT NULL", "until IS NOT NULL"];
     const found = indexed.flatMap((isInIndex) => this.#orphansIn(isInIndex, max));
-    return [...new Set(found)].slice(0, max);
+    const emptied = `
+      SELECT log FROM emptied
+      WHERE NOT EXISTS (SELECT 1 FROM entries WHERE entries.log = emptied.log AND name IS NOT NULL)
+      ${limitTo(1)}`;
+    return [...new Set([...found, ...column<LogId>(this.#sql, emptied, max)])].slice(0, max);
   }
 
   /** Steps through one index from log to log, so it reads one row for each incarnation. */
@@ -160,6 +166,30 @@ export class CompactedRows {
 
   remove(index: Index): void {
     this.#remove([index]);
+  }
+
+  /** The previous row with the same key or name. */
+  versionBefore({ idx, log, name, key }: Header): Index | null {
+    if (key === null) return this.#newest("name = ? AND idx < ?", name, idx);
+    return (
+      firstValue<Index>(this.#sql, `SELECT ${lastRowOfKey("?1", "?2", "?3")}`, log, key, idx - 1) || null
+    );
+  }
+
+  /** The tombstones that a row of the manifest drops. */
+  droppedBy(index: Index): readonly Index[] {
+    const [value = null] = readEntries(this.#sql, "WHERE idx = ?", index).map(toMetadataValue);
+    return value === null ? [] : decodeManifestPage(value).dropped;
+  }
+
+  headersAt(indexes: readonly Index[]): readonly Header[] {
+    return readHeadersAt(this.#sql, indexes);
+  }
+
+  /** Removes the states and the metadata in these rows. */
+  discard(headers: readonly Header[]): void {
+    this.#remove(headers.flatMap(({ idx, key }) => (key === null ? [] : idx)));
+    for (const { idx, name } of headers) if (name !== null) this.retire(idx);
   }
 
   /** Removes a replaced state. Its row stays if it also holds a batch, a producer's numbers or a segment. */
@@ -221,8 +251,8 @@ export class CompactedRows {
    * Removes all versions of a metadata key but the last. If each version removed only the one before it,
    * every row of a run would be promoted to its anchor in turn, and each promotion is billed.
    */
-  removeOldVersions(log: LogId, key: string, rowsMax: number): number {
-    const last = readHeader(this.#sql, `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`, log, key, this.#upTo);
+  removeOldVersions(log: LogId, key: string, rowsMax: number, upTo = this.#upTo): number {
+    const last = readHeader(this.#sql, `WHERE idx = ${lastRowOfKey("?1", "?2", "?3")}`, log, key, upTo);
     if (last === null) return 0;
     const parts = (["sets", "removes"] as const).map(
       (change) => `

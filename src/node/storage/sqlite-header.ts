@@ -123,6 +123,10 @@ export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Bin
   return rowsOf(sql, `SELECT ${HEADER_COLUMNS} FROM entries ${clauses}`, ...bindings).map(toHeader);
 }
 
+/** The headers of the rows with these indexes, in order. Rows that are gone are left out. */
+export const readHeadersAt = (sql: Sql, indexes: readonly Index[]): Header[] =>
+  readHeaders(sql, "WHERE idx IN (SELECT value FROM json_each(?)) ORDER BY idx", JSON.stringify(indexes));
+
 /** Like `readHeaders`, for a query that returns at most one row. */
 export const readHeader = (sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header | null =>
   readHeaders(sql, clauses, ...bindings)[0] ?? null;

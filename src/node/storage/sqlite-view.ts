@@ -4,6 +4,8 @@
  */
 
 import { compareUtf8 } from "../../core/log/bytes.ts";
+import { FORGOTTEN_LOG } from "../../core/log/limits.ts";
+import { decodeManifestPage, MANIFEST_PREFIX, manifestKey, unlistedIn } from "../../core/log/manifest.ts";
 import { decodeLogState } from "../../core/log/state-codec.ts";
 import { type LogId, type Segment, toSeq } from "../../core/log/types.ts";
 import type {
@@ -59,7 +61,21 @@ export class SqliteView implements LogView {
   }
 
   incarnation(name: string): Incarnation | null {
-    return this.#newest("name = ?", name);
+    const newest = this.#newest("name = ?", name);
+    return newest?.deleted && this.#isDropped(newest.index) ? null : newest;
+  }
+
+  /**
+   * Whether the manifest has dropped a tombstone that garbage collection has yet to remove. Suppose that it
+   * is a fork's, and the shard splits. If it still counted, it would send the name's next log to the other
+   * shard, and nothing would lead there once the row is gone.
+   */
+  #isDropped(index: Index): boolean {
+    const log = this.#newest("name = ?", FORGOTTEN_LOG)?.id;
+    if (log === undefined) return false;
+    const range = { log, prefix: MANIFEST_PREFIX, after: manifestKey(index - 1), limit: 1, upTo: this.#upTo };
+    const [page] = readMetadata(this.#sql, range);
+    return page !== undefined && unlistedIn(decodeManifestPage(page.value), [index]).length > 0;
   }
 
   incarnationOf(log: LogId): Incarnation | null {

@@ -9,13 +9,15 @@
  */
 
 import { SHARDS_LOG } from "../../core/log/limits.ts";
+import { decodeManifestPage, isManifestKey } from "../../core/log/manifest.ts";
 import { STEP_PREFIX } from "../../core/log/splits.ts";
+import type { LogState } from "../../core/log/types.ts";
 import type { MetadataEntry } from "../../core/log/view.ts";
 import type { Identity } from "../../core/raft/configuration.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Persist, voidsSleepState } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import { type Boot, type Storage, StorageError, type Write } from "./contract.ts";
+import { type Boot, type Inventory, type Storage, StorageError, type Write } from "./contract.ts";
 import { type Database, firstValue, withFixedPlans } from "./database.ts";
 import { removeObsoleteRows } from "./garbage.ts";
 import { assertNoGap, lastIndexAfter, toLogEntry } from "./row.ts";
@@ -23,6 +25,7 @@ import { hasSchema, migrate } from "./schema.ts";
 import { EntryWriter, lastWithin, readEntries, readLastIndex } from "./sqlite-entries.ts";
 import { CompactedRows, readObsoleteBytes } from "./sqlite-garbage.ts";
 import { readHeader } from "./sqlite-header.ts";
+import { readInventory, reconcile, scanRows } from "./sqlite-manifest.ts";
 import {
   insertNode,
   readBoot,
@@ -34,6 +37,7 @@ import {
 } from "./sqlite-node.ts";
 import { SqliteReads } from "./sqlite-reads.ts";
 import { SqliteSweeps } from "./sqlite-sweeps.ts";
+import { toIncarnation } from "./sqlite-view.ts";
 
 export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
@@ -113,8 +117,8 @@ export class SqliteStorage extends SqliteReads implements Storage {
     // A new entry cancels the stored sleep state by itself (see `sleepStateInForce`), which saves a write.
     if (sleep !== null && !voidsSleepState(persist)) updateSleep(this.sql, sleep, persist.hints ?? null);
     if (truncateFrom !== null) this.#truncate(truncateFrom);
-    for (const row of snapshot?.rows ?? []) this.#insert(row);
     if (snapshot !== null) updateSnapshot(this.sql, snapshot.metadata);
+    for (const row of snapshot?.rows ?? []) this.#insert(row);
     for (const entry of append) this.#insert(entry);
     this.#lastIndex = lastIndex;
   }
@@ -129,13 +133,19 @@ export class SqliteStorage extends SqliteReads implements Storage {
 
   #insert(entry: Entry): void {
     const logged = toLogEntry(entry);
-    if (logged?.kind !== "metadata" || !logged.key.startsWith(STEP_PREFIX))
-      this.#writer.insert(entry, logged);
-    else
+    const { key = null, value = null } = logged?.kind === "metadata" ? logged : {};
+    if (key?.startsWith(STEP_PREFIX))
       this.#atomically(() => {
         this.#writer.insert(entry, logged);
-        this.#addToStepSum(sumOf([{ version: entry.index, key: logged.key }]));
+        this.#addToStepSum(sumOf([{ version: entry.index, key }]));
       });
+    else if (isManifestKey(key) && value !== null)
+      this.#atomically(() => {
+        this.#writer.insert(entry, logged);
+        reconcile(this.sql, decodeManifestPage(value), entry.index);
+        this.#writer.forget();
+      });
+    else this.#writer.insert(entry, logged);
   }
 
   #addToStepSum(change: number): void {
@@ -169,6 +179,20 @@ export class SqliteStorage extends SqliteReads implements Storage {
       if (visited > before) updateNode(this.sql, { collected_index: visited });
       return visited === index;
     });
+  }
+
+  firstState(upTo: Index): LogState | null {
+    const first = "INDEXED BY entries_with_states WHERE name IS NOT NULL AND idx <= ? ORDER BY idx LIMIT 1";
+    const header = readHeader(this.sql, first, upTo);
+    return header && toIncarnation(header).state;
+  }
+
+  scan(after: Index, upTo: Index, limit: number): ReturnType<Storage["scan"]> {
+    return scanRows(this.sql, after, upTo, limit);
+  }
+
+  inventory(indexes: readonly Index[], upTo: Index): Inventory {
+    return readInventory(this.sql, indexes, upTo);
   }
 
   check(after: Index, upTo: Index, bytesMax: number, countMax: number): Index {

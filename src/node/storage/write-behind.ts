@@ -78,6 +78,9 @@ export class WriteBehind implements Storage {
   readonly changes: Storage["changes"] = (...args) => this.#current.changes(...args);
   readonly due: Storage["due"] = (...args) => this.#current.due(...args);
   readonly endAt: Storage["endAt"] = (...args) => this.#current.endAt(...args);
+  readonly firstState: Storage["firstState"] = (...args) => this.#current.firstState(...args);
+  readonly scan: Storage["scan"] = (...args) => this.#current.scan(...args);
+  readonly inventory: Storage["inventory"] = (...args) => this.#current.inventory(...args);
   readonly steps: Storage["steps"] = () => this.#current.steps();
   readonly claimed: Storage["claimed"] = (...args) => this.#current.claimed(...args);
   readonly touched: Storage["touched"] = (...args) => this.#current.touched(...args);

@@ -1,6 +1,7 @@
 // Turns the Worker's variables into the options of a node. The Worker calls `optionsFrom` too, so that an
 // invalid variable is reported to the caller, and does not just keep the nodes from starting.
 
+import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { SHARDS_MAX } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
@@ -78,6 +79,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly obsoleteRowsMax: number;
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
+  readonly forgetting: ForgettingOptions;
   readonly archive: ArchiveOptions;
   readonly split: SplitOptions;
   readonly discovery: DiscoveryOptions;
@@ -155,6 +157,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     trailingEntries: 10_000,
     trailingBytes: 67_108_864,
     obsoleteRowsMax: 250,
+    forgetting: defaultForgetting,
     storageBytesMax: Math.min(
       planBytes,
       constant("TIMBERLINE_STORAGE_MAX_BYTES", planBytes, STORAGE_BYTES_MIN),
@@ -243,6 +246,22 @@ function listOf(value: string): readonly string[] {
   const names = value.split(",").map((name) => name.trim());
   return names.filter((name) => name !== "");
 }
+
+/** When tombstones are dropped (decision 46). */
+export interface ForgettingOptions {
+  /** How long a deleted log, consumer or snapshot keeps its tombstone, in ms. */
+  readonly afterMs: number;
+  /** The time between two passes, in ms. */
+  readonly everyMs: number;
+  /** The most rows that a page of the manifest lists. */
+  readonly pageRows: number;
+}
+
+export const defaultForgetting: ForgettingOptions = {
+  afterMs: PRODUCER_MEMORY_MS,
+  everyMs: 3 * 3_600_000,
+  pageRows: 512,
+};
 
 /** When records are archived, and in which sizes. */
 export interface ArchiveOptions {

@@ -20,7 +20,7 @@ import { require } from "./finding.ts";
 import { judge } from "./judgement.ts";
 import { isQuorum } from "./quorums.ts";
 import { Replay } from "./replay.ts";
-import { straggle } from "./straggler.ts";
+import { missTombstones, straggle } from "./straggler.ts";
 import { WaitingReaders } from "./waiting-readers.ts";
 
 /** Within this many election timeouts the cluster must work again. */
@@ -60,7 +60,8 @@ export class FinalPhase {
     this.#until(deadline, "equal logs, and rest", () => this.#isSettled());
     this.#hearSoon();
     const compactsSoon = world.plan.options.trailingEntries <= 3 && world.plan.clients.fillers === 0;
-    if (compactsSoon && world.random.chance(0.2)) this.#straggle();
+    if (compactsSoon && world.random.chance(0.2)) this.#straggle(straggle);
+    if (compactsSoon && world.plan.options.forgetting.afterMs === 0) this.#straggle(missTombstones);
     this.#tidyUp();
     const members = this.#members();
     judge(world.oracle, world.coverage, members, this.#ground.bucket, this.#ground.histories);
@@ -115,7 +116,7 @@ export class FinalPhase {
     this.#fallAsleep();
   }
 
-  #straggle(): void {
+  #straggle(scenario: typeof straggle): void {
     const { random, scheduler, plan } = this.#ground.world;
     const { electionTimeoutMs } = plan.options;
     const straggler = random.pick(this.#members());
@@ -123,7 +124,7 @@ export class FinalPhase {
     if (others.length < 2) return;
     const wake = (): void => this.#askAll(others, "linearizable");
     const deadline = (): number => scheduler.now + timeoutsMax * electionTimeoutMs + this.#catchUpMs();
-    straggle(this.#ground, straggler, {
+    scenario(this.#ground, straggler, {
       commit: (command) => this.#probe(command.name, others, command),
       until: (isDone) =>
         this.#untilAsked(deadline(), electionTimeoutMs, wake, "snapshot, or notification of it", isDone),

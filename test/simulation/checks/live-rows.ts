@@ -12,7 +12,7 @@ interface Rows {
 /**
  * The entries up to `index` that may still be needed: the newest configuration, and of each name its newest
  * incarnation's state, metadata entries, segments, and batches from the first record on that can be read and
- * is in no segment.
+ * is in no segment. Dropped tombstones are not among them.
  */
 export function liveRows(replay: Replay, index: number, entryAt: (index: number) => Entry): Rows {
   const live = new Map<number, boolean>();
@@ -29,6 +29,7 @@ export function liveRows(replay: Replay, index: number, entryAt: (index: number)
     for (const batch of incarnation.batches)
       if (batch.producer !== null && batch.end <= incarnation.state.archived) spare.add(batch.index);
   }
+  for (const row of replay.dropped.keys()) live.delete(row);
   return { live, spare };
 }
 

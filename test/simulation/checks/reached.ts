@@ -9,6 +9,14 @@ import type { ReplayedIncarnation } from "./replayed-incarnation.ts";
 export function countReached(replay: Replay, coverage: Coverage): void {
   for (const incarnation of [...replay.names.values()].flat())
     for (const what of deedsOf(incarnation)) coverage.count(`reached: ${what}`);
+  for (const incarnations of replay.names.values())
+    for (const [at, incarnation] of incarnations.entries()) {
+      if (incarnation.metadataEntries.some(({ index }) => replay.dropped.has(index)))
+        coverage.count("reached: a removed key was forgotten");
+      if (!replay.dropped.has(incarnation.endedAt)) continue;
+      coverage.count("reached: a deleted log was forgotten");
+      if (at < incarnations.length - 1) coverage.count("reached: a forgotten name was used again");
+    }
 }
 
 function deedsOf(incarnation: ReplayedIncarnation): readonly string[] {

@@ -5,6 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
+import { decodeManifestPage, isManifestKey } from "../../../src/core/log/manifest.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
 import type {
   AlterEntry,
@@ -47,6 +48,8 @@ export class Replay {
   readonly names = new Map<string, ReplayedIncarnation[]>();
   /** All batches, by the index of their entries. */
   readonly batches = new Map<number, ReplayedBatch>();
+  /** The tombstones that the manifest has dropped, each with the entry that did so. */
+  readonly dropped = new Map<number, number>();
   readonly #incarnations = new Map<number, ReplayedIncarnation>();
   readonly #committed: (index: number) => Committed;
   #index = 0;
@@ -162,6 +165,8 @@ export class Replay {
     madeAt: number,
   ): void {
     incarnation.metadataEntries.push({ index, key, value, madeAt });
+    if (isManifestKey(key) && value !== null)
+      for (const row of decodeManifestPage(value).dropped) this.#drop(row, index);
     if (key.startsWith(CONSUMER_PREFIX)) requireNext(incarnation, key, index);
     const saved = key === APP_SNAPSHOT_KEY ? incarnation.appSnapshot(index) : null;
     if (saved === null) return;
@@ -171,6 +176,20 @@ export class Replay {
     );
     require(saved.before >= least && saved.before <= incarnation.tail, "replay", () =>
       `entry ${index} puts the snapshot of ${incarnation.name} before ${saved.before}, outside of [${least}, ${incarnation.tail}]`);
+  }
+
+  /** Only a tombstone is dropped, and that of a log only once no fork needs the log. */
+  #drop(row: number, index: Index): void {
+    const logged = decodeLogEntry(this.#committed(row).entry.data);
+    const isFree = logged.kind === "delete" && this.#incarnations.get(logged.log)?.isHeldAt(index) === false;
+    require(isFree || (logged.kind === "metadata" && logged.value === null), "forgetting", () =>
+      `entry ${index} drops row ${row}, which is still needed`);
+    this.dropped.set(row, index);
+  }
+
+  /** Whether the tombstone of an incarnation is dropped as of `index`. */
+  isForgotten({ endedAt }: ReplayedIncarnation, index: number): boolean {
+    return (this.dropped.get(endedAt) ?? Number.POSITIVE_INFINITY) <= index;
   }
 
   /** A trim by time alone does not count as a use of the log. */

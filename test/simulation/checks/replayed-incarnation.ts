@@ -7,6 +7,7 @@ import type { Index } from "../../../src/core/raft/types.ts";
 interface Version {
   readonly index: number;
   readonly tail: number;
+  readonly timestamp: number;
   readonly earliest: number;
   readonly closed: boolean;
 }
@@ -99,7 +100,7 @@ export class ReplayedIncarnation {
   /** Remembers its version after the entry at `index`. */
   checkpoint(index: number): void {
     const { earliest, closed } = this.state;
-    this.#versions.push({ index, tail: this.tail, earliest, closed });
+    this.#versions.push({ index, tail: this.tail, timestamp: this.timestamp, earliest, closed });
   }
 
   /** As of `index`. */

@@ -1,3 +1,4 @@
+import { endOfName } from "../../../src/core/log/forgotten.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
 import { BlockCache } from "../../../src/node/archive/block-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
@@ -62,8 +63,12 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
     const query = { kind: "page", name, from, until: null, waitMs: 0, ...everything } as const;
     const result = readWhole(query, storage, upTo, find);
     checkObservation(replay, { name, from, index: upTo, result });
-    require(view.tail(incarnation.id).seq === (incarnation.at(upTo)?.tail ?? null), "storage", () =>
-      `${name} ends elsewhere`);
+    const { tail = 0, timestamp } = incarnation.at(upTo) ?? {};
+    require(endOfName(name, view) === Math.max(tail, incarnation.state.beyond), "storage", () =>
+      `the next log named ${name} would begin elsewhere`);
+    if (replay.isForgotten(incarnation, upTo)) continue;
+    const end = view.tail(incarnation.id);
+    require(end.seq === tail && end.timestamp === timestamp, "storage", () => `${name} ends elsewhere`);
     if (!incarnation.isPresentAt(upTo)) continue;
     living.push(name);
     for (const key of new Set(incarnation.metadataEntries.map((metadata) => metadata.key))) {

@@ -4,6 +4,7 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";
+import { Replay } from "./replay.ts";
 
 /** No client uses these numbers. */
 const [watched, recreated, filler] = [logName("forked", 100), logName("forked", 101), logName("forked", 102)];
@@ -63,4 +64,40 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
   compact();
   catchUp(commits.last);
   until(() => isAnswered);
+}
+
+/**
+ * A member is away while a log and a key are removed, and until their tombstones are gone. The final checks
+ * show whether either has come back.
+ */
+export function missTombstones(
+  { world, network }: Ground,
+  straggler: Machine,
+  { commit, until }: Steps,
+): void {
+  const { commits, committed } = world.oracle;
+  const [deleted, kept] = [logName("forked", 103), logName("forked", 104)];
+  const set = (key: string, value: Uint8Array | null): void =>
+    commit({ kind: "metadata", name: kept, key, value, expectedVersion: null });
+  const compact = (): void => {
+    for (let i = 0; i < 2 * world.plan.options.trailingEntries + 2; i++) set("filler", Uint8Array.of(i));
+  };
+  const catchUp = (index: number): void => until(() => (straggler.status?.commitIndex ?? 0) >= index);
+
+  for (const name of [deleted, kept]) commit(createCommand(name));
+  set("removed", Uint8Array.of(1));
+  catchUp(commits.last);
+
+  network.cutOff(straggler.id);
+  set("removed", null);
+  commit({ kind: "delete", name: deleted });
+  compact();
+  const replay = new Replay(committed);
+  until(() => {
+    replay.advance(commits.last);
+    return replay.dropped.has(replay.incarnation(deleted)?.endedAt ?? 0);
+  });
+  compact();
+  network.joinAll();
+  catchUp(commits.last);
 }

@@ -1,4 +1,9 @@
-import { defaultDiscovery, type NodeOptions, pools } from "../../../src/protocol/platform/node-options.ts";
+import {
+  defaultDiscovery,
+  defaultForgetting,
+  type NodeOptions,
+  pools,
+} from "../../../src/protocol/platform/node-options.ts";
 import { drawSplitPlan } from "../splits/plan.ts";
 import { SplitWorld } from "../splits/world.ts";
 import { Random } from "../world/random.ts";
@@ -21,6 +26,7 @@ export const testOptions: NodeOptions = {
   trailingEntries: 1_000,
   trailingBytes: 1_000_000,
   obsoleteRowsMax: 100,
+  forgetting: defaultForgetting,
   storageBytesMax: 1_000_000_000,
   leaderRegions: [],
   followWriters: true,

@@ -68,7 +68,7 @@ export function checkAnswer(
   const { result, index } = answer;
   checkResult(node, query, result, index, ledger);
   if (!("name" in query) || result.kind === "moved") return;
-  const slot = ledger.version(query.name, index)?.slot ?? request.slot ?? slotOf(query.name);
+  const slot = ledger.slotOfLog(query.name, index) ?? request.slot ?? slotOf(query.name);
   require(hasSlot(ledger.slots(index), slot), "one owner", () =>
     `${node} answers for ${query.name} at ${index}, without its slot`);
   require(hasSlot(ledger.slots(readable ?? index), slot), "a split ends waits", () =>

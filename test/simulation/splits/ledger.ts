@@ -1,12 +1,14 @@
 import { batchOf } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { decodeManifestPage, isManifestKey } from "../../../src/core/log/manifest.ts";
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
-import { hasSlot, type Slots, slotOfLog } from "../../../src/core/log/slot.ts";
+import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type SplitStep, stepKey } from "../../../src/core/log/splits.ts";
 import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
 import { toLogEntry } from "../../../src/node/storage/row.ts";
+import { require } from "../checks/finding.ts";
 import { decodeBatch } from "../clients/payload.ts";
 
 /** The newest incarnation of a name, as one entry has left it. */
@@ -43,6 +45,8 @@ export class Ledger {
   readonly #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
   readonly #versions: Map<string, readonly Version[]>;
   readonly #names: Map<number, string>;
+  /** The tombstones that the manifest has dropped, each with the entry that did so. */
+  readonly #dropped: Map<number, number>;
 
   constructor(shard: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
     this.shard = shard;
@@ -53,6 +57,7 @@ export class Ledger {
     this.#firstConfiguration = configuration;
     this.#versions = new Map(parent === null ? [] : parent.#versions);
     this.#names = new Map(parent === null ? [] : parent.#names);
+    this.#dropped = new Map(parent === null ? [] : parent.#dropped);
   }
 
   get from(): number {
@@ -109,10 +114,17 @@ export class Ledger {
     return hasSlot(this.#first, slot);
   }
 
+  /** The slot of a name's newest log. A deleted log has none once it is forgotten. */
+  slotOfLog(name: string, index = this.last): number | undefined {
+    const version = this.version(name, index);
+    const droppedAt = this.#dropped.get(version?.index ?? 0);
+    return droppedAt !== undefined && droppedAt <= index ? undefined : version?.slot;
+  }
+
   /** The slot at which to look for a name, if another shard has it; else null. */
   pointer(name: string, index = this.last): number | null {
     const alias = this.version(ALIASES_LOG, index)?.metadata.get(name);
-    const slot = this.version(name, index)?.slot ?? (alias && toNatural(unpack(alias.value)[0]));
+    const slot = this.slotOfLog(name, index) ?? (alias && toNatural(unpack(alias.value)[0]));
     return slot === undefined || hasSlot(this.slots(index), slot) ? null : slot;
   }
 
@@ -130,10 +142,21 @@ export class Ledger {
       this.#configurations.push({ index, configuration: decodeConfiguration(data) });
     const logged = toLogEntry(entry);
     if (logged === null) return null;
+    if (logged.kind === "metadata" && isManifestKey(logged.key) && logged.value !== null)
+      for (const row of decodeManifestPage(logged.value).dropped) this.#drop(row, index);
     const version = changed(this.#before(logged, index), logged, index);
     this.#names.set(version.log, version.name);
     this.#versions.set(version.name, [...(this.#versions.get(version.name) ?? []), version]);
     return version;
+  }
+
+  /** The tombstone of a log may only go if it redirects no request. */
+  #drop(row: number, index: number): void {
+    const deleted = [...this.#versions.values()].flat().find((one) => one.index === row && one.deleted);
+    if (deleted === undefined) return;
+    const isLocal = [deleted.slot, slotOf(deleted.name)].every((slot) => hasSlot(this.slots(), slot));
+    require(isLocal, "names are found", () => `entry ${index} of ${this.shard} forgets ${deleted.name}`);
+    this.#dropped.set(row, index);
   }
 
   #before(logged: LogEntry, index: number): Version {

@@ -330,6 +330,9 @@ export class Disk extends BaseDisk implements Storage {
   }
 
   readonly keySizes: Storage["keySizes"] = (range) => this.#inner.keySizes(range);
+  readonly firstState: Storage["firstState"] = (...args) => this.#inner.firstState(...args);
+  readonly scan: Storage["scan"] = (...args) => this.#inner.scan(...args);
+  readonly inventory: Storage["inventory"] = (...args) => this.#inner.inventory(...args);
   readonly presentKeys: Storage["presentKeys"] = (range) => this.#inner.presentKeys(range);
   readonly due: Storage["due"] = (range) => this.#inner.due(range);
   readonly endAt: Storage["endAt"] = (log, upTo) => this.#inner.endAt(log, upTo);

@@ -5,7 +5,12 @@
  * that tests use may no longer reach the cases they expect. Add new draws at the end.
  */
 
-import { defaultDiscovery, type NodeOptions, pools } from "../../../src/protocol/platform/node-options.ts";
+import {
+  defaultDiscovery,
+  defaultForgetting,
+  type NodeOptions,
+  pools,
+} from "../../../src/protocol/platform/node-options.ts";
 import type { ClientsPlan, ClockPlan, DiskPlan, NemesisPlan, NetworkPlan, Plan } from "./plan.ts";
 import { Random } from "./random.ts";
 
@@ -30,6 +35,7 @@ export function drawPlan(seed: number, timeoutMs?: number): Plan {
       ...drawTrailing(random),
       ...endless,
       sleepAfterMs: 0,
+      forgetting: forgettingOf(seed, electionTimeoutMs),
       ...speedOf(seed, electionTimeoutMs),
     },
     network: drawNetwork(random, electionTimeoutMs, rate),
@@ -57,6 +63,17 @@ const speedOf = (seed: number, timeoutMs: number) => ({
   pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
   writesForReads: seed % 5 < 2,
 });
+
+/** A third of the seeds drop tombstones within moments. None is a seed that a known fault remembers. */
+function forgettingOf(seed: number, timeoutMs: number): NodeOptions["forgetting"] {
+  const random = new Random(seed ^ 0x606d);
+  if (!random.chance(1 / 3)) return defaultForgetting;
+  return {
+    afterMs: timeoutMs * random.pick([0, 0, 2]),
+    everyMs: timeoutMs * random.pick([0.5, 2]),
+    pageRows: random.pick([6, 20, 500]),
+  };
+}
 
 const endless = { storageBytesMax: Number.MAX_SAFE_INTEGER };
 
@@ -195,7 +212,12 @@ function drawTrailing(random: Random): Trailing {
   return { trailingEntries, trailingBytes, obsoleteRowsMax: random.pick([1, 2, 5, 1_000]) };
 }
 
-type DrawnLater = keyof Trailing | keyof ReturnType<typeof speedOf> | "sleepAfterMs" | "storageBytesMax";
+type DrawnLater =
+  | keyof Trailing
+  | keyof ReturnType<typeof speedOf>
+  | "forgetting"
+  | "sleepAfterMs"
+  | "storageBytesMax";
 
 function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOptions, DrawnLater> {
   return {

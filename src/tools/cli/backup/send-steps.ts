@@ -88,6 +88,12 @@ async function* requestsOf(steps: AsyncIterable<RestoreCommand>): AsyncGenerator
   let bytes = 0;
   for await (const command of steps) {
     const { step } = command;
+    if (step.kind === "forgotten") {
+      // It goes to all shards, so it comes alone.
+      if (commands.length > 0) yield commands.splice(0);
+      yield [command];
+      continue;
+    }
     const more = stepBytes(step);
     const isFull = commands.length === RESTORE_STEPS_MAX || (commands.length > 0 && bytes + more > BYTES_MAX);
     const mayEmit = isHandlerStep(step) || step.kind === "finish";

@@ -2,7 +2,9 @@
 // and a fork must stay in order with its source. Every step is idempotent, so when in doubt we send it again.
 
 import type { Control } from "../../../core/handlers/state.ts";
+import { FORGOTTEN_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
+import { createCommand } from "../../../core/log/state.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { execute, inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
@@ -115,4 +117,22 @@ async function sendToShard(
 export async function restoreControl(ctx: RequestContext, handler: string, control: Control): Promise<void> {
   const request = { kind: "handler", handler, operation: { kind: "restore", control } } as const;
   await inEachShard(ctx, ({ api, call, shard }) => api.router.toLeader(call, shard, request));
+}
+
+/** How many pages of forgotten names one call can change. */
+const PAGES_PER_CALL = 8;
+
+/** Restores forgotten names, each in its shard. Throws the problems of `Router.toLeader`. */
+export async function restoreForgotten(ctx: RequestContext, command: RestoreCommand): Promise<void> {
+  const commands = [createCommand(FORGOTTEN_LOG), ...Array.from({ length: PAGES_PER_CALL }, () => command)];
+  await inEachShard(ctx, async ({ api, call, shard }) => {
+    for (;;) {
+      const { answers } = await api.router.toLeader(call, shard, { kind: "commands", commands });
+      for (const answer of answers) {
+        if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
+        if (isRefused(answer.outcome)) throw refusalProblem(answer.outcome.refusal, FORGOTTEN_LOG);
+        if (answer.outcome.kind === "restored" && answer.outcome.whole) return;
+      }
+    }
+  });
 }

@@ -1,6 +1,7 @@
 // Validates the values that several kinds of restore steps share. The body of a restore is untrusted input,
 // although its records are already in the stored format.
 
+import { decodeNames, PAGE_NAMES } from "../../../core/log/forgotten.ts";
 import { EXPIRES_AT_MAX, RESTORE_STEPS_MAX, RESTORED_SEQ_MAX } from "../../../core/log/limits.ts";
 import { CodecError, unpack } from "../../../core/log/packed.ts";
 import { BatchReader } from "../../../core/log/records.ts";
@@ -22,6 +23,18 @@ export function isBatch(records: Uint8Array, count: number): boolean {
     return true;
   } catch (error) {
     if (error instanceof CodecError || error instanceof RangeError) return false;
+    throw error;
+  }
+}
+
+/** Whether bytes are a page of forgotten names. Throws the problem `invalid-body` unless they are packed. */
+export function isNamePage(value: Uint8Array): boolean {
+  unpacked(value);
+  try {
+    const names = decodeNames(value);
+    return names.length <= PAGE_NAMES && names.every(({ end }) => end <= RESTORED_SEQ_MAX);
+  } catch (error) {
+    if (error instanceof CodecError) return false;
     throw error;
   }
 }

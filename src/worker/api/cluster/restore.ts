@@ -4,6 +4,7 @@
 import {
   APP_SNAPSHOT_BYTES_MAX,
   ENTRY_BYTES_MAX,
+  FORGOTTEN_LOG,
   LOG_NAME_LENGTH_MAX,
   RESTORE_STEPS_MAX,
   TOKEN_LENGTH_MAX,
@@ -23,8 +24,8 @@ import { binary, json, route } from "../../http/api-route.ts";
 import { readBody } from "../../http/body.ts";
 import { settingInputs } from "../logs/schemas.ts";
 import { controlInput, handlerStepInputs } from "./restore-handlers.ts";
-import { restoreControl, takeSteps } from "./restore-steps.ts";
-import { isBatch, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
+import { restoreControl, restoreForgotten, takeSteps } from "./restore-steps.ts";
+import { isBatch, isNamePage, natural, seq, timeSchema, unpacked } from "./restore-values.ts";
 
 const partlyDone = z
   .object({ done: z.int().describe("How many steps are done, counted from the start. At least 1.") })
@@ -64,6 +65,10 @@ export const restoreLogs = route({
     const given = restoreCommands(await readBody(c.req.raw, RESTORE_BODY_BYTES_MAX));
     if (given[0]?.kind === "control") {
       await restoreControl(await context(), given[0].handler, given[0].control);
+      return c.body(null, 204);
+    }
+    if (given[0]?.step.kind === "forgotten") {
+      await restoreForgotten(await context(), given[0]);
       return c.body(null, 204);
     }
     const commands: readonly RestoreCommand[] = given.filter((one) => one.kind === "restore");
@@ -164,18 +169,39 @@ const finish = z.strictObject({
 
 const skip = z.strictObject({ kind: z.literal("skip"), to: seq });
 
-const command = z.strictObject({
-  kind: z.literal("restore"),
-  name: logName,
-  from: origin,
-  step: z.discriminatedUnion("kind", [begin, batch, skip, consumer, snapshot, ...handlerStepInputs, finish]),
+/** A full page of names takes about 5 kB. */
+const NAME_PAGE_BYTES_MAX = 8_192;
+
+const forgotten = z.strictObject({
+  kind: z.literal("forgotten"),
+  value: z
+    .instanceof(Uint8Array)
+    .refine((value) => value.length <= NAME_PAGE_BYTES_MAX && isNamePage(value), "is damaged or too large"),
 });
+
+const command = z
+  .strictObject({
+    kind: z.literal("restore"),
+    name: logName.or(z.literal(FORGOTTEN_LOG)),
+    from: origin,
+    step: z.discriminatedUnion("kind", [
+      begin,
+      batch,
+      skip,
+      forgotten,
+      consumer,
+      snapshot,
+      ...handlerStepInputs,
+      finish,
+    ]),
+  })
+  .refine(({ name, step }) => (name === FORGOTTEN_LOG) === (step.kind === "forgotten"), "is for another log");
 const commands = z
   .array(z.discriminatedUnion("kind", [command, controlInput]))
   .max(RESTORE_STEPS_MAX)
   .refine(
-    (all) => all.length === 1 || all.every(({ kind }) => kind === "restore"),
-    "a control must come alone",
+    (all) => all.length === 1 || all.every((one) => one.kind === "restore" && one.name !== FORGOTTEN_LOG),
+    "forgotten names or a control must come alone",
   );
 
 /** Decodes and validates the steps in a MessagePack body. Throws the problem `invalid-body`. */

@@ -1,0 +1,49 @@
+import { expect, test } from "vitest";
+import { contentsOf } from "../../../src/core/backup/contents.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
+import { digestOf, encodeNames, PAGE_NAMES } from "../../../src/core/log/forgotten.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { toSeq } from "../../../src/core/log/types.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
+import { age, tombstonesAt } from "../../node/forgetting.ts";
+import { problem } from "../../worker/api/harness.ts";
+import { backedUp, clusterWith, dataOf, done, nameIn, restore } from "./files.ts";
+
+test("an incremental backup brings nothing back, although it has missed the tombstones", async () => {
+  const api = clusterWith(1);
+  const gone = [nameIn(0, "gone"), nameIn(3, "gone")];
+  for (const name of ["kept", ...gone]) await done(api.appendRecords(name, { data: "a" }));
+  for (const name of ["removed", "kept"])
+    await done(api.sendJson("PUT", `/v1/logs/kept/consumers/${name}`, { position: 1 }));
+  await done(api.sendJson("PUT", "/v1/logs/kept/snapshot?before=1", {}));
+  const full = await backedUp(api);
+  const removed = ["kept/consumers/removed", "kept/snapshot", ...gone];
+  for (const path of removed) await done(api.send("DELETE", `/v1/logs/${path}`));
+  await done(api.appendRecords("kept", { data: "b" }));
+  age(api.cluster);
+  expect(tombstonesAt(api.cluster, 1)).toEqual([]);
+
+  const { shards } = await contentsOf(sectionsIn([full]), theEnd);
+  const copy = await restore(clusterWith(2), [full, await backedUp(api, shards)]);
+  for (const path of ["kept/consumers/removed", ...gone])
+    expect((await copy.send("GET", `/v1/logs/${path}`)).status, path).toBe(404);
+  expect((await copy.send("GET", "/v1/logs/kept/snapshot")).json).toMatchObject({ snapshot: null });
+  expect(await dataOf(copy, "kept")).toEqual(["a", "b"]);
+  await done(copy.send("GET", "/v1/logs/kept/consumers/kept"));
+  for (const name of gone)
+    expect((await copy.send("PUT", `/v1/logs/${name}`)).json).toMatchObject({ tail: 1 });
+});
+
+const name = { digest: digestOf("a"), end: toSeq(1) };
+
+test.each([
+  ["too many names", encodeNames(Array.from({ length: PAGE_NAMES + 1 }, () => name))],
+  ["a short digest", encodeNames([{ ...name, digest: Uint8Array.of(1) }])],
+  ["no room for records", encodeNames([{ ...name, end: toSeq(Number.MAX_SAFE_INTEGER) }])],
+  ["other bytes", Uint8Array.of(0xc1)],
+])("a restore refuses a page with %s", async (_, value) => {
+  const step = { kind: "forgotten", value };
+  const body = new Uint8Array(pack([{ kind: "restore", name: "_forgotten", from: "file", step }]));
+  const answer = await clusterWith(1).send("POST", "/v1/cluster/restore", { body });
+  expect(answer).toMatchObject(problem(400, "invalid-body"));
+});
