@@ -3,16 +3,21 @@
 // A backup is a sequence of sections, shard by shard. A section is written only if it continues what the
 // destination already has, and the position advances only after the write. So an interrupted download can be
 // resumed, and is refused if the existing data belongs to another backup.
+//
+// Several shards take several rounds. During the last one, they hold their outputs (decision 47).
 
 import { BackupError, framesOf } from "../core/backup/frames.ts";
+import { HOLD_MS_MAX } from "../core/backup/hold.ts";
 import {
   type BackupPosition,
   decodeSection,
   isSameSource,
+  payloadOf,
   type Section,
   type WholeShard,
 } from "../core/backup/sections.ts";
 import { shardIdAt } from "../core/log/slot.ts";
+import { whileHeld } from "./backup-hold.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, isRefusal, TimberlineError } from "./errors.ts";
 import { failureIn, unreachable } from "./failure.ts";
@@ -25,6 +30,11 @@ import { backoffMs, pause } from "./pause.ts";
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The download gives up after this many consecutive attempts without progress. */
 const ATTEMPTS_MAX = 10;
+
+/** When the first hold expires. Each further attempt gets twice as long. */
+const HOLD_MS = 15_000;
+const HOLDS_MAX = 5;
+const SMALL_ROUND_BYTES = 1_048_576;
 
 /** Where a backup is written. */
 export interface Destination {
@@ -61,8 +71,51 @@ export async function download(
   destination: Destination,
   options: DownloadOptions = {},
 ): Promise<readonly WholeShard[]> {
-  while (!destination.position.isWhole) await downloadShard(connection, destination, options);
-  return destination.position.shards;
+  const { position } = destination;
+  // The shards of an interrupted round may be days old, so its size says nothing about the next one.
+  const isResumed = !position.isEmpty && !position.isWhole;
+  const round = () => downloadRound(connection, destination, options);
+  if (isResumed) await round();
+  for (let attempt = 0; attempt < HOLDS_MAX; attempt += 1) {
+    // Two backups at the same time break each other's holds, until chance lets one go first.
+    if (attempt > 1) await pause(Math.random() * HOLD_MS);
+    await catchUp(position, round);
+    if (position.isWhole) return position.shards;
+    if (!(await whileHeld(connection, Math.min(HOLD_MS * 2 ** attempt, HOLD_MS_MAX), round))) continue;
+    await destination.append(payloadOf({ kind: "seal" }));
+    position.pass({ kind: "seal" });
+    return position.shards;
+  }
+  throw new BackupError(
+    "truncated",
+    "The backup could not read all shards as one consistent state. Is another backup running? Try again.",
+  );
+}
+
+/** Reads rounds until one is small or they stop shrinking, so that the next one needs only a short hold. */
+async function catchUp(position: BackupPosition, round: () => Promise<number>): Promise<void> {
+  for (let before = Number.POSITIVE_INFINITY; !position.isWhole; ) {
+    const bytes = await round();
+    if (bytes <= SMALL_ROUND_BYTES || bytes > 0.75 * before) return;
+    before = bytes;
+  }
+}
+
+/** Reads each remaining shard of the current round to its end, and returns how many bytes that added. */
+async function downloadRound(
+  connection: Connection,
+  destination: Destination,
+  options: DownloadOptions,
+): Promise<number> {
+  const { position } = destination;
+  const { rounds } = position;
+  let bytes = 0;
+  const append = (payload: Uint8Array): Promise<void> => {
+    bytes += payload.length;
+    return destination.append(payload);
+  };
+  while (position.rounds === rounds) await downloadShard(connection, { position, append }, options);
+  return bytes;
 }
 
 async function downloadShard(
@@ -83,7 +136,8 @@ async function downloadShard(
       await destination.append(payload);
       position.pass(section);
       if (section.kind === "end") return;
-      options.onProgress?.(before + position.after, before + Math.max(total, position.after));
+      if (position.rounds === 0)
+        options.onProgress?.(before + position.after, before + Math.max(total, position.after));
     }
     if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
     if (position.after > after) attempt = 0;

@@ -7,6 +7,7 @@
 
 import {
   ALIASES_LOG,
+  BACKUPS_LOG,
   FORGOTTEN_LOG,
   HANDLERS_LOG,
   SHARDS_LOG,
@@ -28,7 +29,7 @@ import { toLogEntry } from "./storage/row.ts";
 const PULLED_ROWS_MAX = 2_000;
 
 /** The system logs whose metadata entries a new shard inherits. */
-const inherited = [SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG, FORGOTTEN_LOG];
+const inherited = [BACKUPS_LOG, SHARDS_LOG, TENANTS_LOG, ALIASES_LOG, HANDLERS_LOG, FORGOTTEN_LOG];
 
 export class Splits {
   readonly #raft: Raft;

@@ -2,7 +2,7 @@
 // (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
 // a damaged node.
 
-import { decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
+import { continues, decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
 import { NEVER, splitsIn } from "../core/log/splits.ts";
 import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
 import type { Answer, Failure } from "../protocol/transport/requests.ts";
@@ -18,7 +18,9 @@ export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged
   if (boot?.phase !== "started") return failure("not-leader");
   const { lastIndex, lastTerm, snapshot } = boot;
   const page = intactRows(storage, request, lastIndex);
-  const isPartial = lastIndex < snapshot.readableIndex;
+  // Only a snapshot can leave a log that ends inside a transaction (decision 42).
+  const isInside = page.entries.some((entry) => entry.index === lastIndex && continues(entry));
+  const isPartial = lastIndex < snapshot.readableIndex || isInside;
   return { kind: "salvaged", ...page, lastIndex, lastTerm, isPartial, splits: splitsOf(storage) };
 }
 

@@ -82,7 +82,7 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   for await (const section of sections) {
     if (section.kind === "head") head = section;
     if (head === null) break;
-    // The last file says which shards there are.
+    // The last round says which shards there are.
     if (section.kind === "head" && firstSlotOf(section.shard) === 0) shards.clear();
     if (section.kind === "end") shards.set(head.shard, { head, end: section });
     if (section.kind === "loss") losses.push({ ...section, shard: head.shard });

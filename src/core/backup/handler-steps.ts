@@ -5,7 +5,7 @@
  * A backup has only the newest cursor and state, which may be past the restore point. The cursor then moves
  * back to the log's end, and the handler rebuilds the state from the restored records.
  */
-import { handles, unlessResumed } from "../handlers/plan.ts";
+import { handles } from "../handlers/plan.ts";
 import { currentCursor, type HandlerSource, withoutLog } from "../handlers/position.ts";
 import { type Cursor, encodeValue, type Timer } from "../handlers/state.ts";
 import { batchOf } from "../log/entry-codec.ts";
@@ -76,7 +76,7 @@ export function* handlerSteps(
     if (log.deleted && found.cursor === null && values.length === 0) continue;
 
     const newest = currentCursor(found.cursor, { control, incarnation, tail: log.tail, seek, endAt }, passes);
-    const cursor = cursorAtEnd(log, { ...newest, retry: unlessResumed(newest.retry, control) }, extent);
+    const cursor = cursorAtEnd(log, newest, extent);
     const isRebuilt = hasLaterState(log, found);
     const results = appState?.results.filter(isRestoredIn(log)) ?? [];
     const state = appState && encodeValue({ state: isRebuilt ? null : appState.state, results });
@@ -116,7 +116,7 @@ function cursorAtEnd({ tail, deleted, hasLaterChanges }: FoundLog, cursor: Curso
   if (deleted) return withoutLog(kept);
   if (position > tail) return { ...withoutLog(kept), position: tail };
   const inside = { ...kept, replay: replay && { ...replay, until: Math.min(replay.until, tail) } };
-  return position < tail ? inside : { ...inside, suspects: null, lostCalls: 0, retry: null };
+  return position < tail ? inside : { ...inside, suspects: null, lostCalls: 0 };
 }
 
 function rebuilding({ state: { start } }: FoundLog, cursor: Cursor): Cursor {

@@ -1,9 +1,12 @@
 /**
- * The format of a backup file (decisions 16 and 23).
+ * The format of a backup file (decisions 16, 23 and 47).
  *
  * A backup lists its shards in slot order. Each shard has a head, then its rows in index order with archived
  * rows in between, and then an end. The end names the shard's slots, because the shard may split while it is
  * being read. Only logs in that range count, since a split leaves rows of the other half in both shards.
+ *
+ * Several shards are read in *rounds*, each of which continues the previous one. A seal after the last round
+ * says that its shards fit together. A single shard and a salvage have one round, and no seal.
  *
  * Each section of rows must start where the previous one ended, and the shards must cover all slots. So a
  * reader notices missing rows, and never mistakes part of a cluster for the whole.
@@ -31,7 +34,7 @@ const BACKUP_VERSION = 1;
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */
-export type Section = Head | Rows | Archived | Loss | End;
+export type Section = Head | Rows | Archived | Loss | End | { readonly kind: "seal" };
 
 export interface Head {
   readonly kind: "head";
@@ -110,8 +113,11 @@ export interface WholeShard {
 
 /** Encodes a section, for `sectionsOf` to read. */
 export function encodeSection(section: Section): Uint8Array<ArrayBuffer> {
-  return frame(pack(fieldsOf(section)));
+  return frame(payloadOf(section));
 }
+
+/** A section without its frame. */
+export const payloadOf = (section: Section): Uint8Array => pack(fieldsOf(section));
 
 function fieldsOf(section: Section): readonly unknown[] {
   switch (section.kind) {
@@ -125,18 +131,23 @@ function fieldsOf(section: Section): readonly unknown[] {
       return ["loss", section.cause, section.at, section.log];
     case "end":
       return ["end", section.index, section.at, section.slots.from, section.slots.until];
+    case "seal":
+      return ["seal"];
   }
 }
 
 /** Tracks how far a backup has been written or read, and checks that its sections come in order. */
 export class BackupPosition {
-  /** The shards that have ended. */
-  readonly shards: WholeShard[] = [];
+  /** The shards that have ended in the current round. */
+  shards: readonly WholeShard[] = [];
+  /** How many rounds are complete. */
+  rounds = 0;
   /** The head of the current shard, or null if a head must come next. */
   head: Head | null = null;
   /** Where the current shard's rows end so far, or null if it has none yet. */
   upTo: Index | null = null;
-  readonly #earlier: readonly WholeShard[] | null;
+  /** The shards of the previous round, or of the earlier backup. */
+  #earlier: readonly WholeShard[] | null;
 
   /** `earlier` lists the shards of the backup that this one continues. Pass null to accept any. */
   constructor(earlier: readonly WholeShard[] | null = []) {
@@ -162,7 +173,7 @@ export class BackupPosition {
   }
 
   get isEmpty(): boolean {
-    return this.head === null && this.shards.length === 0;
+    return this.head === null && this.shards.length === 0 && this.rounds === 0;
   }
 
   get isWhole(): boolean {
@@ -171,6 +182,7 @@ export class BackupPosition {
 
   /** Whether a section can come next. */
   isNext(section: Section): boolean {
+    if (section.kind === "seal") return this.rounds > 0 && this.head === null && this.shards.length === 0;
     if (this.head === null) return section.kind === "head" && !this.isWhole && this.#isNextShard(section);
     if (section.kind !== "rows" && section.kind !== "end") return section.kind !== "head";
     if (section.kind === "end" && section.slots.from !== this.slot) return false;
@@ -193,10 +205,19 @@ export class BackupPosition {
   pass(section: Section): void {
     if (section.kind === "head") this.head = section;
     if (section.kind === "rows") this.upTo = section.upTo;
+    if (section.kind === "seal") this.shards = this.#earlier ?? [];
     if (section.kind !== "end" || this.head === null) return;
-    this.shards.push({ head: this.head, end: section });
+    this.shards = [...this.shards, { head: this.head, end: section }];
     this.head = null;
     this.upTo = null;
+    if (this.slot === SLOTS) this.#endRound();
+  }
+
+  #endRound(): void {
+    this.rounds += 1;
+    if (this.shards.length === 1 || this.shards[0]?.head.salvagedFrom !== undefined) return;
+    this.#earlier = this.shards;
+    this.shards = [];
   }
 }
 
@@ -249,6 +270,8 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
         return toLoss(fields);
       case "end":
         return toEnd(fields);
+      case "seal":
+        return { kind };
       default:
         throw new CodecError("unknown kind of section");
     }
@@ -310,7 +333,8 @@ export function logRowsOf(section: Section): readonly LogRow[] {
   return section.entries.filter(({ kind }) => kind === "command").map(toLogRow);
 }
 
-function toLogRow({ index, data }: Entry): LogRow {
+/** Decodes a row of the kind `command`. Throws `BackupError`. */
+export function toLogRow({ index, data }: Entry): LogRow {
   try {
     const entry = decodeLogEntry(data);
     return { index, log: entry.kind === "create" ? index : entry.log, entry };

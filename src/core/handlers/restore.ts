@@ -13,7 +13,8 @@ import type { Control } from "./state.ts";
  */
 export function controlAt(phase: "begin" | "end", control: Control): Control {
   if (phase === "begin") return { ...control, isPaused: true, changedAt: control.changedAt + 1 };
-  return { ...control, changedAt: control.changedAt + 2 };
+  // The logs with a backlog were parked during the pause, and only a resume brings them back.
+  return { ...control, resumedAt: control.changedAt + 2, changedAt: control.changedAt + 2 };
 }
 
 /** The control to store, or null to keep the current one. An operator's pause outlasts the restore. */

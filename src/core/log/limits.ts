@@ -61,7 +61,10 @@ export const LEASE_MS_MAX = 86_400_000;
  */
 export const PRODUCER_MEMORY_MS = 7 * 24 * 3_600_000;
 
-/** An empty log that the first backup creates. Its creation time tells clusters of the same name apart. */
+/**
+ * An empty log that the first backup creates. Its creation time tells clusters of the same name apart, and
+ * its metadata has a backup's hold (decision 47).
+ */
 export const BACKUPS_LOG = "_backups";
 
 /** The log whose metadata entries are the limits of tenants. */

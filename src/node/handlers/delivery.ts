@@ -47,7 +47,7 @@ export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbo
   const outputs = outbox.outputs.filter((output) => (verdicts.get(output)?.kind ?? "delayed") === "delayed");
   const rest = outputs.length === 0 ? null : { ...outbox, decidedAt, outputs, retry: failed };
   yield* turn.apply((latest) => {
-    if (latest.outbox !== outbox) return null;
+    if (latest.outbox !== outbox || !turn.term.hold.mayClear) return null;
     return {
       ...onlyCursor({ ...latest, outbox: rest }),
       letters: refusalLetters(cursors, item.log, having("refused")),

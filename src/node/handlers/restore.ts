@@ -75,8 +75,7 @@ function restoreState({ store, handler }: Cursors, log: string, appState: AppSta
 
 function restoreCursor(cursors: Cursors, { id, name }: Incarnation, step: HandlerStep): void {
   const given = decodeValue<Cursor>(step.value);
-  const { retry, outbox, redrives } = given;
-  const { resumedAt } = cursors.store.controlOf(cursors.handler);
+  const { outbox, redrives } = given;
   const restored = outbox && {
     ...outbox,
     decidedAt: waitingSince(cursors, step, outbox.decidedAt),
@@ -86,7 +85,7 @@ function restoreCursor(cursors: Cursors, { id, name }: Incarnation, step: Handle
   cursors.move(item, {
     ...given,
     log: id,
-    retry: retry && { ...retry, resumedAt },
+    retry: null,
     // A replay that is running in this cluster has not counted this log.
     replayedAt: cursors.progress.replay?.at ?? 0,
     // A deleted log of the same name may still have outputs to deliver, or dead letters to retry.

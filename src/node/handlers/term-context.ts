@@ -1,4 +1,5 @@
 import type { Courier } from "./courier.ts";
+import type { Hold } from "./hold.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import type { HandlerStore } from "./store.ts";
 
@@ -7,6 +8,7 @@ export interface TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly courier: Courier;
+  readonly hold: Hold;
   /** How many more subrequests handlers may use before the node's next request or alarm. */
   subrequestsLeft: number;
   /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */

@@ -4,6 +4,7 @@ import { Calls } from "./calls.ts";
 import { Cleanup } from "./cleanup.ts";
 import { Courier } from "./courier.ts";
 import { Erasures } from "./erasure.ts";
+import { Hold } from "./hold.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import { Reporter } from "./report.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -30,6 +31,7 @@ export class HandlerTerm implements TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
   readonly courier = new Courier(this);
+  readonly hold: Hold;
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
   readonly calls: Calls;
@@ -51,6 +53,7 @@ export class HandlerTerm implements TermContext {
     this.number = currentTerm;
     this.deps = deps;
     this.store = new HandlerStore(deps, hints?.store);
+    this.hold = new Hold(this.store);
     this.reporter = new Reporter(this.store);
     this.erasures = new Erasures(this.store);
     this.cleanup = new Cleanup(this.store);

@@ -78,14 +78,14 @@ export class Timers {
   }
 
   #fireSome(): Set<Cursors> {
-    const { store } = this.#term;
+    const { store, hold } = this.#term;
     const changed = new Set<Cursors>();
     let bytes = 0;
     for (const [key, answer] of [...this.#ready].slice(0, FIRED_MAX)) {
       this.#ready.delete(key);
       const timer = this.#read(key)?.value;
       if (timer === undefined) continue;
-      const verdict = answer ?? this.#appendHere(timer);
+      const verdict = answer !== null && hold.mayClear ? answer : this.#appendHere(timer);
       if (verdict === null) {
         const range = rangeOf(timer.output.log);
         this.#remote.add(key);
@@ -134,9 +134,9 @@ export class Timers {
   }
 
   #send(range: number, unsent: Set<string>): void {
-    const { courier, deps } = this.#term;
+    const { courier, hold, deps } = this.#term;
     for (const key of unsent) {
-      if (!courier.hasRoom(range)) return;
+      if (!courier.hasRoom(range) || !hold.maySend()) return;
       const timer = this.#read(key);
       // If an election undid the timer, the other shard would keep its record all the same.
       if (timer !== null && timer.version > deps.raft.state.commitIndex) return;

@@ -48,6 +48,9 @@ const SKIPS_MAX = 64;
 /** The delay before retrying a failure that is not recorded in the cursor. */
 const UNAVAILABLE_MS = 5_000;
 
+/** How soon an outbox checks again whether a backup still holds it. */
+const HELD_MS = 250;
+
 const FULL = "The storage is full, so the handler's result can't be stored.";
 
 const later = ({ deps }: TurnContext, ms = UNAVAILABLE_MS): Delay => ({ until: deps.host.now() + ms, ms });
@@ -110,6 +113,7 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
       // If an election undid the outbox, the handler would run again and might emit something else. The
       // other shard would keep the outputs of the first run.
       yield* turn.committed(item.savedAt);
+      if (!turn.term.hold.maySend()) return later(turn, HELD_MS);
       if (outbox !== null) yield* deliver(turn, source, outbox);
       return null;
     case "gap":
@@ -165,7 +169,7 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
   return {
     log: item.log,
     batches,
-    omitted: replay === null ? [] : omittedIn(turn, source, position, endOfJob({ batches })),
+    omitted: replay === null ? [] : omittedIn(turn, source, position, batches),
     attempts: retry?.attempts ?? 0,
     emits: replay?.emits ?? true,
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
@@ -185,15 +189,18 @@ function omittedIn(
   { handler, cursors, item }: TurnContext,
   { incarnation }: HandlerSource,
   from: number,
-  until: number,
+  batches: readonly StoredBatch[],
 ): readonly number[] {
   const { log } = item;
+  const until = endOfJob({ batches });
   const omitted: number[] = [];
   for (const result of resultsIn(cursors, log, from, until)) if ("error" in result) omitted.push(result.seq);
   if (!handler.hasState) return omitted;
   for (const letter of lettersIn(cursors, letterPrefix(log), letterPrefix(log, from))) {
     if (letterPrefix(log, letter.seq) > letterPrefix(log, until)) break;
-    if (letter.timestamp !== null && isLetterOf(letter, incarnation)) omitted.push(letter.seq);
+    // After an older backup of this log is restored, a letter can be for another record at the same position.
+    const batch = batches.findLast(({ start }) => start <= letter.seq);
+    if (letter.timestamp === batch?.timestamp && isLetterOf(letter, incarnation)) omitted.push(letter.seq);
   }
   return omitted;
 }

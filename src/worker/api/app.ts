@@ -86,6 +86,10 @@ const modules = [
     limitTenant: `put ${CLUSTER}/tenants/{prefix}/limits`,
   }),
   routesIn(() => import("./cluster/backup.ts"), "cluster", { backupCluster: `get ${CLUSTER}/backup` }),
+  routesIn(() => import("./cluster/backup-hold.ts"), "cluster", {
+    holdOutputs: `post ${CLUSTER}/backup/hold`,
+    releaseOutputs: `post ${CLUSTER}/backup/release`,
+  }),
   routesIn(() => import("./cluster/restore.ts"), "cluster", { restoreLogs: `post ${CLUSTER}/restore` }),
   routesIn(() => import("./cluster/purge.ts"), "cluster", { purgeCluster: `post ${CLUSTER}/purge` }),
   routesIn(() => import("./service/metrics.ts"), "health", { metrics: "get /metrics" }),

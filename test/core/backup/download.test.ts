@@ -5,8 +5,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { type End, encodeSection, type Head, type Section } from "../../../src/core/backup/sections.ts";
+import { createEntry } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
+import { shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -81,16 +83,34 @@ test("a backup does not go on with another cluster of the same name", async () =
   await expect(download(cluster, await open())).rejects.toThrow("another backup");
 });
 
+const lowerEnd = { ...end, slots: { from: 0, until: 0x8000 } };
+const upper = (...between: Section[]): Section[] => [
+  { ...head(), shard: "main~8" },
+  ...between,
+  { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
+];
+const roundWith = (...between: Section[]) => [[head(), ...between, lowerEnd], upper(...between)];
+const heldRound = (intact: boolean) => [Response.json({}), ...roundWith(), Response.json({ intact })];
+
 test("a backup goes on after its shard has lost slots", async () => {
-  const upper = [
-    { ...head(), shard: "main~8" },
-    rows(0, 2),
-    { ...end, slots: { from: 0x8000, until: 0x1_0000 } },
-  ];
-  const halfEnd = { ...end, slots: { from: 0, until: 0x8000 } };
-  const split = clusterOf([[head(), rows(0, 1)], [head(), rows(1, 2), halfEnd], upper], []);
-  const shards = await download(split, await open());
-  expect(shards).toHaveLength(2);
+  const first = [[head(), rows(0, 1)], [head(), rows(1, 2), lowerEnd], upper(rows(0, 2))];
+  expect(await download(clusterOf([...first, ...heldRound(true)], []), await open())).toHaveLength(2);
+});
+
+test("a large backup catches up before it takes its hold", async () => {
+  const entries = [createEntry(toIndex(1), 1, "command", new Uint8Array(600_000))];
+  const large = roundWith({ kind: "archived", entries }, rows(0, 2));
+  const asked: string[] = [];
+  await download(clusterOf([...large, ...roundWith(), ...heldRound(true)], asked), await open());
+  expect(asked).toEqual(["0", "0", "2", "2", "", "2", "2", ""]);
+});
+
+test("a backup whose holds never last fails, and its file is not whole", async () => {
+  vi.spyOn(Math, "random").mockReturnValue(0);
+  const attempts = Array.from({ length: 5 }, () => [...heldRound(false), ...roundWith()]).flat();
+  const cluster = clusterOf([...roundWith(rows(0, 2)), ...attempts], []);
+  await expect(download(cluster, await open())).rejects.toThrow("one consistent state");
+  await expect(shardsInFile(join(directory, "file"))).rejects.toThrow("end is missing");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {

@@ -33,10 +33,12 @@ export function nameIn(k: number, beginning: string): string {
 }
 
 /** Each request comes to a new isolate, which knows neither the shards nor an alias. */
-function connectionTo(api: Harness): Connection {
+export function connectionTo(api: Harness, before?: (path: string) => unknown): Connection {
   const root = "http://timberline.localhost";
-  const fetch = (url: string, { method = "GET", body = null }: RequestInit) =>
-    api.sibling().request(method, url.slice(root.length), { body });
+  const fetch = async (url: string, { method = "GET", body = null, headers = {} }: RequestInit) => {
+    await before?.(url.slice(root.length));
+    return api.sibling().request(method, url.slice(root.length), { body, headers });
+  };
   return new Connection({ url: root, fetch });
 }
 

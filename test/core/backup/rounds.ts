@@ -1,10 +1,10 @@
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
 import { type BackupReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
 import { type RestorePoint, theEnd } from "../../../src/core/backup/restore-point.ts";
-import { sectionsOf } from "../../../src/core/backup/sections.ts";
+import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { pack } from "../../../src/core/log/packed.ts";
-import { firstSlotsOf } from "../../../src/core/log/slot.ts";
+import { firstSlotsOf, SLOTS } from "../../../src/core/log/slot.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { type Index, toIndex } from "../../../src/core/raft/types.ts";
 import type { Storage } from "../../../src/node/storage/contract.ts";
@@ -43,6 +43,7 @@ export async function backUp(
   const first = await source.firstAfter(after);
   const sections: Uint8Array[] = [];
   for await (const section of source.sectionsAfter(after, first, { since: 1 })) sections.push(section);
+  if (slots.from > 0 && slots.until === SLOTS) sections.push(encodeSection({ kind: "seal" }));
   return sections;
 }
 

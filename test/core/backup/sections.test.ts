@@ -96,14 +96,17 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
   const middle = [headOf("main~4"), endOf(0x4000, 0x8000)];
   const high = [headOf("main~8"), endOf(0x8000, 0x1_0000)];
   const faultOf = async (...shards: Uint8Array[][]) => (await read(Buffer.concat(shards.flat())))[1];
-  expect(await faultOf(low, middle, high)).toBe(null);
+  const seal = [encodeSection({ kind: "seal" })];
+  expect(await faultOf(low, middle, high, low, middle, high, seal)).toBe(null);
+  expect(await faultOf(low, middle, high)).toBe("truncated");
   expect(await faultOf(low, middle)).toBe("truncated");
   for (const shards of [
     [middle, high],
     [low, high],
     [low, high, middle],
     [low, middle, middle, high],
-    [low, middle, high, low],
+    [low, middle, high, low, seal],
+    [low, middle, high, seal, low],
     [low, middle.slice(1), high],
     [low, middle, [headOf("other~8"), ...high.slice(1)]],
     [low, [headOf("main~4"), ...high.slice(1)]],

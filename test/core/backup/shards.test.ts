@@ -200,17 +200,21 @@ describe("a backup of several shards", () => {
     const { logs } = await contentsOf(sectionsIn([path]), theEnd);
     const sections: Uint8Array[] = [];
     for await (const payload of framesOf(inPieces([readFileSync(path)]))) sections.push(frame(payload));
-    expect(sections).toHaveLength(12);
+    expect(sections).toHaveLength(25);
+    const isFirstPage = ({ request }: (typeof original.nodes.asked)[number]): boolean =>
+      request.kind === "query" && request.query.kind === "rows" && request.query.after === 0;
     for (let count = 1; count < sections.length; count += 1) {
       const cut = fileOf(Buffer.concat(sections.slice(0, count)));
       await expect(shardsInFile(cut)).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, [], cut);
       expect((await contentsOf(sectionsIn([cut]), theEnd)).logs).toEqual(logs);
-      const read = original.nodes.asked.filter(
-        ({ request }) => request.kind === "query" && request.query.kind === "rows",
+      // The server may have to repeat an end, but no earlier section is written again.
+      const kept = Buffer.concat(sections.slice(0, count - 1));
+      expect(readFileSync(cut).subarray(0, kept.length).equals(kept)).toBe(true);
+      expect(original.nodes.asked.filter(isFirstPage)).toHaveLength(
+        Math.max(0, 4 - Math.floor((count + 1) / 3)),
       );
-      expect(read).toHaveLength(4 - Math.floor((count - 1) / 3));
     }
   });
 

@@ -5,52 +5,13 @@ import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { CALL_HEADER } from "../../../src/core/handlers/app-state.ts";
 import { letterId } from "../../../src/core/handlers/letters.ts";
-import { controlAt } from "../../../src/core/handlers/restore.ts";
-import { pack } from "../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../src/core/log/records.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
-import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/runner/definition.ts";
-import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
-import { backUp, inPieces, stepsFrom } from "../../core/backup/rounds.ts";
-import { SmallArchive } from "../../core/backup/small-archive.ts";
+import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
-
-type File = readonly Uint8Array[];
-
-/** A new cluster, some time after the original was made. */
-async function laterApp(ms = 5 * minuteMs): Promise<HandlerApp> {
-  const app = new HandlerApp();
-  await app.pass(ms);
-  return app;
-}
-
-async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> {
-  const parts = shards.map((name) => {
-    const archive = new SmallArchive(app.cluster.machine(app.leader(name)).storage);
-    return backUp(archive, undefined, toIndex(0), { shard: { name, shards: shards.length } });
-  });
-  return (await Promise.all(parts)).flat();
-}
-
-/** Sends each step twice, and restarts the nodes before any log is complete. */
-async function restore(app: HandlerApp, file: File, { until = theEnd, shards = ["main"] } = {}) {
-  const { controls } = await contentsOf(sectionsOf(inPieces(file)), until);
-  const sendControls = (phase: "begin" | "end"): void => {
-    for (const control of controls.values())
-      for (const shard of shards) app.operate({ kind: "restore", control: controlAt(phase, control) }, shard);
-  };
-  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file, { until })))) as RestoreCommand[];
-  sendControls("begin");
-  for (const command of steps) {
-    if (command.step.kind === "finish") app.restart();
-    app.do(command);
-    app.do(command);
-  }
-  sendControls("end");
-  await app.pass(10_000);
-}
+import { fileOf, laterApp, restore } from "./restoring.ts";
 
 test("a handler goes on where it was, whether a log has a stored cursor or not", async () => {
   const original = await new HandlerApp().deploy({ maxRetries: 99 }, new Service().failing("stuck"));
@@ -141,7 +102,7 @@ describe("state", () => {
     context.emit("out", { json: state.sum });
     return "x".repeat(5_000);
   }
-  const options = { logs: "in/*", state: { sum: 0 } };
+  const options = { logs: "in/*", maxRetries: 0, state: { sum: 0 } };
 
   async function summing(app: HandlerApp): Promise<HandlerApp> {
     await app.deployAll([define("bill", options, { form: "record", run })]);
@@ -190,6 +151,22 @@ describe("state", () => {
     const { logs } = await contentsOf(sectionsOf(inPieces(await fileOf(original))), until);
     const lostAs = (name: string) => logs.flatMap((log) => handlerWithLostState(log, name) ?? []);
     expect(["in/a", "in/b", "other"].map(lostAs)).toEqual([["bill"], ["bill"], []]);
+  });
+
+  test("includes a record whose position had a dead letter before its log was restored", async () => {
+    const { original: app } = await lived();
+    const select = (contents: Contents) => oneLog(contents, "in/a", "in/a") ?? allLogs(contents);
+    const steps = await stepsFrom(await fileOf(app), {}, select);
+    app.append("in/a", "no number");
+    await app.untilIdle();
+    app.do({ kind: "delete", name: "in/a" });
+    for (const step of steps) app.do(step);
+    app.append("in/a", 8);
+    await app.untilIdle();
+    app.operate({ kind: "replay", log: "in/a", at: 1, from: { seq: 0 }, emits: false });
+    app.append("in/a", 16);
+    await app.untilIdle();
+    expect([app.read(), app.letters().length]).toEqual([[1, 3, 7, 15, 31], 1]);
   });
 
   test("comes with a copy of its log, while the handler runs", async () => {

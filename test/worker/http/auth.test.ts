@@ -29,6 +29,8 @@ const bearer = async (more?: Record<string, unknown>) =>
 describe("without a secret", () => {
   const routes: readonly [string, string][] = [
     ["GET", "/v1/cluster"],
+    ["POST", "/v1/cluster/backup/hold"],
+    ["POST", "/v1/cluster/backup/release"],
     ["POST", "/v1/cluster/purge"],
     ["POST", "/v1/cluster/members"],
     ["POST", "/v1/cluster/shards/0/splits"],

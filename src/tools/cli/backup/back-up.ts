@@ -172,6 +172,7 @@ export class BackupFile implements Destination {
     try {
       for await (const payload of framesOf(createReadStream(path))) {
         const section = decodeSection(payload, position.isEmpty);
+        if (section.kind === "seal") break;
         if (end !== null) {
           position.pass(end);
           length = read;

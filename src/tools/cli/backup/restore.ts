@@ -6,7 +6,7 @@
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { handlerWithLostState, hasLaterState } from "../../../core/backup/handler-steps.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
-import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
+import { outsideTransactions, type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { count } from "../../../wording/text.ts";
@@ -27,9 +27,10 @@ interface RestoreOptions {
 
 /** Restores a whole backup, or the log and the point in time that the options select. */
 export async function restoreBackup(paths: readonly string[], options: RestoreOptions): Promise<void> {
-  const { log, as = log, until = theEnd, verify, keepAll = false } = options;
+  const { log, as = log, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   for (const path of paths) await assertRegularFile(path);
+  const until = await restorePointOf(paths, options);
   const contents = await contentsOf(sectionsIn(paths), until);
   if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
     throw misuse(
@@ -60,6 +61,15 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await printOutput(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
+}
+
+/** A single log is cut exactly where it was asked for, because no other log has to match it. */
+async function restorePointOf(
+  paths: readonly string[],
+  { log, until }: RestoreOptions,
+): Promise<RestorePoint> {
+  if (until === undefined) return theEnd;
+  return log === undefined ? outsideTransactions(sectionsIn(paths), until) : until;
 }
 
 /** Throws `CliError` if a handler would go on with a state that does not match the restored records. */
@@ -137,6 +147,10 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
   });
   const rebuilt = targets.filter(({ log }) => log.handlers.some((one) => hasLaterState(log, one)));
   return [
+    options.until !== undefined &&
+      options.log === undefined &&
+      targets.some(({ log }) => log.handlers.length > 0) &&
+      "Outputs and timers that were appended after that point are left out, even for earlier records.",
     rebuilt.length > 0 &&
       `The state of ${count(rebuilt.length, "log")} changed after that point, and is left out. Handlers ` +
         "rebuild it from the records.",

@@ -66,7 +66,10 @@ function lossText({ cause, at, log }: Omit<Loss, "kind">): string {
         "It may lack records or a change."
       );
     case "partial-snapshot":
-      return "This node was still copying its shard's rows, so whole logs may be missing.";
+      return (
+        "This node was still copying its shard's rows, so whole logs may be missing, and handlers may " +
+        "apply records twice."
+      );
     case "lost-split":
       return (
         `The new shard ${shardIdAt(at)} has no survivor that answers. ` +

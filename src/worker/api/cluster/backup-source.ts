@@ -1,5 +1,5 @@
 import { encodeSection, type Head, type Section } from "../../../core/backup/sections.ts";
-import { decodeLogEntry } from "../../../core/log/entry-codec.ts";
+import { continues, decodeLogEntry } from "../../../core/log/entry-codec.ts";
 import type { ArchiveEntry } from "../../../core/log/types.ts";
 import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
 import type { QueryAnswer, Rows } from "../../../protocol/transport/requests.ts";
@@ -52,9 +52,14 @@ export class BackupSource {
     return this.rowsAfter(after, newest);
   }
 
-  protected rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
+  protected async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
     this.queries += 1;
-    return askShard(this.context(), { kind: "rows", after, ...sectionLimits }, consistency);
+    const page = await askShard(this.context(), { kind: "rows", after, ...sectionLimits }, consistency);
+    // A follower may know only of the commit of a transaction's first entries. A backup that ended there
+    // would have a handler's outputs without its position.
+    const last = page.result.entries.at(-1);
+    if (last !== undefined && continues(last)) this.endMin = Math.max(this.endMin, last.index + 1);
+    return page;
   }
 
   /**

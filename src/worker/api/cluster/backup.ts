@@ -42,8 +42,8 @@ export const backupCluster = route({
     "A backup contains the cluster's entire state at one index, in checksummed sections. It is " +
     "complete when it has an `end` section. A large backup takes several requests: ask for the rest " +
     "with `after`, and skip the head section of that response. Each response covers one shard. With " +
-    "several shards, the backup consists of all of them in order, each beginning at the slot where " +
-    "the previous one ends. It contains all records, so the token also needs `read`.",
+    "several shards, use `timberline backup`, which reads them in rounds and takes a hold for the " +
+    "last one. A backup contains all records, so the token also needs `read`.",
   allows: "admin",
   problems: ["not-found"],
   query: backupQuery,

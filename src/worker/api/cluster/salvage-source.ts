@@ -131,7 +131,9 @@ export class SalvageSource extends BackupSource {
       else yield { kind: "archived", entries };
       offset += block.length;
     }
-    if (!isWhole && this.#isLed) this.endMin = (await this.rowsAfter(index, newest)).index;
+    if (isWhole || !this.#isLed) return;
+    const page = await this.rowsAfter(index, newest);
+    this.endMin = Math.max(this.endMin, page.index);
   }
 
   protected override async *ending(page: RowsPage): AsyncGenerator<Section, void> {

@@ -112,6 +112,8 @@ describe("the OpenAPI document", () => {
       "post /v1/cluster/shards/{shard}/splits",
       "delete /v1/cluster/shards/{shard}/splits/{into}",
       "get /v1/cluster/backup",
+      "post /v1/cluster/backup/hold",
+      "post /v1/cluster/backup/release",
       "post /v1/cluster/restore",
       "get /",
       "get /dashboard/{file}",
@@ -125,8 +127,8 @@ describe("the OpenAPI document", () => {
     expect(routes.toSorted()).toEqual([...ofLogs, ...others].toSorted());
   });
 
-  test("has at most 59 operations", () => {
-    expect(operations().length).toBeLessThanOrEqual(59);
+  test("has at most 61 operations", () => {
+    expect(operations().length).toBeLessThanOrEqual(61);
   });
 
   test("names each operation once, and its path's parameters", () => {

@@ -1,0 +1,46 @@
+import { contentsOf } from "../../../src/core/backup/contents.ts";
+import { theEnd } from "../../../src/core/backup/restore-point.ts";
+import { sectionsOf } from "../../../src/core/backup/sections.ts";
+import { controlAt } from "../../../src/core/handlers/restore.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import type { RestoreCommand } from "../../../src/core/log/types.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
+import { backUp, inPieces, stepsFrom } from "../../core/backup/rounds.ts";
+import { SmallArchive } from "../../core/backup/small-archive.ts";
+import { HandlerApp, minuteMs } from "./handler-app.ts";
+
+type File = readonly Uint8Array[];
+
+/** A new cluster, some time after the original was made. */
+export async function laterApp(ms = 5 * minuteMs): Promise<HandlerApp> {
+  const app = new HandlerApp();
+  await app.pass(ms);
+  return app;
+}
+
+export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> {
+  const parts = shards.map((name) => {
+    const archive = new SmallArchive(app.cluster.machine(app.leader(name)).storage);
+    return backUp(archive, undefined, toIndex(0), { shard: { name, shards: shards.length } });
+  });
+  return (await Promise.all(parts)).flat();
+}
+
+/** Sends each step twice, and restarts the nodes before any log is complete. */
+export async function restore(app: HandlerApp, file: File, { until = theEnd, shards = ["main"] } = {}) {
+  const { controls } = await contentsOf(sectionsOf(inPieces(file)), until);
+  const sendControls = (phase: "begin" | "end"): void => {
+    for (const control of controls.values())
+      for (const shard of shards) app.operate({ kind: "restore", control: controlAt(phase, control) }, shard);
+  };
+  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file, { until })))) as RestoreCommand[];
+  sendControls("begin");
+  for (const command of steps) {
+    if (command.step.kind === "finish") app.restart();
+    app.do(command);
+    app.do(command);
+  }
+  sendControls("end");
+  await app.pass(10_000);
+}
