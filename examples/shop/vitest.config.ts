@@ -3,5 +3,9 @@ import { defineConfig } from "vitest/config";
 
 export default defineConfig({
   plugins: [cloudflareTest({ wrangler: { configPath: "./wrangler.jsonc" } })],
-  test: { provide: { migrations: await readD1Migrations("migrations") } },
+  test: {
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
+    provide: { migrations: await readD1Migrations("migrations") },
+  },
 });

@@ -1,9 +1,11 @@
 import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { parseEnv } from "node:util";
 import getPort from "get-port";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
+import { Timberline } from "../../src/client/index.ts";
 import { Shop } from "../package/shop.ts";
 import { Run } from "../tools/cli/program.ts";
 import { type Chromium, type OpenPage, useChromium } from "./chromium.ts";
@@ -87,16 +89,28 @@ test("after init, an invoice reaches only its user, even after a logout, and Vit
   await expect.poll(() => sumsIn(ben.page, "Invoices")).toEqual(["$189.00"]);
   expect([...ann.errors, ...ben.errors]).toEqual([]);
 
-  shop.write(handlers, shop.read(handlers).replace("* order.quantity", "* order.quantity + 500"));
+  shop.write(handlers, shop.read(handlers).replace("* quantity", "* quantity + 500"));
   await vite.until("stdout", /hot updated/);
   await order(ann.page, "Lantern");
   await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$44.00", "$39.00"]);
 
+  await ann.page.getByRole("button", { name: "Pay" }).first().click();
+  await ann.page.getByText("Paid ·").waitFor();
   const spending = async () => {
     await ann.page.getByLabel("Spending").getByRole("button").click();
     return sumsIn(ann.page, "Spending");
   };
-  await expect.poll(spending).toEqual(["$83.00"]);
+  await expect.poll(spending).toEqual(["$44.00"]);
+
+  // Ben has reserved one of the five tents, until his order is cancelled.
+  await ann.page.getByLabel("Quantity").fill("5");
+  await order(ann.page, "Tent");
+  await ann.page.getByText("Only 4 left.").waitFor();
+  const { TIMBERLINE_ADMIN_TOKEN: token } = parseEnv(shop.read(".dev.vars"));
+  await new Timberline({ url: `${url}api/log`, token }).handler("stock").fireTimers();
+  await ben.page.getByText("Cancelled ·").waitFor();
+  await order(ann.page, "Tent");
+  await expect.poll(() => sumsIn(ann.page, "Invoices")).toEqual(["$950.00", "$44.00", "$39.00"]);
 
   // Ben takes over Ann's tab. A reload would restart the page's clock.
   const loadedAt = await ann.page.evaluate(() => performance.timeOrigin);

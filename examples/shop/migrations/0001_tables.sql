@@ -2,6 +2,6 @@ CREATE TABLE users (id TEXT PRIMARY KEY, name TEXT NOT NULL UNIQUE COLLATE NOCAS
 CREATE TABLE sessions (token TEXT PRIMARY KEY, user TEXT NOT NULL REFERENCES users, expires INTEGER NOT NULL);
 CREATE INDEX sessions_by_expiry ON sessions (expires);
 
--- A projection of the invoices. A replay of the handler "sales" fills it again.
+-- A projection of the paid invoices. A replay of the handler "sales" fills it again.
 CREATE TABLE sales (id TEXT PRIMARY KEY, user TEXT NOT NULL, product TEXT NOT NULL, cents INTEGER NOT NULL);
 CREATE INDEX sales_by_user ON sales (user);

@@ -9,7 +9,25 @@ export type Product = z.infer<typeof Product>;
 export const prices: Record<Product, number> = { Compass: 2400, Lantern: 3900, Tent: 18900 };
 
 export const Order = z.object({ product: Product, quantity: z.int().min(1).max(99) });
-const Invoice = Order.extend({ cents: z.int() });
+export type Order = z.infer<typeof Order>;
 
-export const orders = defineLog("users/:id/orders", Order);
+/** An order's number is its position in its product's log. */
+export const Payment = z.object({ product: Product, number: z.int() });
+
+const Invoice = Order.extend({
+  number: z.int(),
+  cents: z.int(),
+  status: z.enum(["unpaid", "paid", "cancelled"]),
+});
+export type Invoice = z.infer<typeof Invoice>;
+
+const Command = z.discriminatedUnion("type", [
+  Order.extend({ type: z.literal("order"), user: z.string() }),
+  z.object({ type: z.enum(["pay", "expire"]), user: z.string(), number: z.int() }),
+]);
+
+/** All orders for a product share one log, so they are decided one at a time. */
+export const products = defineLog("products/:product", Command);
+
+/** An invoice appears here again when its status changes. */
 export const invoices = defineLog("users/:id/invoices", Invoice);

@@ -2,7 +2,7 @@ import { applyD1Migrations, type D1Migration } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { client } from "timberline";
 import { beforeAll, expect, inject, test } from "vitest";
-import { invoices } from "../src/logs.ts";
+import { type Invoice, invoices } from "../src/logs.ts";
 // Loads the Worker now, so that the time for it does not count against the first test.
 import "../src/worker/index.ts";
 
@@ -33,23 +33,55 @@ async function signUp(name: string) {
   return { id, cookie: response.headers.getSetCookie()[0].split(";")[0] };
 }
 
-test("an order that is sent several times gets one invoice, and counts once in D1", async () => {
-  const { id, cookie } = await signUp("Ann");
-  const place = async () => (await send(cookie, "POST", "orders", order)).status;
+async function invoicesOf(user: { id: string }): Promise<Invoice[]> {
+  await client.handlersIdle();
+  const { records } = await client.log(invoices.of({ id: user.id })).page();
+  return records.map(({ json }) => json);
+}
+
+test("an order that is sent and paid several times gets one invoice, and counts once in D1", async () => {
+  const ann = await signUp("Ann");
+  const place = async () => (await send(ann.cookie, "POST", "orders", order)).status;
   expect(await Promise.all([place(), place()])).toEqual([201, 201]);
   expect(await place()).toBe(201);
-  expect((await send(cookie, "POST", "orders", { ...order, quantity: 3 })).status).toBe(422);
+  expect((await send(ann.cookie, "POST", "orders", { ...order, quantity: 3 })).status).toBe(422);
 
-  await client.handlersIdle();
+  const [invoice] = await invoicesOf(ann);
+  expect(invoice).toMatchObject({ product: "Lantern", quantity: 2, cents: 7800, status: "unpaid" });
+  expect((await send(ann.cookie, "POST", "payments", invoice)).status).toBe(200);
+  expect((await send(ann.cookie, "POST", "payments", invoice)).status).toBe(409);
 
-  const { records } = await client.log(invoices.of({ id })).page();
-  expect(records.map(({ json }) => json)).toEqual([{ product: "Lantern", quantity: 2, cents: 7800 }]);
-  expect(await (await send(cookie, "GET", "spending")).json()).toEqual([{ product: "Lantern", cents: 7800 }]);
+  expect(await invoicesOf(ann)).toEqual([invoice, { ...invoice, status: "paid" }]);
+  const spending = await send(ann.cookie, "GET", "spending");
+  expect(await spending.json()).toEqual([{ product: "Lantern", cents: 7800 }]);
 });
 
-test("users see only their own invoices and spending, and can't write invoices", async () => {
+test("twelve orders race for five tents, and the unpaid ones go back on sale", async () => {
+  const joe = await signUp("Joe");
+  const place = (quantity: number) =>
+    send(joe.cookie, "POST", "orders", { id: crypto.randomUUID(), product: "Tent", quantity });
+  const responses = await Promise.all(Array.from({ length: 12 }, () => place(1)));
+  expect(responses.map(({ status }) => status).sort()).toEqual([
+    ...Array(5).fill(201),
+    ...Array(7).fill(409),
+  ]);
+
+  const [first, second] = await invoicesOf(joe);
+  await send(joe.cookie, "POST", "payments", first);
+  await client.handler("stock").fireTimers({ within: "15m" });
+
+  const statuses = (await invoicesOf(joe)).map(({ status }) => status);
+  expect(statuses).toEqual([...Array(5).fill("unpaid"), "paid", ...Array(4).fill("cancelled")]);
+  expect((await send(joe.cookie, "POST", "payments", second)).status).toBe(409);
+  expect(await (await place(5)).text()).toBe("Only 4 left.");
+  expect((await place(4)).status).toBe(201);
+});
+
+test("users see and pay only their own invoices, and can't write any", async () => {
   const [ben, eve] = [await signUp("Ben"), await signUp("Eve")];
-  await send(ben.cookie, "POST", "orders", order);
+  const invoice = await (await send(ben.cookie, "POST", "orders", order)).json<Invoice>();
+  expect((await send(eve.cookie, "POST", "payments", invoice)).status).toBe(409);
+  expect((await send(ben.cookie, "POST", "payments", invoice)).status).toBe(200);
   await client.handlersIdle();
 
   const path = `log/v1/logs/${encodeURIComponent(`users/${ben.id}/invoices`)}/records`;

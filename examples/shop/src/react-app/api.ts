@@ -8,11 +8,11 @@ export interface User {
   readonly name: string;
 }
 
-/** Calls a route of the Worker. If it refuses, throws with its message. */
+/** Calls a route of the Worker. If it refuses, throws with its message, and its status as the cause. */
 export async function api<Result>(method: string, path: string, body?: object): Promise<Result> {
   const headers = { "Content-Type": "application/json" };
   const response = await fetch(`/api/${path}`, { method, headers, body: JSON.stringify(body) });
-  if (!response.ok) throw new Error(await response.text());
+  if (!response.ok) throw new Error(await response.text(), { cause: response.status });
   return response.json();
 }
 

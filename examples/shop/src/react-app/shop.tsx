@@ -1,10 +1,11 @@
 import { useState } from "react";
 import { useLog } from "timberline/react";
-import { invoices, Product, prices } from "../logs.ts";
+import { type Invoice, invoices, Product, prices } from "../logs.ts";
 import { api, client, type User, useSubmit } from "./api.ts";
 
 const dollars = (cents: number) => (cents / 100).toLocaleString("en", { style: "currency", currency: "USD" });
 const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+const labels = { unpaid: "Reserved for 15 minutes", paid: "Paid", cancelled: "Cancelled" };
 
 export function Shop({ user }: { user: User }) {
   return (
@@ -17,7 +18,9 @@ export function Shop({ user }: { user: User }) {
 }
 
 function Invoices({ user }: { user: User }) {
-  const { records, status, error } = useLog(client, invoices.of({ id: user.id }), { limit: 20 });
+  const { records, status, error } = useLog(client, invoices.of({ id: user.id }), { limit: 40 });
+  // A later record of an invoice replaces the earlier one, and keeps its place in the list.
+  const latest = new Map(records.map((record) => [`${record.json.product} ${record.json.number}`, record]));
   return (
     <section className="card invoices" aria-label="Invoices">
       <header>
@@ -27,19 +30,35 @@ function Invoices({ user }: { user: User }) {
       <p role="alert">{error?.message}</p>
       {status === "live" && records.length === 0 && <p>Place an order, and its invoice appears here.</p>}
       <ul>
-        {records.toReversed().map(({ seq, timestamp, json }) => (
-          <li key={seq}>
-            <span>
-              {json.quantity} × {json.product}
-              <small>
-                No. {seq + 1} · {dates.format(timestamp)}
-              </small>
-            </span>
-            <b>{dollars(json.cents)}</b>
-          </li>
+        {[...latest].toReversed().map(([key, { json, timestamp }]) => (
+          <InvoiceRow key={key} invoice={json} changedAt={timestamp} />
         ))}
       </ul>
     </section>
+  );
+}
+
+function InvoiceRow({ invoice, changedAt }: { invoice: Invoice; changedAt: number }) {
+  const { product, number, quantity, cents, status } = invoice;
+  const { submit, error, isPending } = useSubmit(() => api("POST", "payments", { product, number }));
+  return (
+    <li className={status}>
+      <div>
+        {quantity} × {product}
+        <small>
+          {labels[status]} · {dates.format(changedAt)}
+        </small>
+        <p role="alert">{error}</p>
+      </div>
+      <b>{dollars(cents)}</b>
+      {status === "unpaid" && (
+        <form onSubmit={submit}>
+          <button type="submit" disabled={isPending}>
+            Pay
+          </button>
+        </form>
+      )}
+    </li>
   );
 }
 
@@ -48,7 +67,12 @@ function OrderForm() {
   const [id, setId] = useState(() => crypto.randomUUID());
   const beginOrder = () => setId(crypto.randomUUID());
   const { submit, error, isPending } = useSubmit(async (form) => {
-    await api("POST", "orders", { id, product: form.get("product"), quantity: Number(form.get("quantity")) });
+    const order = { id, product: form.get("product"), quantity: Number(form.get("quantity")) };
+    await api("POST", "orders", order).catch((failure: Error) => {
+      // "Sold out" is a result too. The same id would get it again, even once the product is back.
+      if (failure.cause === 409) beginOrder();
+      throw failure;
+    });
     beginOrder();
   });
   return (

@@ -1,30 +1,40 @@
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
-import { client, type Permissions, scheduled, timberline } from "timberline";
+import { type Permissions, scheduled, timberline } from "timberline";
 import { encodeId, isProblem } from "timberline/client";
 import * as z from "zod";
-import { Order, orders } from "../logs.ts";
+import { Order, Payment } from "../logs.ts";
+import { stock } from "./handlers.ts";
 import { jsonBody, limits } from "./input.ts";
 import { login, userOf } from "./login.ts";
-import "./handlers.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
 
 const app = new Hono();
 app.route("/api", login);
 
-// The page chooses the id, so an order that it sends twice is stored once.
+// The page chooses the id, so an order that it sends twice counts once, and gets the same answer.
 app.post("/api/orders", limits, jsonBody(Order.extend({ id: z.uuid() })), async (c) => {
   const user = await userOf(c.req.raw);
   if (user === null) return c.text("Log in first.", 401);
   const { id, ...order } = c.req.valid("json");
+  const json = { type: "order", user: user.id, ...order } as const;
   try {
-    const { start } = await client.log(orders.of({ id: user.id })).append({ json: order }, { id });
-    return c.json({ order: start }, 201);
+    const result = await stock.call({ product: order.product }, { json }, { id: `${user.id}:${id}` });
+    return result.invoice ? c.json(result.invoice, 201) : c.text(result.refusal, 409);
   } catch (error) {
     if (isProblem(error, "batch-mismatch")) return c.text("This id belongs to another order.", 422);
     throw error;
   }
+});
+
+// No money moves here. A real shop would make this call from its payment provider's webhook.
+app.post("/api/payments", limits, jsonBody(Payment), async (c) => {
+  const user = await userOf(c.req.raw);
+  if (user === null) return c.text("Log in first.", 401);
+  const { product, number } = c.req.valid("json");
+  const result = await stock.call({ product }, { json: { type: "pay", user: user.id, number } });
+  return result.invoice ? c.json(result.invoice) : c.text(result.refusal, 409);
 });
 
 app.get("/api/spending", async (c) => {
