@@ -2,12 +2,12 @@
 import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { bodyLimit } from "hono/body-limit";
-import { client, scheduled, timberline } from "timberline";
-import { Store } from "./store.ts";
+import { scheduled, timberline } from "timberline";
+import { encodeId } from "timberline/client";
+import { store } from "./store.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
 
-const store = new Store(client);
 const app = new Hono();
 
 // Put your own login here. `npm start` needs no token.
@@ -15,27 +15,23 @@ app.use("/store/*", (c: Context, next) =>
   c.env.TIMBERLINE_LOCAL === "on" ? next() : bearerAuth({ token: c.env.TIMBERLINE_ADMIN_TOKEN })(c, next),
 );
 
-// A value is a part of a record, which has at most 1 MiB. In JSON a byte can become six.
-app.use("/store/*", bodyLimit({ maxSize: 128 * 1024 }));
+// A state has at most 128 KiB, and in JSON a byte can become six.
+app.use("/store/*", bodyLimit({ maxSize: 16 * 1024 }));
 
-app.get("/store", async (c) => {
-  const after = c.req.query("after");
-  if (after === undefined) return c.json(await store.list(c.req.query("prefix")));
-  if (!/^\d+$/.test(after)) return c.text("`after` must be a revision.", 400);
-  const update = await store.changes(Number(after), c.req.raw.signal);
-  return update === null
-    ? c.text("Some of these changes are forgotten. List all keys again.", 410)
-    : c.json(update);
-});
+// A log's name has at most 255 characters.
+app.use("/store/:key{.+}", async (c, next) =>
+  encodeId(c.req.param("key")).length > 250 ? c.text("The key is too long.", 414) : next(),
+);
 
 app.get("/store/:key{.+}", async (c) => {
-  const entry = await store.get(c.req.param("key"));
-  return entry === undefined ? c.notFound() : c.text(entry.value ?? "", 200, { ETag: `"${entry.revision}"` });
+  const { state } = await store.state(c.req.param());
+  return state.value === null ? c.notFound() : c.text(state.value, 200, { ETag: `"${state.revision}"` });
 });
 
 app.on(["PUT", "DELETE"], "/store/:key{.+}", async (c) => {
-  const value = c.req.method === "PUT" ? await c.req.text() : undefined;
-  const revision = await store.set(c.req.param("key"), value, expectedRevision(c.req.raw.headers));
+  const value = c.req.method === "PUT" ? await c.req.text() : null;
+  const ifRevision = expectedRevision(c.req.raw.headers);
+  const revision = await store.call(c.req.param(), { json: { value, ifRevision } });
   return revision === null
     ? c.text("Another revision is in force.", 412)
     : c.body(null, 204, { ETag: `"${revision}"` });
@@ -48,10 +44,11 @@ app.on(["PUT", "DELETE"], "/store/:key{.+}", async (c) => {
 function expectedRevision(headers: Headers): number | undefined {
   if (headers.get("If-None-Match") === "*") return 0;
   const match = headers.get("If-Match");
-  return match === null ? undefined : Number(match.replaceAll('"', ""));
+  // A tag that the store never gave out matches no revision.
+  return match === null ? undefined : Number(/^"([1-9]\d{0,14})"$/.exec(match)?.[1] ?? -1);
 }
 
-// The API of the log itself.
+// Timberline's own API, through which watchers follow the log `changes`.
 app.route("/", timberline());
 
 export default { fetch: app.fetch, scheduled };

@@ -1,0 +1,6 @@
+import "./audit.ts";
+import "./checkout.ts";
+import "./ledger.ts";
+import "./totals.ts";
+
+export { default, TimberlineNode, TimberlineRunner } from "timberline";
