@@ -91,22 +91,30 @@ export class TurnContext {
       cursors.set(item, effects.cursor);
       return;
     }
+    // Suppose that a call arrives just after another. Waiting for this commit would cost it a third round
+    // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
+    const mayGoOn = effects.results.length > 0 && this.#hasCaughtUp(effects);
     const step = { item, decide: () => rule(item.cursor) };
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
-    yield* this.committed(item.savedAt);
+    if (!mayGoOn) yield* this.committed(item.savedAt);
   }
 
   /**
-   * A log that has caught up needs no write of its own. Its next job needs a newly committed record, which
-   * proves that this node still leads. A lost call must be counted before the next one can crash this node.
+   * Whether the log's next job needs a newly committed record, which proves that this node still leads. A
+   * changed count of lost calls must be committed first, because the next call may crash this node.
    */
+  #hasCaughtUp({ cursor }: JobEffects): boolean {
+    return cursor.position >= this.item.tail && cursor.lostCalls === this.item.cursor.lostCalls;
+  }
+
+  /** A log that has caught up, or has only failed, needs no write of its own. */
   #mayStoreLater(effects: JobEffects): boolean {
-    const { cursor: before, tail, unsavedRecords } = this.item;
+    const { cursor: before, unsavedRecords } = this.item;
     const { position, lostCalls } = effects.cursor;
     if (!isOnlyCursor(effects) || lostCalls !== before.lostCalls) return false;
-    const hasCaughtUp = position >= tail && unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
-    return hasCaughtUp || position === before.position;
+    const areFew = unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
+    return (areFew && this.#hasCaughtUp(effects)) || position === before.position;
   }
 
   *committed(index: number): Coroutine<void> {

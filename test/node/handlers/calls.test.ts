@@ -18,6 +18,17 @@ it.each([
   expect(Math.round((app.now - sentAt) / 64)).toBe(roundTrips);
 });
 
+it("a call does not wait for the commit of the result before it", async () => {
+  const app = await new Ledger().open();
+  await app.add(1);
+  app.cluster.network.latencyMs = 32;
+  app.cluster.send(1, calling("in/a", 1, "x"));
+  await app.pass(10);
+  const sentAt = app.now;
+  expect(await app.call(1, "y")).toMatchObject(returned(3));
+  expect(Math.round((app.now - sentAt) / 64)).toBe(2);
+});
+
 it("each of many callers gets its own result, and a copy gets the same", async () => {
   const app = await new Ledger().open();
   const sent = range(0, 60).map((at) => app.cluster.send(1, calling("in/a", 1, `${at % 30}`)));
