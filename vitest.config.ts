@@ -2,6 +2,7 @@ import { globSync } from "node:fs";
 import { cloudflareTest } from "@cloudflare/vitest-plugin";
 import { defineConfig } from "vitest/config";
 import { buildDashboard } from "./scripts/build-dashboard.ts";
+import { isNightly } from "./test/suite/nightly.ts";
 import { LongFirst } from "./test/suite/order.ts";
 import { runsIn } from "./test/suite/sets.ts";
 
@@ -167,6 +168,7 @@ export default defineConfig(({ mode }) => ({
                 TIMBERLINE_SLEEP_AFTER_MS: "0",
                 TIMBERLINE_LOCAL: "on",
                 TIMBERLINE_PLAN: "paid",
+                IS_NIGHTLY: isNightly,
               },
               r2Buckets: ["TIMBERLINE_BACKUPS"],
               durableObjects: {

@@ -46,8 +46,8 @@ describe.concurrent("ten appends a second", () => {
 
 // The second lone order starts the runs of the sparse index, so the bill includes their index rows.
 test.concurrent.for([
-  { how: "at five a second", run: { rate: 5, warmUp: 15, count: 32 }, most: 15 },
-  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 12 }, most: 24 },
+  { how: "at five a second", run: { rate: 5, warmUp: 15, count: 32 }, most: 13 },
+  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 12 }, most: 18 },
 ])("an order with its invoice, $how, writes at most $most rows", attempts, ({ run, most }, { annotate }) =>
   withShop({}, false, async ({ url }) => {
     const client = new Client(url, LEADER);

@@ -6,6 +6,7 @@ declare namespace Cloudflare {
   }
 
   interface Env extends WorkerEnv {
+    readonly IS_NIGHTLY: boolean;
     readonly FRAGILE: DurableObjectNamespace;
     readonly HASTY: DurableObjectNamespace;
     readonly DROWSY: DurableObjectNamespace;
