@@ -5,7 +5,7 @@ import { isRegion } from "../src/protocol/platform/regions.ts";
 import { workOf } from "../src/tools/cli/cost.ts";
 import type { Workload } from "../src/tools/cli/cost-rows.ts";
 import { countWork } from "./cost/count.ts";
-import { compare, nodesIn, TOLERANCE, tellMonth } from "./cost/month.ts";
+import { compare, distancesOf, type Places, TOLERANCE, tellMonth } from "./cost/month.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const flag = { type: "boolean" } as const;
@@ -19,13 +19,18 @@ Estimates the monthly cost of a steady load from a model of the nodes and Cloudf
   --appends-per-s N      Appends at equal intervals (default 1)
   --record-bytes N       The size of the records of one append (default 100)
   --logs N               The number of logs that share the appends (default 1)
-  --new-producers        Each append has an id, or comes from a new isolate
+  --producers N          The clients or isolates that take turns to append (default 50)
+  --from A,B,…           Their regions (default: those of the nodes)
+  --ids                  Each append has an id, or comes from a new isolate
   --handlers N           The handlers that get each record (default 0)
   --emit                 Each handler emits a record of the same size, to a log without retention
+  --timers               Each handler sets a timer for such a record
+  --state                Each record changes each handler's state
+  --calls                Each append is a call, which waits for the first handler's result
+  --wait-ms N            Each handler waits this long for each record, as for a fetch (default 0)
   --retention-days N     The logs keep their records this long, and are that old already
   --readers N            Clients that follow a log over WebSockets (default 0)
   --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
-  --near-follower        The writers are nearer to a follower than to the leader
   --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
                          bill. With retention, use at least 50 seconds.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
@@ -39,43 +44,70 @@ await runProgram(USAGE, async () => {
       readers: { ...text, default: "0" },
       regions: { ...text, default: "wnam,enam,weur" },
       logs: { ...text, default: "1" },
-      "new-producers": flag,
+      producers: { ...text, default: "50" },
+      from: text,
+      ids: flag,
       handlers: { ...text, default: "0" },
       emit: flag,
+      timers: flag,
+      state: flag,
+      calls: flag,
+      "wait-ms": { ...text, default: "0" },
       "retention-days": text,
-      "near-follower": flag,
       check: text,
     },
   });
-  const regions = values.regions.split(",");
-  if (!regions.every(isRegion)) throw new UsageError(`--regions has an unknown region: ${values.regions}`);
+  const regions = regionsIn("regions", values.regions);
   if (!isShardSize(regions.length))
     throw new UsageError(`--regions needs an odd number of regions, at most ${NODES_MAX}`);
+  const producers = integerOption("producers", values.producers, 1, 1_000_000);
+  const places = {
+    nodes: regions,
+    producers: regionsIn("from", values.from ?? values.regions).slice(0, producers),
+  };
   const bytes = integerOption("record-bytes", values["record-bytes"], 1, 1_000_000);
   const days = values["retention-days"];
   const keptDays = days === undefined ? null : integerOption("retention-days", days, 1, 3_650);
   const load: Workload = {
-    ...nodesIn(regions),
+    ...distancesOf(places),
     appendsPerS: rate(values["appends-per-s"]),
     readers: integerOption("readers", values.readers, 0, 1_000),
     logs: integerOption("logs", values.logs, 1, 1_000_000),
-    hasNewProducers: values["new-producers"],
+    producers: values.ids ? Infinity : producers,
     handlers: integerOption("handlers", values.handlers, 0, 16),
     emits: values.emit,
+    setsTimers: values.timers,
+    hasState: values.state,
+    areCalls: values.calls,
+    waitMs: integerOption("wait-ms", values["wait-ms"], 0, 60_000),
     hasRetention: keptDays !== null,
-    isNearFollower: values["near-follower"],
   };
-  if (load.emits && load.handlers === 0) throw new UsageError("--emit needs --handlers");
+  checkHandlers(load);
   if (values.check === undefined) console.log(tellMonth(load, { bytes, keptDays }));
-  else await check(load, regions, integerOption("check", values.check, 1, 3_600));
+  else await check(load, places, integerOption("check", values.check, 1, 3_600));
 });
 
-async function check(load: Workload, regions: readonly string[], seconds: number): Promise<void> {
-  const { text, off } = compare(workOf(load), await countWork(load, regions, seconds), load);
+async function check(load: Workload, places: Places, seconds: number): Promise<void> {
+  const { text, off } = compare(workOf(load), await countWork(load, places, seconds), load);
   console.log(text);
   const summary = `The model is ${(off * 100).toFixed(1)} % off`;
   if (Math.abs(off) > TOLERANCE) throw new Error(summary);
   console.log(summary);
+}
+
+function regionsIn(option: string, text: string): readonly string[] {
+  const regions = text.split(",");
+  if (regions.every(isRegion)) return regions;
+  throw new UsageError(`--${option} has an unknown region: ${text}`);
+}
+
+function checkHandlers(load: Workload): void {
+  const { appendsPerS, logs = 1, waitMs = 0 } = load;
+  if (load.handlers === 0 && (load.emits || load.setsTimers || load.hasState || load.areCalls || waitMs > 0))
+    throw new UsageError("--emit, --timers, --state, --calls and --wait-ms need --handlers");
+  const needed = Math.ceil((appendsPerS * waitMs) / 1_000);
+  if (logs < needed)
+    throw new UsageError(`With this --wait-ms, the handlers need --logs ${needed} to keep up`);
 }
 
 function rate(text: string): number {

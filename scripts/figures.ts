@@ -11,7 +11,7 @@ const partNames = Object.keys(parts) as PartName[];
 
 const USAGE = `Usage: npm run figures -- [options]
 
-Measures the figures of the README and the docs, and writes them and their chart. It takes about twelve minutes, and needs an idle
+Measures the figures of the README and the docs, and writes them and their chart. It takes about fifteen minutes, and needs an idle
 machine. Each part is saved in scripts/bench/figures.json as soon as it ends, with its commit, date and machine.
 
   --only PARTS  Measures only these, and keeps the others: ${partNames.join(", ")}

@@ -1,12 +1,16 @@
 /** What the strict runtime bills for a steady load, with distant regions and the settings of production. */
 import { randomUUID } from "node:crypto";
+import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
 import type { Work } from "../../src/tools/cli/cost.ts";
 import type { Workload } from "../../src/tools/cli/cost-rows.ts";
 import { steadily } from "../../src/tools/cli/measure.ts";
 import { Platform } from "../../src/tools/local/requests.ts";
+import { withReceiver } from "../bench/handlers/receiver.ts";
+import { inParallel } from "../bench/handlers/shop.ts";
 import { Client } from "../bench/regions/client.ts";
-import { type DistantCluster, withDistantCluster } from "../bench/regions/cluster.ts";
+import { withDistantCluster } from "../bench/regions/cluster.ts";
+import { type Places, scaled } from "./month.ts";
 
 const entryPoint = fileURLToPath(new URL("../bench/worker/handlers.ts", import.meta.url));
 
@@ -40,43 +44,55 @@ export async function billOfEach(
   return { requests: bill.requests / count, rows: bill.rowsWritten / count, activeS: bill.activeS / count };
 }
 
-/** The work of one second of a load, on a new cluster. The first region leads. */
-export async function countWork(load: Workload, regions: readonly string[], seconds: number): Promise<Work> {
-  const vars = { HANDLERS: String(load.handlers ?? 0), EMITS: String(load.emits) };
-  const setup = { title: "Cost", regions, shards: 1, worker: { entryPoint, strict: {}, vars } };
-  const work = Promise.withResolvers<Work>();
-  await withDistantCluster(setup, false, async (cluster) => {
-    await cluster.resetLeaders();
-    work.resolve(await countAt(cluster, load, seconds));
+/** The work of one second of a load, on a new cluster. */
+export function countWork(load: Workload, places: Places, seconds: number): Promise<Work> {
+  const answer: RequestListener = (_, response) =>
+    setTimeout(() => response.writeHead(204).end(), load.waitMs);
+  return withReceiver(answer, (RECEIVER) => {
+    const worker = { entryPoint, strict: {}, vars: { LOAD: JSON.stringify(load), RECEIVER } };
+    return withDistantCluster(
+      { title: "Cost", regions: places.nodes, shards: 1, worker },
+      false,
+      async (cluster) => {
+        await cluster.resetLeaders();
+        return countAt(cluster.url, load, places, seconds);
+      },
+    );
   });
-  return work.promise;
 }
 
-async function countAt({ url, regions }: DistantCluster, load: Workload, seconds: number): Promise<Work> {
-  const { appendsPerS: rate, logs: length = 1, hasRetention } = load;
-  const clientAt = (node: number) => new Client(url, regions[node % regions.length] ?? "").library;
-  const writer = clientAt(load.isNearFollower ? 1 : 0);
-  const logs = Array.from({ length }, (_, at) => writer.log(`in/${at}`));
+async function countAt(url: string, load: Workload, places: Places, seconds: number): Promise<Work> {
+  const { appendsPerS: rate, logs: length = 1, producers = 1, hasRetention } = load;
+  const clientIn = (regions: readonly string[], at: number) =>
+    new Client(url, regions[at % regions.length] ?? "").library;
+  const hasIds = producers === Infinity;
+  const writers = Array.from({ length: hasIds ? places.producers.length : producers }, (_, at) =>
+    clientIn(places.producers, at),
+  );
   // Retention keeps two seconds of records, so that handlers and readers get them first.
   const kept = Math.ceil((2 * rate) / length);
-  for (let at = 0; at < length; at += 50) {
-    const settings = hasRetention ? { retention: { records: kept } } : {};
-    await Promise.all(logs.slice(at, at + 50).map((log) => log.create(settings)));
-  }
+  const settings = hasRetention ? { retention: { records: kept } } : {};
+  // Each writer makes a request here, so that its isolate knows the leader before the bill begins.
+  await inParallel(Math.max(length, writers.length), async (at) =>
+    writers[at % writers.length]?.log(`in/${at % length}`).create(settings),
+  );
 
   const stop = new AbortController();
   const readers = Array.from({ length: load.readers }, async (_, at) => {
-    const log = clientAt(at + 1).log(`in/${at % length}`);
+    const log = clientIn(places.nodes, at + 1).log(`in/${at % length}`);
     for await (const _ of log.tail({ signal: stop.signal }));
   });
   const ended = Promise.allSettled(readers);
   // Garbage is collected about every ten seconds, and the first collection finds less than later ones.
   const warmUp = hasRetention ? kept * length + Math.ceil(10 * rate) : 1 + Math.ceil(3 * rate);
   const run = { rate, warmUp, count: Math.ceil(rate * seconds) };
-  const { requests, rows, activeS } = await billOfEach(url, run, async (at) =>
-    logs[at % length]?.append({ json: at }, { id: load.hasNewProducers ? randomUUID() : undefined }),
-  );
+  const each = await billOfEach(url, run, async (at) => {
+    const writer = writers[((at % length) + Math.floor(at / length)) % writers.length];
+    const log = `in/${at % length}`;
+    if (load.areCalls) return writer?.handler("handler-0").call(log, { json: at });
+    return writer?.log(log).append({ json: at }, { id: hasIds ? randomUUID() : undefined });
+  });
   stop.abort();
   await ended;
-  return { requests: requests * rate, rows: rows * rate, activeS: activeS * rate };
+  return scaled(each, rate);
 }

@@ -5,11 +5,23 @@ import { roundTripMs } from "../../src/tools/distance/round-trips.ts";
 /** How far the model's price may be from that of the strict runtime's bill. */
 export const TOLERANCE = 0.1;
 
-/** The nodes of a load, with their distances. The first region leads. */
-export function nodesIn(regions: readonly string[]): Pick<Workload, "nodes" | "roundTripMs" | "commitMs"> {
-  const trips = regions.map((region) => roundTripMs(regions[0] ?? region, region)).sort((a, b) => a - b);
-  const nodes = regions.length;
-  return { nodes, roundTripMs: Math.max(...trips), commitMs: trips[Math.floor(nodes / 2)] ?? 0 };
+/** Where the nodes and the producers are. The first node leads. */
+export interface Places {
+  readonly nodes: readonly string[];
+  readonly producers: readonly string[];
+}
+
+export function distancesOf({ nodes, producers }: Places) {
+  const toLeader = (region: string): number => roundTripMs(nodes[0] ?? region, region);
+  const nearestTo = (region: string): string =>
+    nodes.reduce((best, node) => (roundTripMs(region, node) < roundTripMs(region, best) ? node : best));
+  const trips = nodes.map(toLeader).sort((a, b) => a - b);
+  return {
+    nodes: nodes.length,
+    roundTripMs: Math.max(...trips),
+    commitMs: trips[Math.floor(nodes.length / 2)] ?? 0,
+    forwardMs: producers.map(nearestTo).map(toLeader),
+  } satisfies Partial<Workload>;
 }
 
 const monthS = 30 * 86_400;
@@ -24,22 +36,38 @@ interface Records {
   readonly keptDays: number | null;
 }
 
-/** The work of a month, from that of a second. */
-const monthOf = ({ requests, rows, activeS }: Work): Work => ({
-  requests: requests * monthS,
-  rows: rows * monthS,
-  activeS: activeS * monthS,
+export const scaled = ({ requests, rows, activeS }: Work, factor: number): Work => ({
+  requests: requests * factor,
+  rows: rows * factor,
+  activeS: activeS * factor,
 });
 
 /** The bill of a month as lines of text. */
 export function tellMonth(load: Workload, { bytes, keptDays }: Records): string {
   const { appendsPerS, nodes, handlers = 0 } = load;
   const second = workOf(load);
-  const work = monthOf({ ...second, rows: second.rows + deferredRowsOf(load) });
+  const outputs = handlers * [load.emits, load.setsTimers].filter(Boolean).length;
+  const copies = nodes * ((keptDays ?? 30) / 30 + outputs);
+  const { parts, total } = monthlyBill(
+    { ...second, rows: second.rows + deferredRowsOf(load) },
+    { appendsPerS, bytes, copies },
+  );
+  const lines = parts.map(([what, amount, price]) => line(what, amount, price));
+  return [...lines, line("with the plan", "", total)].join("\n");
+}
+
+interface Traffic {
+  readonly appendsPerS: number;
+  readonly bytes: number;
+  /** How many records all nodes hold at the end of the month, for each append in it. */
+  readonly copies: number;
+}
+
+/** The prices of a month in dollars, given the work of one second. */
+export function monthlyBill(second: Work, { appendsPerS, bytes, copies }: Traffic) {
+  const work = scaled(second, monthS);
   const appends = appendsPerS * monthS;
-  const kept = keptDays === null ? appends : appendsPerS * keptDays * 86_400;
-  const outputs = load.emits ? appends * handlers : 0;
-  const storedGb = ((kept + outputs) * (bytes + overheadBytes) * nodes) / 1e9;
+  const storedGb = (appends * copies * (bytes + overheadBytes)) / 1e9;
   const parts = [
     ["requests and alarms of objects", millions(work.requests), priceOf(prices.requests, work.requests)],
     ["rows written", millions(work.rows), priceOf(prices.rows, work.rows)],
@@ -47,9 +75,7 @@ export function tellMonth(load: Workload, { bytes, keptDays }: Records): string 
     ["requests to the Worker", millions(appends), priceOf(prices.workerRequests, appends)],
     ["storage at the end of the month", `${storedGb.toFixed(1)} GB`, priceOf(prices.storedGb, storedGb)],
   ] as const;
-  const total = parts.reduce<number>((sum, [, , price]) => sum + price, prices.plan);
-  const lines = parts.map(([what, amount, price]) => line(what, amount, price));
-  return [...lines, line("with the plan", "", total)].join("\n");
+  return { parts, total: parts.reduce<number>((sum, [, , price]) => sum + price, prices.plan) };
 }
 
 /** Both for one append, with the full price of a month, and how far the model is off. */
@@ -63,7 +89,7 @@ export function compare(
     return [
       name.padEnd(8),
       ...amounts.map((text) => text.padStart(14)),
-      dollars(fullPriceOf(monthOf(work))),
+      dollars(fullPriceOf(scaled(work, monthS))),
     ].join(" ");
   };
   const off = fullPriceOf(model) / fullPriceOf(counted) - 1;

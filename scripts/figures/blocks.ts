@@ -1,10 +1,12 @@
 import { SETTLED_RECORDS } from "../bench/memory.ts";
+import { BILLED_RATE } from "../bench/reference/bill.ts";
 import type { Row } from "../bench/regions/row.ts";
 import type { Result } from "../bench/results.ts";
 import { yardstickOf } from "../bench/workloads.ts";
+import { monthlyBill, scaled } from "../cost/month.ts";
 import { table } from "../reference/table.ts";
 import { CHART_TITLE } from "./chart.ts";
-import { measuredText, type WithConditions } from "./conditions.ts";
+import { machineText, measuredText, type WithConditions } from "./conditions.ts";
 import { invoiceTimes, longestInvoiceWait } from "./handlers.ts";
 import type { Figures } from "./parts.ts";
 import { faultTitles, longestWait, msText, outages, type Regions, waitText } from "./regions.ts";
@@ -25,7 +27,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   readme,
   summary: (figures) => [
     picture("../images"),
-    headlines(figures)
+    headlines(figures, "..")
       .map((line) => `- ${line}`)
       .join("\n"),
   ],
@@ -35,17 +37,20 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   processor,
   peers,
   handlers,
+  logs,
+  state,
+  bill,
   memory,
 };
 
 const withDistances = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = measuredText(`not on Cloudflare, ${withDistances}`, figures.three, figures.handlers);
+  const conditions = machineText(figures.three, figures.handlers, figures.logs, figures.reference);
   return [
+    headlines(figures, "docs").join("\n"),
     picture("./docs/images"),
-    headlines(figures).join("\n"),
-    `<sub>${conditions} On Cloudflare, plan for at most 1,000 requests a second per shard. [Performance](docs/explanation/performance.md) has the details.</sub>`,
+    `<sub>${conditions}, not on Cloudflare, ${withDistances}. On Cloudflare, plan for at most 1,000 requests a second per shard. [Performance](docs/explanation/performance.md) has the conditions.</sub>`,
   ];
 }
 
@@ -54,16 +59,19 @@ const picture = (folder: string): string => `<picture>
   <img alt="${CHART_TITLE}" src="${folder}/figures-light.svg" width="640">
 </picture>`;
 
-function headlines({ three, handlers: shop }: Figures): readonly string[] {
+function headlines(
+  { three, handlers: shop, logs: many, reference }: Figures,
+  docs: string,
+): readonly string[] {
   const { append = [] } = three.rows;
-  const range = (rows: readonly Row[], key: "measured" | "limit" = "measured"): string => {
-    const times = rows.flatMap((row) => row[key] ?? []);
+  const range = (rows: readonly Row[]): string => {
+    const times = rows.flatMap((row) => row.measured ?? []);
     return `${Math.min(...times).toFixed(0)} to ${msText(Math.max(...times))}`;
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
-    `With nodes in North America and Europe, an append took **${range(append)}** at best, of which the network alone needs ${range(append, "limit")}.`,
-    `Near the leader, an order had its invoice after **${range(shop.invoice)}**. The handler worked through a backlog at **${perSecond(shop.backlog[0])}**, in order.`,
+    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.trimming.medianMs)}**. Its 26 million orders a month cost **${priceText(reference, "trimming")}**, or ${priceText(reference, "growing")} without retention.`,
+    `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
   ];
 }
@@ -154,6 +162,56 @@ function handlers({ handlers: part, idle }: Figures): readonly string[] {
   return [table(["three nodes, default options", "measured"], rows), measuredText(withDistances, part, idle)];
 }
 
+function logs({ logs: part }: Figures): readonly string[] {
+  const rows = [
+    ["jobs that one handler routes to 96 logs, each with a `fetch` of 200 ms", perSecond(part.jobs, "jobs")],
+    ["a backlog of 2,000 logs with one order each", perSecond(part.backlog)],
+    [
+      "a healthy log's slowest job while 50 others hang; send garbage; emit to a deleted log",
+      part.waits.map(waitText).join("; "),
+    ],
+  ];
+  return [table(["three nodes, default options", "measured"], rows), measuredText(withDistances, part)];
+}
+
+function state({ state: part }: Figures): readonly string[] {
+  const ms = (row: Row | undefined): string => msText(row?.measured ?? null);
+  const rows = [
+    ["one call, until its result", ms(part.call)],
+    ["30 withdrawals at once from one account", ms(part.withdrawals)],
+    ["one account with 64 callers", perSecond(part.decisions, "calls")],
+    ["a backlog in one log, with a state of 1 KiB", perSecond(part.backlog, "records")],
+    ["the slowest call while any one region fails or hangs", waitText(part.outage)],
+    ["how late a sleeping shard appends a timer's record", ms(part.timers[0])],
+    ["the same while the leader's region hangs", waitText(part.timers[1])],
+  ];
+  return [
+    table(["three nodes, callers beside the leader", "measured"], rows),
+    measuredText(withDistances, part),
+  ];
+}
+
+type Stage = "growing" | "trimming";
+
+/** Three nodes keep each invoice, and each order unless it is trimmed. */
+function priceText(reference: Figures["reference"], stage: Stage): string {
+  const traffic = { appendsPerS: BILLED_RATE, bytes: 100, copies: stage === "growing" ? 6 : 3 };
+  return `$${rounded(monthlyBill(scaled(reference[stage].work, BILLED_RATE), traffic).total)}`;
+}
+
+function bill({ reference }: Figures): readonly string[] {
+  const line = (title: string, stage: Stage) => {
+    const { rows, requests } = reference[stage].work;
+    return [title, rows.toFixed(0), requests.toFixed(1), `**${priceText(reference, stage)}**`];
+  };
+  const rows = [
+    line("retention trims an old order for each new one", "trimming"),
+    line("nothing is trimmed", "growing"),
+  ];
+  const head = ["ten orders a second, 26 million a month", "rows for each", "requests for each", "a month"];
+  return [table(head, rows), measuredText("for 20 s each, under the strict runtime", reference)];
+}
+
 function memory({ memory: part }: Figures): readonly string[] {
   const sizes = part.samples
     .filter((sample) => sample.records === SETTLED_RECORDS || sample === part.samples.at(-1))
@@ -172,8 +230,8 @@ function comparedText(part: WithConditions<Comparison>): string {
 /** Runs differ too much for a third digit. */
 const rounded = (value: number): string => value.toLocaleString("en", { maximumSignificantDigits: 2 });
 
-const perSecond = (row: Row | undefined): string =>
-  row?.measured ? `${rounded(row.measured)} orders a second` : "–";
+const perSecond = (row: Row | undefined, unit = "orders"): string =>
+  row?.measured ? `${rounded(row.measured)} ${unit} a second` : "–";
 
 const rate = (result: Result | undefined): string =>
   result ? rounded(result.medians.recordsPerSecond) : "–";

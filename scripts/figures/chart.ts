@@ -43,7 +43,7 @@ export function chart({ three, handlers }: Figures, theme: Theme): string {
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${top + 12}" ${font}>`,
     `<title>${CHART_TITLE}</title>`,
     ...drawn,
-    `<text y="${top + 6}" font-size="12" fill="${theme.quiet}">Three nodes on one machine, with simulated distances.</text>`,
+    `<text y="${top + 6}" font-size="12" fill="${theme.quiet}">Three nodes on one machine, with simulated distances. The best case: one log, and a light load.</text>`,
     "</svg>\n",
   ].join("\n");
 }

@@ -44,6 +44,10 @@ export function measuredText(how: string, ...parts: readonly WithConditions[]): 
     ({ conditions: { date, commit, wasChanged, machine } }) =>
       `${date}, commit \`${commit}\`${wasChanged ? " with changes" : ""}, ${machine}`,
   );
+  return `${machineText(...parts)}, ${how} (${[...new Set(runs)].join("; ")}).`;
+}
+
+export function machineText(...parts: readonly WithConditions[]): string {
   const busy = parts.some(({ conditions }) => conditions.wasBusy) ? " that was **busy with other work**" : "";
-  return `Measured on one machine${busy}, ${how} (${[...new Set(runs)].join("; ")}).`;
+  return `Measured on one machine${busy}`;
 }

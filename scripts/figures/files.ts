@@ -5,7 +5,12 @@ import type { Figures } from "./parts.ts";
 
 export const root = new URL("../../", import.meta.url);
 
-const pages = ["README.md", "docs/explanation/performance.md", "docs/development/benchmarks.md"];
+const pages = [
+  "README.md",
+  "docs/explanation/performance.md",
+  "docs/explanation/cost.md",
+  "docs/development/benchmarks.md",
+];
 
 const marked = /^(<!-- figures(?:: (\S+))? -->)$.*?^(<!-- \/figures -->)$/gms;
 

@@ -3,13 +3,25 @@ import { latencyGoals, networkMs } from "../bench/handlers/times.ts";
 import { LEADER } from "../bench/regions/cluster.ts";
 import type { Row } from "../bench/regions/row.ts";
 
-/** The times of the README's application, without that of the idle logs, which takes longer than the rest. */
+/** The times of one log of orders, without that of the idle logs, which takes longer than the rest. */
 export async function measureHandlers() {
   return {
     invoice: await handlerGoals.invoice(false),
     outages: await handlerGoals.outages(false),
     backlog: await handlerGoals.backlog(false),
   };
+}
+
+export async function measureManyLogs() {
+  const [jobs] = await handlerGoals["slow-jobs"](false);
+  const [backlog] = await handlerGoals["wide-backlog"](false);
+  return { jobs, backlog, waits: await handlerGoals["bad-logs"](false) };
+}
+
+export async function measureState() {
+  const [call, withdrawals, decisions, backlog] = await handlerGoals.calls(false);
+  const [outage] = await handlerGoals["call-outages"](false);
+  return { call, withdrawals, decisions, backlog, outage, timers: await handlerGoals.timers(false) };
 }
 
 export type Handlers = Awaited<ReturnType<typeof measureHandlers>>;

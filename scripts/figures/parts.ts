@@ -3,10 +3,11 @@ import { compare } from "../bench/compare.ts";
 import { measureIdleLogs } from "../bench/handlers/idle-logs.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
+import { measureReference } from "../bench/reference/bill.ts";
 import { setups } from "../bench/regions/cluster.ts";
 import { resultsOf } from "../bench/results.ts";
 import type { WithConditions } from "./conditions.ts";
-import { measureHandlers } from "./handlers.ts";
+import { measureHandlers, measureManyLogs, measureState } from "./handlers.ts";
 import { measureRegions } from "./regions.ts";
 import { type Comparison, peerTitles, peerWorkloads, rateTitles, timedWorkloads } from "./workloads.ts";
 
@@ -28,6 +29,9 @@ export const parts = {
       rounds,
     ),
   handlers: measureHandlers,
+  logs: measureManyLogs,
+  state: measureState,
+  reference: measureReference,
   idle: async () => (await measureIdleLogs(false))[0],
   memory: async () => ({ samples: await measureMemory() }),
 };

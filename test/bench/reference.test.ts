@@ -13,7 +13,14 @@ function appendsTaking(tookMs: (dueMs: number) => number | null): readonly Appen
     const dueMs = 50 * at;
     const took = tookMs(dueMs);
     const failure = took === null ? "no-leader" : null;
-    return { failure, retryAfterS: null, dueMs, sentMs: dueMs, endedMs: dueMs + (took ?? 0) };
+    return {
+      failure,
+      retryAfterS: null,
+      log: "orders/0",
+      dueMs,
+      sentMs: dueMs,
+      endedMs: dueMs + (took ?? 0),
+    };
   });
 }
 

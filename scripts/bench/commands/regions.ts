@@ -66,7 +66,7 @@ export async function printRegions(options: Options): Promise<void> {
 }
 
 async function printHandlers(names: readonly string[], trace: boolean): Promise<void> {
-  console.log("\nThe README's application, with its handler, on three nodes.\n");
+  console.log("\nHandlers, on three nodes.\n");
   const rows: Row[] = [];
   try {
     for (const [name, measureGoal] of Object.entries(handlerGoals))

@@ -3,7 +3,7 @@ import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
-import { ORDER, withInvoices, withShop } from "./shop.ts";
+import { atLeast, ORDER, withInvoices, withShop } from "./shop.ts";
 
 const ORDERS = 50_000;
 const batch = Array.from({ length: 1_000 }, () => ({ json: ORDER }));
@@ -15,10 +15,8 @@ function shardsApart(shards = 2): number {
 }
 
 export async function measureBacklogs(trace: boolean): Promise<readonly Row[]> {
-  const row = async (what: string, shards: number, limit: number): Promise<Row> => {
-    const measured = await withShop({ shards }, trace, invoicesPerSecond);
-    return { what, measured, limit, holds: measured >= limit, note: "the limit is a minimum" };
-  };
+  const row = async (what: string, shards: number, limit: number): Promise<Row> =>
+    atLeast(what, await withShop({ shards }, trace, invoicesPerSecond), limit);
   return [
     await row("a backlog in one log, invoices a second", 1, 5_000),
     await row("the same with the invoices in another shard", shardsApart(), 2_500),

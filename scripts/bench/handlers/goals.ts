@@ -1,14 +1,22 @@
 import { measureBacklogs } from "./backlog.ts";
 import { measureBills } from "./bill.ts";
 import { measureIdleLogs } from "./idle-logs.ts";
+import { measureCallOutages, measureCalls, measureTimers } from "./ledger.ts";
+import { measureBadLogs, measureSlowJobs, measureWideBacklog } from "./many-logs.ts";
 import { withShop } from "./shop.ts";
 import { measureLatencies, measureOutages } from "./times.ts";
 
-/** The rows for the README's application, by their names in `--only`. `trace` prints the Worker's log. */
+/** The rows for handlers, by their names in `--only`. `trace` prints the Worker's log. */
 export const handlerGoals = {
   invoice: (trace: boolean) => withShop({}, trace, measureLatencies),
   outages: (trace: boolean) => withShop({}, trace, measureOutages),
   backlog: measureBacklogs,
   bill: (trace: boolean) => withShop({}, trace, measureBills),
   "idle-logs": measureIdleLogs,
+  "slow-jobs": measureSlowJobs,
+  "wide-backlog": measureWideBacklog,
+  "bad-logs": measureBadLogs,
+  calls: measureCalls,
+  "call-outages": measureCallOutages,
+  timers: measureTimers,
 };

@@ -8,10 +8,9 @@ import { storageDirectory } from "../machine.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
-import { atMost, entryPoint, ORDER, withInvoices, withShop } from "./shop.ts";
+import { atMost, entryPoint, inParallel, ORDER, withInvoices, withShop } from "./shop.ts";
 
 const vars = { ORDERS: "orders/*" };
-const CONNECTIONS = 64;
 
 /** `fewMs` is the time with 100 logs. */
 export async function measureIdleLogs(trace: boolean): Promise<readonly [Row & { readonly fewMs: number }]> {
@@ -29,11 +28,7 @@ export async function measureIdleLogs(trace: boolean): Promise<readonly [Row & {
 /** Makes empty logs, without distances. To handle an order in each would take several times as long. */
 function seed(data: string, logs: number): Promise<void> {
   return withCluster({ data, entryPoint, vars, nodes: 3, port: 0, strict: false }, async ({ url }) => {
-    let next = 0;
-    const create = async (): Promise<void> => {
-      while (next < logs) await untilServed(new URL(`/v1/logs/orders%2F${next++}`, url), { method: "PUT" });
-    };
-    await Promise.all(Array.from({ length: CONNECTIONS }, create));
+    await inParallel(logs, (at) => untilServed(new URL(`/v1/logs/orders%2F${at}`, url), { method: "PUT" }));
     await untilAsleep(url);
   });
 }

@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import type { Log } from "../../../src/client/log.ts";
 import { unlessAborted } from "../../../src/client/pause.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER, type Setup, setups, withDistantCluster } from "../regions/cluster.ts";
@@ -16,20 +17,18 @@ interface Invoice {
   readonly total: number;
 }
 
-/** Measures on a new cluster of the README's Worker: three distant nodes, under the strict runtime. */
-export async function withShop<T>(
+/** Measures on a new cluster with handlers: three distant nodes, under the strict runtime. */
+export function withShop<T>(
   { shards = 1, worker }: Partial<Pick<Setup, "shards" | "worker">>,
   trace: boolean,
   measure: (cluster: DistantCluster) => Promise<T>,
 ): Promise<T> {
   const setup = { ...setups.three, shards, worker: { entryPoint, strict: {}, ...worker } };
-  const result = Promise.withResolvers<T>();
-  await withDistantCluster(setup, trace, async (cluster) => {
+  return withDistantCluster(setup, trace, async (cluster) => {
     await cluster.resetLeaders();
     await new Client(cluster.url, LEADER).create("invoices");
-    result.resolve(await measure(cluster));
+    return measure(cluster);
   });
-  return result.promise;
 }
 
 /** Sends an order to the application's own route. Returns its sequence number. */
@@ -74,4 +73,24 @@ export async function withInvoices<T>(
 
 export function atMost(what: string, measured: number, limit: number, note = ""): Row {
   return { what, measured, limit, holds: measured <= limit, note };
+}
+
+export function atLeast(what: string, measured: number, limit: number): Row {
+  return { what, measured, limit, holds: measured >= limit, note: "the limit is a minimum" };
+}
+
+/** Follows a log until it has the record `seq`. */
+export async function untilRecord(log: Log, seq: number): Promise<void> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  for await (const record of log.tail({ from: { last: 1 }, signal })) if (record.seq >= seq) return;
+  throw new Error(`${log.name} ended before its record ${seq}.`);
+}
+
+/** Runs `count` actions, with 64 callers that each wait for one before they start the next. */
+export async function inParallel(count: number, action: (at: number) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const caller = async (): Promise<void> => {
+    while (next < count) await action(next++);
+  };
+  await Promise.all(Array.from({ length: 64 }, caller));
 }

@@ -70,7 +70,9 @@ async function longestMs(
   outage: Outage,
 ): Promise<number> {
   const { region, fault, isAsleep } = outage;
-  await cluster.resetLeaders();
+  // A leader that was cut off may not know yet that it has been replaced, so a status would mislead.
+  await clients[0]?.read("invoices");
+  await moveLeadership(cluster.url, 1);
   return withInvoices(cluster, region === "enam" ? "wnam" : "enam", async (invoiced) => {
     const order = (client: Client) => timed(() => sendOrder(client).then(invoiced));
     const strike = () => cluster.distance.fault(region, fault);

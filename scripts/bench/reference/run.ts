@@ -10,6 +10,7 @@ const uncountedPaths = ["/messages", "/"];
 
 /** An append that has ended. All times are in ms since its run began. */
 export interface Append extends Answer {
+  readonly log: string;
   /** When it was due. Its latency counts from here, so a generator that falls behind hides no delay. */
   readonly dueMs: number;
   readonly sentMs: number;
@@ -30,7 +31,7 @@ export class Run {
   readonly phases: Phase[] = [];
   readonly #sender: Sender;
   readonly #producers: readonly Producer[];
-  readonly #random = new Random(1);
+  #random = new Random(1);
   readonly #beganAt = performance.now();
   readonly #inFlight: Promise<unknown>[] = [];
   #lastCart = -1;
@@ -57,6 +58,11 @@ export class Run {
     }
     await this.#until(phase.toMs);
     return phase;
+  }
+
+  /** Lets the next load have the same customers and producers as the first one, in the same order. */
+  repeatOrders(): void {
+    this.#random = new Random(1);
   }
 
   /** Sends a single order, and waits for its answer. */
@@ -99,7 +105,7 @@ export class Run {
   async #append(arrival: Arrival, dueMs: number): Promise<void> {
     const sentMs = this.nowMs;
     const answer = await this.#sender.append(arrival);
-    this.appends.push({ ...answer, dueMs, sentMs, endedMs: this.nowMs });
+    this.appends.push({ ...answer, log: arrival.log, dueMs, sentMs, endedMs: this.nowMs });
   }
 
   async #openCartIfDue(arrival: Arrival): Promise<void> {

@@ -1,7 +1,6 @@
-import { once } from "node:events";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
+import { withReceiver } from "../handlers/receiver.ts";
 import { type DistantCluster, setups, withDistantCluster } from "../regions/cluster.ts";
 import { until } from "../regions/faults.ts";
 import { Sender } from "./sender.ts";
@@ -31,33 +30,37 @@ export interface ShopOptions {
 }
 
 /** Runs a new shop while `use` runs: three distant nodes under the strict runtime, with default options. */
-export async function withReferenceShop(
+export function withReferenceShop<T>(options: ShopOptions, use: (shop: Shop) => Promise<T>): Promise<T> {
+  return withReceiver(receive, (url) => withCustomers(url, options, use));
+}
+
+const receive: RequestListener = (_, response) => {
+  response.statusCode = Math.random() < receiver.failureRate ? 500 : 204;
+  setTimeout(() => response.end(), receiver.latencyMs);
+};
+
+function withCustomers<T>(
+  receiverUrl: string,
   options: ShopOptions,
-  use: (shop: Shop) => Promise<void>,
-): Promise<void> {
-  const server = createServer((request, response) => {
-    request.resume();
-    response.statusCode = Math.random() < receiver.failureRate ? 500 : 204;
-    setTimeout(() => response.end(), receiver.latencyMs);
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
+  use: (shop: Shop) => Promise<T>,
+): Promise<T> {
   const vars = {
-    RECEIVER: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
+    RECEIVER: receiverUrl,
     HANDLERS: String(options.hasHandlers),
     // This is the default, which the other benchmarks turn off.
     TIMBERLINE_FOLLOW_WRITERS: "on",
   };
   const setup = { ...setups.three, regions, worker: { entryPoint, strict: {}, vars } };
-  await withDistantCluster(setup, options.trace, async (cluster) => {
+  return withDistantCluster(setup, options.trace, async (cluster) => {
     const sender = new Sender(cluster.url, options.client);
     try {
       await createCustomers(sender);
       await cluster.resetLeaders();
-      await use({ cluster, sender });
+      return await use({ cluster, sender });
     } finally {
       sender.close();
     }
-  }).finally(() => server.close());
+  });
 }
 
 /** Each producer creates its share of the logs. That also starts its isolate, which then knows the leader. */

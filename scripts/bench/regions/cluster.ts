@@ -39,11 +39,11 @@ export interface DistantCluster extends Setup {
 }
 
 /** Leadership moves only at a fault, or when it is told to. The Worker's log is printed only if it `logs`. */
-export function withDistantCluster(
+export function withDistantCluster<T>(
   setup: Setup,
   logs: boolean,
-  use: (cluster: DistantCluster) => Promise<void>,
-): Promise<void> {
+  use: (cluster: DistantCluster) => Promise<T>,
+): Promise<T> {
   const { regions, shards, worker } = setup;
   const vars = {
     TIMBERLINE_DISTANT: "on",

@@ -1,14 +1,21 @@
-/** The Worker of `npm run cost -- --check`. Variables say how many handlers it has, and whether they emit. */
+/** The Worker of `npm run cost -- --check`. The variable `LOAD` says what its handlers do. */
 import { env } from "cloudflare:workers";
 import { handle, timberline } from "../../../src/index.ts";
+import type { Workload } from "../../../src/tools/cli/cost-rows.ts";
 
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
-const { HANDLERS, EMITS } = env as { readonly HANDLERS?: string; readonly EMITS?: string };
+const { LOAD = "", RECEIVER = "" } = env as { readonly LOAD?: string; readonly RECEIVER?: string };
+const { handlers = 0, waitMs, emits, setsTimers, hasState }: Workload = JSON.parse(LOAD);
+const options = { logs: "in/*", state: hasState ? { count: 0 } : undefined };
 
-for (let at = 0; at < Number(HANDLERS); at += 1)
-  handle(`handler-${at}`, { logs: "in/*" }, ({ seq }, { emit }) => {
-    if (EMITS === "true") emit(`out-${at}`, { json: seq });
+for (let at = 0; at < handlers; at += 1)
+  handle(`handler-${at}`, options, async ({ seq }, { emit, state }) => {
+    if (waitMs) await fetch(RECEIVER);
+    if (emits) emit(`out-${at}`, { json: seq });
+    if (setsTimers) emit(`out-${at}`, { json: seq }, { delay: "1s" });
+    if (state) state.count += 1;
+    return seq;
   });
 
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.

@@ -1,4 +1,4 @@
-/** The README's application. The variable `ORDERS` may give its handler a pattern instead of one log. */
+/** A shop with one log of orders. The variable `ORDERS` may give its handler a pattern instead of one log. */
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
 import { z } from "zod";

@@ -2,7 +2,7 @@
  * The cost model. It predicts the requests, written rows and active time that Cloudflare bills for a steady
  * workload, and prices them. See docs/explanation/cost.md.
  */
-import { optionsFrom } from "../../protocol/platform/node-options.ts";
+import { optionsFrom, pools } from "../../protocol/platform/node-options.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
 import { entriesOf, entryRowsOf, type Workload } from "./cost-rows.ts";
 
@@ -19,28 +19,34 @@ const SETS_OF_ELECTION_ALARM = 2.5;
 
 /** The billed work per second of a cluster with production settings. It excludes `deferredRowsOf`. */
 export function workOf(load: Workload): Work {
-  const { appendsPerS, nodes, roundTripMs } = load;
+  const { appendsPerS, nodes, roundTripMs, forwardMs = [0] } = load;
   const sleeps = 1_000 / appendsPerS > sleepAfterMs;
   const base = sleeps ? asleepBetween(load) : awake(load);
   // A follower that forwards an append wakes first, which costs a row.
-  const forwarded = load.isNearFollower && nodes === 3 ? appendsPerS : 0;
-  // An invocation is a request to the runner, and a round of messages for its result. The trims of one pass
-  // of the sweeper share a round.
-  const { invocations, trims } = entriesOf(load);
-  const rounds = invocations + Math.min(1, trims);
+  const forwards = nodes === 3 ? forwardMs.filter((ms) => ms > 0) : [];
+  const regionPerS = appendsPerS / forwardMs.length;
+  const forwarded = forwards.length * regionPerS;
+  // Each transaction is a round of messages. The trims of one pass of the sweeper share a round.
+  const { invocations, commits, trims } = entriesOf(load);
+  const rounds = commits + Math.min(1, trims);
   const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
   // Concurrent calls overlap, so a node is active for at most one second in each second.
   const waitedS = (calls: number, events: number): number =>
     Math.min(1, (calls * roundTripMs) / 1_000 + events * LINGER_S);
-  const leaderS = waitedS(base.calls + rounds, appendsPerS);
+  const waitingJobs = (appendsPerS * (load.waitMs ?? 0)) / 1_000;
+  const leaderS = Math.min(1, waitedS(base.calls + rounds, appendsPerS) + waitingJobs);
+  const forwardingS = forwards.reduce((sum, ms) => sum + Math.min(1, (regionPerS * ms) / 1_000), 0);
   // A follower that has just woken has a timer in place of its alarm, until it sleeps again.
-  const followersS = sleeps ? (nodes - 1) * waitedS(appendsPerS + rounds, 0) : waitedS(forwarded, 0);
+  const followersS = sleeps ? (nodes - 1) * waitedS(appendsPerS + rounds, 0) : forwardingS;
   return {
     requests,
     rows: base.rows + nodes * entryRowsOf(load, sleeps) + (sleeps ? forwarded : 0),
-    activeS: leaderS + followersS + requests * HANDLED_S,
+    activeS: leaderS + followersS + (load.handlers ?? 0) * runnersFor(waitingJobs) + requests * HANDLED_S,
   };
 }
+
+/** How many runners of a handler are active on average. The pool fills one before it starts the next. */
+const runnersFor = (jobs: number): number => Math.min(jobs, Math.ceil(jobs / pools.paid.connections));
 
 /** Work per second, excluding the rows of entries. `calls` counts the leader's rounds of messages. */
 type Rates = Omit<Work, "activeS"> & { readonly calls: number };
@@ -94,6 +100,8 @@ interface Price {
   readonly included: number;
   /** The price of one unit in dollars. */
   readonly each: number;
+  /** What exceeds the allowance is rounded up to a multiple of this many units. */
+  readonly step: number;
 }
 
 const MILLION = 1_000_000;
@@ -101,17 +109,17 @@ const MILLION = 1_000_000;
 /** The Workers Paid plan in 2026: docs/explanation/cost.md has the sources. */
 export const prices = {
   plan: 5,
-  requests: { included: MILLION, each: 0.15 / MILLION },
-  rows: { included: 50 * MILLION, each: 1 / MILLION },
-  activeS: { included: 400_000 / OBJECT_GB, each: (12.5 / MILLION) * OBJECT_GB },
-  storedGb: { included: 5, each: 0.2 },
-  workerRequests: { included: 10 * MILLION, each: 0.3 / MILLION },
+  requests: { included: MILLION, each: 0.15 / MILLION, step: MILLION },
+  rows: { included: 50 * MILLION, each: 1 / MILLION, step: MILLION },
+  activeS: { included: 400_000 / OBJECT_GB, each: (12.5 / MILLION) * OBJECT_GB, step: MILLION / OBJECT_GB },
+  storedGb: { included: 5, each: 0.2, step: 1 },
+  workerRequests: { included: 10 * MILLION, each: 0.3 / MILLION, step: MILLION },
 } as const satisfies Record<string, number | Price>;
 
 /** The monthly cost of an amount in dollars, after the plan's allowance. */
-export const priceOf = ({ included, each }: Price, amount: number): number =>
-  Math.max(0, amount - included) * each;
+export const priceOf = ({ included, each, step }: Price, amount: number): number =>
+  Math.ceil(Math.max(0, amount - included) / step) * step * each;
 
-/** The cost of work in dollars, ignoring the plan's allowance. */
+/** The cost of work in dollars, without the plan's allowance and without rounding. */
 export const fullPriceOf = ({ requests, rows, activeS }: Work): number =>
   requests * prices.requests.each + rows * prices.rows.each + activeS * prices.activeS.each;

@@ -67,13 +67,13 @@ export const shardsAsked = (vars: ClusterOptions["vars"]): number | undefined =>
   Number(vars?.TIMBERLINE_SHARDS) || undefined;
 
 /** Starts a cluster as `startCluster` does, and stops it when `use` ends or throws. */
-export async function withCluster(
+export async function withCluster<T>(
   options: ClusterOptions,
-  use: (cluster: Runtime) => Promise<void>,
-): Promise<void> {
+  use: (cluster: Runtime) => Promise<T>,
+): Promise<T> {
   const cluster = await startCluster(options);
   try {
-    await use(cluster);
+    return await use(cluster);
   } finally {
     await cluster.stop();
   }
