@@ -6,7 +6,7 @@
  * function is only recognized up to its first `await`.
  */
 
-/** One execution of a handler's function. */
+/** A handler's job in one log. */
 export interface RunningHandler {
   readonly handler: string;
   readonly log: string;
@@ -35,9 +35,13 @@ type ContextStorage = Pick<SyncStorage, "run" | "getStore">;
 
 let storage: ContextStorage | undefined;
 
+/**
+ * Use this around a job, and again around each call of the function. A new async context for each record
+ * would slow a backlog down, so the inner use only has an effect without `AsyncLocalStorage`.
+ */
 export function runAs(running: RunningHandler, work: () => unknown): unknown {
   storage ??= newStorage();
-  return storage.run(running, work);
+  return storage.getStore() === running ? work() : storage.run(running, work);
 }
 
 function newStorage(): ContextStorage {

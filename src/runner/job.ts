@@ -77,6 +77,7 @@ export class RunningJob {
   readonly #state: JobState | null;
   readonly #results: Handled["results"][number][] = [];
   readonly #skipped: Handled["skipped"][number][] = [];
+  readonly #running: { readonly handler: string; readonly log: string; isOver: boolean };
   readonly #first: number;
   #next: number;
   #resultBytes = 0;
@@ -86,6 +87,7 @@ export class RunningJob {
     this.#handler = handler;
     this.#job = job;
     this.#deps = deps;
+    this.#running = { handler: handler.name, log: job.log, isOver: false };
     this.#params = handler.paramsOf(job.log);
     this.#state = handler.initialState === null ? null : new JobState(handler.initialState, job.state);
     this.#first = job.batches[0]?.start ?? 0;
@@ -100,7 +102,8 @@ export class RunningJob {
 
   async run(): Promise<Handled> {
     const { version } = this.#deps.host;
-    await this.#handleAll();
+    await runAs(this.#running, () => this.#handleAll());
+    this.#running.isOver = true;
     return {
       kind: "handled",
       next: this.#next,
@@ -168,9 +171,9 @@ export class RunningJob {
     wantsResult: boolean,
     body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
-    const call = { handler: this.#handler.name, log: this.#job.log, emitted: new Outputs(), isOver: false };
+    const call = { emitted: new Outputs(), isOver: false };
     const context = this.#contextOf(call);
-    const run = (input: unknown) => runAs(call, () => this.#handler.run(input, context));
+    const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
       const returned = await this.#withTimeout(body(run));
       // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
