@@ -78,10 +78,12 @@ export class Sweeper implements BackgroundTask {
     return !this.#isRefused && (this.#passes.isRunning || this.#watermark < this.#target);
   }
 
-  tick(): void {
+  tick(isLast: boolean): void {
     const { role, sleepState, commitIndex } = this.#deps.raft.state;
     const now = this.#deps.now();
-    if (role.name !== "leader" || sleepState !== null || now < this.#dueAt) return;
+    // Sweep a burst before the shard sleeps. The next lone request would otherwise have to read all of it.
+    const endsBurst = isLast && commitIndex - Math.max(this.#watermark, this.#target) >= STEP_SIZE;
+    if (role.name !== "leader" || sleepState !== null || (now < this.#dueAt && !endsBurst)) return;
     this.#dueAt = now + INTERVAL_MS;
     this.#checkTerm();
     this.#begin(commitIndex);
@@ -179,6 +181,8 @@ export class Sweeper implements BackgroundTask {
   #saveWatermark(): void {
     const { raft, storage } = this.#deps;
     if (this.#watermark - this.#savedWatermark < LAG || raft.state.commitIndex < this.#proposed) return;
+    // Near the end of a burst, wait for that end. The next leader would otherwise read the rest again.
+    if (this.#watermark < this.#target && this.#target - this.#watermark < LAG) return;
     storage.sweeps().saveWatermark(this.#watermark);
     this.#savedWatermark = this.#watermark;
   }
