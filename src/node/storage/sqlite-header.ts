@@ -95,11 +95,15 @@ export function hasIntactHeader(row: readonly SqlValue[]): boolean {
   return checksumOf(row, row[length] as Header["state"]) === row[length + 1];
 }
 
+/** Headers start as copies of this. Adding so many fields one by one would make each a slow hash table. */
+const blankHeader = Object.fromEntries([...scalars, "state"].map((name) => [name, null]));
+
 /** The header of a row that begins with `HEADER_COLUMNS`. Throws `StorageError` if it is damaged. */
 export function toHeader(row: readonly SqlValue[]): Header {
   if (!hasIntactHeader(row)) throw damagedRow(row[0] as Index);
-  const header: Record<string, SqlValue | undefined> = { state: row[scalars.length] };
+  const header: Record<string, SqlValue | undefined> = { ...blankHeader };
   for (const [at, name] of scalars.entries()) header[name] = row[at];
+  header.state = row[scalars.length];
   return header as unknown as Header;
 }
 
@@ -118,9 +122,14 @@ export const tupleOf = (header: Header): Omit<ProducerTuple, "id"> => ({
 export const rowsOf = (sql: Sql, query: string, ...bindings: readonly Binding[]): SqlValue[][] =>
   Array.from(sql.exec(query, ...bindings).raw());
 
+/** Caches each statement by its clauses. A newly joined string has to be copied and hashed at each use. */
+const selects = new Map<string, string>();
+
 /** The headers of `SELECT … FROM entries ${clauses}`. Throws `StorageError` for a damaged one. */
 export function readHeaders(sql: Sql, clauses: string, ...bindings: readonly Binding[]): Header[] {
-  return rowsOf(sql, `SELECT ${HEADER_COLUMNS} FROM entries ${clauses}`, ...bindings).map(toHeader);
+  const select = selects.get(clauses) ?? `SELECT ${HEADER_COLUMNS} FROM entries ${clauses}`;
+  selects.set(clauses, select);
+  return rowsOf(sql, select, ...bindings).map(toHeader);
 }
 
 /** The headers of the rows with these indexes, in order. Rows that are gone are left out. */
