@@ -181,7 +181,15 @@ export class Cursors {
   /** Call this when a log's turn has ended, and it needs no other. */
   release(item: LoadedCursor): void {
     if (!this.#unsettled.has(item)) this.#forget(item);
+    // Suppose that a split moves thousands of logs away. Their cursors give no reason for a transaction, so
+    // they would stay in memory, and leave no room to load those that are due.
+    else if (this.isCrowded) this.unload(item);
     else if (item.stored?.due) this.changedAt ??= this.store.deps.now();
+  }
+
+  /** Half of the memory stays free for the logs that can go on. */
+  get isCrowded(): boolean {
+    return this.loaded.size > this.store.deps.options.discovery.loadedMax / 2;
   }
 
   #forget(item: LoadedCursor): void {

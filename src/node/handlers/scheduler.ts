@@ -180,9 +180,7 @@ export class Scheduler implements HandlerParts {
     const state = cursors.queue.stateOf(item.log);
     if (state === null) cursors.release(item);
     if (state !== "waiting" || end !== waitOf(item.cursor, this.#control)) return;
-    // Half of the memory stays free for the logs that can go on.
-    const isCrowded = cursors.loaded.size > this.term.deps.options.discovery.loadedMax / 2;
-    if (end.ms > LONG_WAIT_MS || isCrowded || item.listing.bytes > LARGE_BYTES) cursors.unload(item);
+    if (end.ms > LONG_WAIT_MS || cursors.isCrowded || item.listing.bytes > LARGE_BYTES) cursors.unload(item);
   }
 
   #save(isAwaited: boolean): void {

@@ -51,6 +51,19 @@ it("more logs than the queue holds lose nothing, and let the shard sleep during 
   expect(new Set(app.calls.map(({ log }) => log)).size).toBe(count);
 });
 
+it("cursors without work leave room in memory for one that is due", async () => {
+  const service = new Service();
+  const app = new HandlerApp({ nodes: 1, options: smallQueue });
+  await app.deploy({ maxRetries: 0, onFailure: "stop" }, service.failing());
+  app.append("in/stopped", 1);
+  await app.pass(minuteMs);
+  for (const at of range(0, 30)) app.do(createCommand(`in/empty-${at}`));
+  service.isDown = false;
+  app.operate({ kind: "resume", at: app.now });
+  await app.pass(minuteMs);
+  expect(app.read()).toEqual([1]);
+});
+
 it("more failing logs than the queue holds don't hold up a healthy one, and are all retried", async () => {
   let isDown = true;
   const app = await new HandlerApp({ options: smallQueue }).deploy({}, ({ json }) => {
