@@ -192,6 +192,11 @@ export interface Output extends Batch {
   readonly isJson: boolean;
   /** The record of the source log that emitted the first of them. */
   readonly seq: number;
+  /**
+   * Set while a dead letter is retried, so that another refusal opens the same letter again. A new id could
+   * lie in the range that is being retried, and the retries would never end.
+   */
+  readonly origin?: string;
 }
 
 /** An output that is appended later. */

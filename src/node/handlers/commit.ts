@@ -113,7 +113,7 @@ const uniqueName = ({ progress, store }: Cursors): string =>
 export function refusalLetters(cursors: Cursors, log: string, refused: Decided["refused"]): LetterChange[] {
   const failedAt = cursors.store.deps.host.now();
   return refused.map(([output, why], at) => {
-    const origin = `~${sortable(output.seq)}.${uniqueName(cursors)}.${sortable(at)}`;
+    const origin = output.origin ?? `~${sortable(output.seq)}.${uniqueName(cursors)}.${sortable(at)}`;
     return opening(outputLetter({ log, origin, failedAt }, output, why));
   });
 }

@@ -238,7 +238,7 @@ function* retryLetter(
   const { log, attempts, emits, timestamp, output } = letter;
   const { control, incarnation } = source;
   const impossible = (why: string) => ({ error: why + letter.error.replace(why, "") });
-  if (output !== null) return { outputs: [output], timers: [], state: null };
+  if (output !== null) return { outputs: [{ ...output, origin: letter.origin }], timers: [], state: null };
   // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
   if (timestamp === null) return { error: letter.error };
   const why = turn.handler.hasState ? whyNotApplied(letter, incarnation) : null;

@@ -71,6 +71,21 @@ describe.each([
     await app.untilIdle();
     expect([app.read(name), app.letters(), app.seqs]).toEqual([["ann"], [], [0, 1, 2, 3]]);
   });
+
+  it("that refuses again gets each retried output once, and the letters keep their ids", async () => {
+    const app = await twoShards(name);
+    app.do(createCommand(name, { closed: true }));
+    for (const json of [0, 1]) {
+      app.append(source, json);
+      await app.untilIdle();
+    }
+    const origins = app.letters().map(({ origin }) => origin);
+    app.redrive();
+    await app.pass(1_000);
+    expect(origins).toHaveLength(2);
+    expect(app.letters().map(({ origin }) => origin)).toEqual(origins);
+    await app.untilIdle();
+  });
 });
 
 it("outputs of two handlers and two sources for another shard are not taken for repeats", async () => {

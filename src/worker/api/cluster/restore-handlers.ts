@@ -52,10 +52,14 @@ const outputFields = {
 const hasBatch = ({ records, count }: Batch): boolean => isBatch(records, count);
 const output = z.strictObject(outputFields).refine(hasBatch);
 
+const origin = z.string().regex(/^~?[\w.]{1,128}$/);
+
 const outbox = z.strictObject({
   decidedAt: timeSchema,
   producer: z.string().refine(isEmitProducerId),
-  outputs: z.array(z.strictObject({ ...outputFields, epoch: natural }).refine(hasBatch)).max(1_024),
+  outputs: z
+    .array(z.strictObject({ ...outputFields, epoch: natural, origin: origin.optional() }).refine(hasBatch))
+    .max(1_024),
   retry: retry.nullable(),
 });
 
@@ -90,7 +94,7 @@ const cursor = z.strictObject({
 const letter = z.strictObject({
   log: logName,
   seq,
-  origin: z.string().regex(/^~?[\w.]{1,128}$/),
+  origin,
   count: z.int().min(1),
   timestamp: timeSchema.nullable(),
   record: z
