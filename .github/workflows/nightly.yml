@@ -27,6 +27,8 @@ jobs:
             command: npm run sim -- --splits --from "$FROM" --seeds 10000
           - name: whole path
             command: npm run sim -- --cluster --from "$FROM" --seeds 10000
+          - name: handlers
+            command: npm run sim -- --handlers --from "$FROM" --seeds 10000
           - name: known faults
             command: npm run sim:mutants
     steps:

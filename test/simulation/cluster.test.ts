@@ -1,22 +1,21 @@
 import { URL } from "node:url";
 import { expect, test } from "vitest";
-import { replayCommand, simulations } from "./replay-command.ts";
+import { replayCommand, type Simulation, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
 import type { Run } from "./summary.ts";
 
-const { events } = simulations.cluster;
-
 /** Runs seeds on a thread of their own, because a run replaces the timers of its thread. */
-async function runsOf(seeds: readonly number[], readable = false): Promise<readonly Run[]> {
+async function runsOf(simulation: Simulation, seeds: readonly number[], readable = false) {
   const runs: Run[] = [];
-  const program = new URL(simulations.cluster.program, import.meta.url);
+  const { events } = simulations[simulation];
+  const program = new URL(simulations[simulation].program, import.meta.url);
   await search(seeds, { events, jobs: 1, stopAtFirst: false, readable, program }, (run) => runs.push(run));
+  for (const { seed, finding } of runs) expect(finding, replayCommand(seed, events, simulation)).toBeNull();
   return runs;
 }
 
 test("fixed seeds of the whole path find nothing, and their clients meet every kind of outcome", async () => {
-  const runs = await runsOf(seedsFrom(21, 20));
-  for (const { seed, finding } of runs) expect(finding, replayCommand(seed, events, "cluster")).toBeNull();
+  const runs = await runsOf("cluster", seedsFrom(21, 16));
   expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
       "client: record, done",
@@ -28,6 +27,26 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
       "reached: a shared session",
       "fault: message hangs",
       "handlers: an input has outputs",
+    ]),
+  );
+});
+
+test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
+  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 20, 2]);
+  expect(runs.at(-1)).toEqual(runs[1]);
+  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
+    expect.arrayContaining([
+      "bank: a credit",
+      "bank: a release",
+      "bank: call, call-failed",
+      "bank: call, outcome-unknown",
+      "fault: a deployment",
+      "reached: a transaction was committed",
+      "reached: step split",
+      "handlers: hundreds of logs",
+      "handlers: a target refused",
+      "handlers: a replay matched its dry run",
+      "handlers: a backup was restored",
       "handlers: an input has a letter",
       "handlers: an output for another shard, duplicate",
       "handlers: an election between a cursor and its outputs",
@@ -37,8 +56,8 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("a seed replays to the same history, whatever its thread has run before", async () => {
-  const first = await runsOf([6, 7, 8, 23], true);
-  const second = await runsOf([23, 8, 7, 6], true);
+  const first = await runsOf("cluster", [6, 7, 8, 23], true);
+  const second = await runsOf("cluster", [23, 8, 7, 6], true);
   expect(second.toReversed()).toEqual(first);
   expect(first[0]?.lines.join("\n")).toMatch(/client: record \d+ in log-\S+: done/);
 });

@@ -4,11 +4,12 @@ export const defaultEvents = 5_000;
 /** The same for a run with splits, whose events cost more. */
 export const splitEvents = 3_000;
 
-/** The three searches: the flag that chooses each, its events, and the program of its threads. */
+/** The searches: the flag that chooses each, its events, and the program of its threads. */
 export const simulations = {
   core: { flag: "", events: defaultEvents, program: "search-worker.ts" },
   splits: { flag: " --splits", events: splitEvents, program: "splits/search-worker.ts" },
   cluster: { flag: " --cluster", events: 2_000, program: "cluster/search-worker.ts" },
+  handlers: { flag: " --handlers", events: 1_000, program: "cluster/handlers/search-worker.ts" },
 };
 
 export type Simulation = keyof typeof simulations;

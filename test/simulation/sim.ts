@@ -1,4 +1,4 @@
-/** The command `npm run sim`, which searches a range of seeds in one of the three simulations. */
+/** The command `npm run sim`, which searches a range of seeds in one of the simulations. */
 
 import { availableParallelism } from "node:os";
 import { URL } from "node:url";
@@ -16,10 +16,12 @@ struck. Exits with 1 if a check fails, and prints the command that replays the s
 
   --splits       Simulates several shards that split, instead of one shard
   --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
+  --handlers     Simulates handlers on that path: a chain over customers' logs, and a bank
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
   --events N     The number of events per seed before the faults stop (default ${defaultEvents};
-                 with --splits ${splitEvents}, with --cluster ${simulations.cluster.events})
+                 with --splits ${splitEvents}, with --cluster ${simulations.cluster.events},
+                 with --handlers ${simulations.handlers.events})
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints every event, and uses a single thread
   --first        Stops at the first finding
@@ -32,6 +34,7 @@ await runProgram(USAGE, async () => {
     options: {
       splits: { type: "boolean", default: false },
       cluster: { type: "boolean", default: false },
+      handlers: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },
       events: { type: "string" },
@@ -40,7 +43,7 @@ await runProgram(USAGE, async () => {
       first: { type: "boolean", default: false },
     },
   });
-  const simulation = values.cluster ? "cluster" : values.splits ? "splits" : "core";
+  const simulation = (["handlers", "cluster", "splits"] as const).find((flag) => values[flag]) ?? "core";
   const { events, program } = simulations[simulation];
   const range = {
     from: natural("from", values.from),

@@ -15,7 +15,7 @@ import { SimulatedSocket, socketIn } from "./socket.ts";
 /** The production Worker in one region, and the way to it from the clients there. */
 export class Edge {
   readonly #world: SplitWorld;
-  readonly #network: ClusterNetwork;
+  #network: ClusterNetwork;
   readonly #region: Region;
   readonly #api = createApi({
     now: isolate.now,
@@ -41,7 +41,8 @@ export class Edge {
   }
 
   /** The isolate forgets all that it knew. Its clients lose their answers, but its calls may still arrive. */
-  restart(): void {
+  restart(network = this.#network): void {
+    this.#network = network;
     Object.assign(this.#api, createApi(this.#api.world));
     this.#nodes = this.#connect();
     for (const fail of this.#inFlight) this.#world.after(1, fail);

@@ -1,3 +1,4 @@
+import { hasSlot, slotOf } from "../../../src/core/log/slot.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
 import type { HandlerHost } from "../../../src/node/host.ts";
@@ -44,6 +45,12 @@ export class ClusterNetwork extends Network {
     if (this.handlers !== null && machine.handlers === noHandlers)
       machine.handlers = this.handlers.hostOf(machine);
     return machine;
+  }
+
+  /** The nodes that believe that they lead the shard of a name. */
+  leadersOf(name: string): readonly Machine[] {
+    const ledger = this.oracle.ledgers.find((one) => hasSlot(one.slots(), slotOf(name)));
+    return this.machines.filter(({ shard, status }) => shard === ledger?.shard && status?.role === "leader");
   }
 
   override stepped(machine: Machine, node: Node, before: Status | null): void {

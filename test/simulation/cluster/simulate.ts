@@ -14,9 +14,11 @@ import { SplitWorld } from "../splits/world.ts";
 import type { Run } from "../summary.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { runApplication, type Scene, sceneOf, type Workload } from "./application.ts";
+import { bytesOf } from "./checker.ts";
 import { Edge } from "./edge.ts";
 import { simulateGlobals } from "./globals.ts";
-import { Pipeline } from "./handlers/pipeline.ts";
+import { drainMs, Pipeline } from "./handlers/pipeline.ts";
+import { drawChain } from "./handlers/stage.ts";
 import { drawScenario } from "./load/scenario.ts";
 import { simulateLoad } from "./load/simulate.ts";
 import { ClusterNetwork } from "./network.ts";
@@ -24,10 +26,10 @@ import { drawClusterPlan, hasHandlers, hasOpenLoad, regions, streamOf } from "./
 import { isPageOf, readers } from "./readers.ts";
 import { writers } from "./writers.ts";
 
-/** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader. */
-const drainMs = 45_000;
 /** How long the end of a run may take. */
 const endMsMax = 1_800_000;
+/** A busy loop lets no time pass, so the events have a limit too. */
+const endEventsMax = 20_000;
 
 /**
  * Runs the whole path for about `events` events: the real client, Worker, routing, nodes and storage, on a
@@ -39,7 +41,9 @@ export async function simulateCluster(seed: number, events: number, readable = f
   const network = new ClusterNetwork(world);
   const edges = Array.from({ length: 2 }, () => new Edge(world, network, world.random.pick(regions)));
   for (const edge of edges) await edge.load();
-  const pipeline = hasHandlers(seed) ? new Pipeline(world, network) : null;
+  const pipeline = hasHandlers(seed)
+    ? new Pipeline(world, network, drawChain(world, network.oracle, "*"))
+    : null;
   const run = () => play(world, network, edges, pipeline, events);
   const restoreGlobals = simulateGlobals(world);
   return judged(seed, world, network, run).finally(restoreGlobals);
@@ -52,7 +56,7 @@ async function play(
   pipeline: Pipeline | null,
   events: number,
 ) {
-  const { random, scheduler, plan } = world;
+  const { random, scheduler } = world;
   bootstrap(world, network);
   const scene = sceneOf(world, network);
   const workloads = [...drawWorkloads(world), ...(pipeline?.drawWorkloads() ?? [])];
@@ -62,32 +66,49 @@ async function play(
     workloads.map((workload) => runApplication(scene, random.pick(edges), shared, workload)),
   );
   world.spawn(applications);
+  const operator = startFaults(world, network, edges);
+  await world.runUntil(() => scheduler.events >= events);
+
+  const appendLate = () =>
+    newClient()
+      .log(`log-late-${random.below(100)}`)
+      .append([{ bytes: bytesOf(scene.unique()) }]);
+  const end = async (): Promise<void> => {
+    endFaults(world, network);
+    await applications;
+    await (pipeline?.settle(newClient()) ?? world.sleep(drainMs));
+    await new FinalPhase({ world, network, histories: new Histories() }, operator).run();
+    await readBack(scene, newClient());
+    await pipeline?.abandon(newClient(), appendLate);
+    scene.checker.finish();
+  };
+  await runToEnd(world, end());
+}
+
+export function startFaults(world: SplitWorld, network: ClusterNetwork, edges: readonly Edge[]): Operator {
   const operator = new Operator(world, network);
   operator.start();
   startQuietPeriods(world);
   new Nemesis(world, network, operator).start();
-  world.repeat(plan.nemesis.supersedeEveryMs, () => {
+  world.repeat(world.plan.nemesis.supersedeEveryMs, () => {
     world.coverage.count("fault: a Worker restarts");
-    random.pick(edges).restart();
+    world.random.pick(edges).restart();
   });
-  await world.runUntil(() => scheduler.events >= events);
+  return operator;
+}
 
+/** Runs events until `end` resolves. Throws its error, or a `Finding` if it takes too long. */
+export async function runToEnd(world: SplitWorld, end: Promise<void>): Promise<void> {
+  const deadline = world.scheduler.now + endMsMax;
+  const lastEvent = world.scheduler.events + endEventsMax;
   let isOver = false;
-  const end = async (): Promise<void> => {
-    endFaults(world, network);
-    await applications;
-    await world.sleep(drainMs);
-    await pipeline?.settle(newClient());
-    await new FinalPhase({ world, network, histories: new Histories() }, operator).run();
-    await readBack(scene, newClient());
-    await pipeline?.abandon(scene, newClient());
-    scene.checker.finish();
-    isOver = true;
-  };
-  const deadline = scheduler.now + endMsMax;
-  world.spawn(end());
-  await world.runUntil(() => isOver || scheduler.now > deadline);
-  require(isOver, "the run ends", () => "a call of the client never returns");
+  world.spawn(
+    end.then(() => {
+      isOver = true;
+    }),
+  );
+  await world.runUntil(() => isOver || world.scheduler.now > deadline || world.scheduler.events > lastEvent);
+  require(isOver, "the run ends", () => "a call of the client never returns, or the nodes never rest");
 }
 
 /** Two live readers stay on a session, while producers come and go. */

@@ -1,10 +1,19 @@
+import type { Feature, HandlerPlan } from "../cluster/handlers/plan.ts";
 import type { Mutant } from "./mutant.ts";
+
+/** A known fault that the simulation of handlers finds. */
+export interface HandlerMutant extends Mutant {
+  /** Whether a seed's plan has what the fault needs. The search skips other seeds. */
+  readonly needs?: (plan: HandlerPlan) => boolean;
+}
+
+export const feature = (name: Feature) => (plan: HandlerPlan) => plan.features.includes(name);
+export const ending = (name: HandlerPlan["ending"]) => (plan: HandlerPlan) => plan.ending === name;
 
 const outputs = "src/core/handlers/outputs.ts";
 const results = "src/core/handlers/results.ts";
 
-/** Known faults of handlers. The simulation of the whole path finds them, in its seeds with handlers. */
-export const handlerMutants: readonly Mutant[] = [
+export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: outputs go to another shard before their cursor is committed",
     file: "src/node/handlers/turn-context.ts",
@@ -40,6 +49,7 @@ export const handlerMutants: readonly Mutant[] = [
     file: "src/node/handlers/turn.ts",
     original: "emits: replay?.emits ?? true,",
     fault: "emits: true,",
+    needs: ending("replay"),
   },
   {
     name: "handlers: each leader makes other ids",
@@ -71,17 +81,94 @@ export const handlerMutants: readonly Mutant[] = [
     file: "src/node/handlers/handlers.ts",
     original: "if (this.#isOverdue) this.#detector.ping();",
     fault: "",
+    needs: ending("abandon"),
   },
   {
     name: "handlers: trimmed records get no letter",
     file: results,
     original: "cursor.position < earliest ? [] : [opening(letter)]",
     fault: "[]",
+    needs: feature("trims"),
   },
   {
     name: "handlers: an attempt that throws keeps its outputs",
     file: "src/runner/job.ts",
     original: "call.isOver = true;",
     fault: "call.isOver = true; if (thrown !== null) this.#outputs.addAll(call.emitted);",
+  },
+  {
+    name: "handlers: a trim moves a log that is behind",
+    file: "src/node/handlers/lifecycle.ts",
+    original: "if (cursors.peek(source).position >= until) return null;",
+    fault: "return null;",
+    needs: feature("trims"),
+  },
+  {
+    name: "handlers: records that expire get no letter",
+    file: "src/node/handlers/lifecycle.ts",
+    original: "if (place.seq < source.tail)",
+    fault: "if (false)",
+    needs: feature("expiry"),
+  },
+  {
+    name: "handlers: a refused output holds up its source",
+    file: outputs,
+    original: 'return { kind: "refused", why };',
+    fault: 'return { kind: "delayed", why };',
+    needs: feature("refusals"),
+  },
+  {
+    name: "handlers: a refused output gets no letter",
+    file: "src/node/handlers/commit.ts",
+    original: "of.refused.push([output, verdict.why]);",
+    fault: ";",
+    needs: feature("refusals"),
+  },
+  {
+    name: "handlers: the watermark passes logs that wait in the queue",
+    file: "src/node/handlers/cursors.ts",
+    original: "oldest.first.index - 1",
+    fault: "this.scannedTo",
+  },
+  {
+    name: "handlers: a new pattern forgets the old watermark",
+    file: "src/node/handlers/discovery.ts",
+    original: "[...watermarks, { pattern,",
+    fault: "[{ pattern,",
+    needs: feature("deployments"),
+  },
+  {
+    name: "handlers: a replay goes back further than its dry run",
+    file: "src/core/handlers/position.ts",
+    original: "const start = startOf(from, source);",
+    fault: "const start = startOf({ timestamp: 0 }, source);",
+    needs: ending("replay"),
+  },
+  {
+    name: "handlers: a handler that should stop goes on",
+    file: results,
+    original: 'handler.onFailure === "stop"',
+    fault: "false",
+  },
+  {
+    name: "handlers: the letters of a moved log still count",
+    file: "src/node/handlers/cleanup.ts",
+    original: "?.value.length ?? 0 }, -1);",
+    fault: "?.value.length ?? 0 }, 0);",
+    needs: ({ splitEveryMs }) => splitEveryMs > 0,
+  },
+  {
+    name: "handlers: logs that hang fill the only runner",
+    file: "src/node/handlers/pool.ts",
+    original: "number < runnersMax ?",
+    fault: "number < 1 ?",
+    needs: feature("bad logs"),
+  },
+  {
+    name: "handlers: a backup holds no outputs",
+    file: "src/node/handlers/hold.ts",
+    original: "return this.#known.delay;",
+    fault: "return null;",
+    needs: ending("restore"),
   },
 ];

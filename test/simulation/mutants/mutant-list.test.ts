@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
+import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
@@ -9,7 +10,15 @@ import { mutants } from "./mutant-list.ts";
 import { splitMutants } from "./split-mutants.ts";
 import { testedMutants } from "./tested-mutants.ts";
 
-const lists = [mutants, splitMutants, clusterMutants, handlerMutants, loadMutants, testedMutants];
+const lists = [
+  mutants,
+  splitMutants,
+  clusterMutants,
+  handlerMutants,
+  bankMutants,
+  loadMutants,
+  testedMutants,
+];
 const edits = lists
   .flat()
   .flatMap((mutant) => [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })));

@@ -9,13 +9,15 @@ import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, URL } from "node:url";
 import { parseCommandLine, runProgram } from "../../../scripts/options.ts";
+import { drawHandlerPlan } from "../cluster/handlers/plan.ts";
 import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
-import { simulations } from "../replay-command.ts";
+import { type Simulation, simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
+import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
-import { handlerMutants } from "./handler-mutants.ts";
+import { type HandlerMutant, handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import type { Mutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
@@ -36,9 +38,16 @@ Faults that the simulator does not reach must fail their tests instead.
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 
-const wholePathMutants = [...clusterMutants, ...handlerMutants, ...loadMutants];
+const wholePathMutants = [...clusterMutants, ...loadMutants];
+const allHandlerMutants = [...handlerMutants, ...bankMutants];
 
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
+
+function simulationOf(mutant: Mutant): Simulation {
+  if (allHandlerMutants.includes(mutant)) return "handlers";
+  if (wholePathMutants.includes(mutant)) return "cluster";
+  return hasSplits(mutant) ? "splits" : "core";
+}
 
 /**
  * The first seed that finds something in a copy of the project, and how many seeds ran. `mutant` chooses the
@@ -48,7 +57,7 @@ async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<numbe
   const runs: RunReport[] = [];
   // The remembered seed of a fault of splits usually finds it, so a second thread would only waste time.
   const jobs = hasSplits(mutant) ? 1 : availableParallelism();
-  const simulation = wholePathMutants.includes(mutant) ? "cluster" : hasSplits(mutant) ? "splits" : "core";
+  const simulation = simulationOf(mutant);
   const { events } = simulations[simulation];
   const program = join(directory, "test/simulation", simulations[simulation].program);
   await search(seeds, { events, jobs, stopAtFirst: true, program }, (run) => runs.push(run));
@@ -58,16 +67,16 @@ async function searchIn(directory: string, mutant: Mutant, seeds: Iterable<numbe
 /** The faults that a seed of the whole path looks for. */
 function mutantsOf(seed: number): readonly Mutant[] {
   if (hasOpenLoad(seed)) return loadMutants;
-  return hasHandlers(seed) ? handlerMutants : clusterMutants;
+  return hasHandlers(seed) ? [] : clusterMutants;
 }
 
 /** Seeds that suit the fault. */
-function* seedsFor(mutant: Mutant): Generator<number> {
-  const { suits = () => true } = mutant;
+function* seedsFor(mutant: HandlerMutant): Generator<number> {
+  const { suits = () => true, needs } = mutant;
   const isOfItsKind = (seed: number): boolean =>
     !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
-    if (isOfItsKind(seed) && suits(drawPlan(seed))) yield seed;
+    if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
 }
 
 /** Whether the simulator finds the fault, by a seed that finds nothing without it. */
@@ -112,7 +121,7 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [...mutants, ...splitMutants, ...wholePathMutants];
+  const simulated = [...mutants, ...splitMutants, ...wholePathMutants, ...allHandlerMutants];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;

@@ -12,6 +12,7 @@ const simulated = [
   "scripts/bench/reference/workload.ts",
   "dist/dashboard",
   "src",
+  "test/bank",
   "test/simulation",
   "test/explore",
   "test/core/raft/harness",

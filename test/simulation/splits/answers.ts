@@ -103,14 +103,20 @@ function gist(result: QueryResult): unknown {
 }
 
 function gistDue(query: Query, result: QueryResult, index: number, ledger: Ledger): unknown {
+  // The node's own clock decides when a log expires.
+  const hasExpired = (name: string): boolean =>
+    ledger.version(name, index)?.state.expiresAt !== null &&
+    (result.kind === "names" ? !result.names.includes(name) : gist(result) === "no log");
   const isThere = (name: string): boolean =>
-    ledger.version(name, index)?.deleted === false && ledger.pointer(name, index) === null;
+    ledger.version(name, index)?.deleted === false &&
+    ledger.pointer(name, index) === null &&
+    !hasExpired(name);
   if (query.kind === "ends") return query.names.filter(isThere);
   if (!("name" in query)) return ledger.names.filter(isThere);
   const movedTo = ledger.pointer(query.name, index);
   if (movedTo !== null) return { movedTo };
   const version = ledger.version(query.name, index);
-  if (version === null || version.deleted) return "no log";
+  if (version === null || !isThere(query.name)) return "no log";
   const { log, records, state } = version;
   if (result.kind === "page") return [log, records.length, state, records.slice(result.from, result.next)];
   return query.kind === "metadata-list" ? metadataOf(version, query) : [log, records.length, state];

@@ -4,6 +4,7 @@ import { decodeManifestPage, isManifestKey } from "../../../src/core/log/manifes
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
 import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type SplitStep, stepKey } from "../../../src/core/log/splits.ts";
+import { isIncomplete } from "../../../src/core/log/state.ts";
 import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
@@ -163,7 +164,9 @@ export class Ledger {
     if (logged.kind !== "create") {
       const before = this.incarnation(logged.log);
       if (before === null) throw new Error(`entry ${index} of ${this.shard} is about no incarnation`);
-      return before;
+      // A restore skips the records that were trimmed.
+      const gap = isIncomplete(before) ? logged.start - before.records.length : 0;
+      return gap > 0 ? { ...before, records: [...before.records, ...new Array(gap).fill(-1)] } : before;
     }
     const { name, state, start, timestamp } = logged;
     const inherited = state.fork === null ? [] : (this.incarnation(state.fork.source)?.records ?? []);

@@ -4,10 +4,11 @@
  */
 
 import { continues } from "../../../src/core/log/entry-codec.ts";
-import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
 import { stepKey } from "../../../src/core/log/splits.ts";
+import { isIncomplete } from "../../../src/core/log/state.ts";
 import type { LogEntry } from "../../../src/core/log/types.ts";
 import { type Identity, initialConfiguration, isMember } from "../../../src/core/raft/configuration.ts";
 import type { Entry, NodeId } from "../../../src/core/raft/types.ts";
@@ -204,7 +205,8 @@ export class Oracle {
     }
     const end = before?.records.length ?? 0;
     if (logged.kind !== "create") {
-      const isInOrder = logged.start === end && logged.timestamp >= (before?.timestamp ?? 0);
+      const isNext = logged.start === end || (isIncomplete(version) && logged.start > end);
+      const isInOrder = isNext && logged.timestamp >= (before?.timestamp ?? 0);
       require(isInOrder && before?.log === logged.log && !before.deleted, "nothing goes back", where);
       return;
     }
@@ -263,10 +265,18 @@ function entryAt({ disk, name }: Machine, index: number): Entry {
   return entry;
 }
 
+/** A value of a handler, without its bytes and its empty fields. */
+function shown(value: Uint8Array | null): string {
+  const shorten = (_: string, field: unknown) =>
+    field && !(field instanceof Uint8Array) ? field : undefined;
+  return value === null ? " removed" : ` ${JSON.stringify(unpack(value)[0], shorten)}`;
+}
+
 function describe({ kind, data }: Entry, logged: LogEntry | null, version: Version | null): string {
   if (logged === null || version === null) return `${kind} ${new TextDecoder().decode(data)}`;
   const { name, log, slot, records, state } = version;
-  const key = logged.kind === "metadata" ? ` ${logged.key}` : "";
+  const key =
+    logged.kind === "metadata" ? ` ${logged.key}${name === HANDLERS_LOG ? shown(logged.value) : ""}` : "";
   const source = state.fork === null ? "" : `, fork of ${state.fork.source}`;
   return `${logged.kind} ${name}${key} (incarnation ${log}, slot ${slot}, tail ${records.length}${source})`;
 }

@@ -3,7 +3,8 @@ import { CRASHED } from "../../../../src/core/handlers/results.ts";
 import { require } from "../../checks/finding.ts";
 import type { Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";
-import type { Attempt, Journal } from "./journal.ts";
+import { covering, type Journal } from "./journal.ts";
+import { OutputAudit } from "./output-audit.ts";
 import type { Stage } from "./stage.ts";
 import { allLetters, openLetters } from "./stored.ts";
 
@@ -14,8 +15,7 @@ interface Input {
   readonly version: Version;
 }
 
-const covering = (letters: readonly Letter[], log: string, seq: number): readonly Letter[] =>
-  letters.filter((letter) => letter.log === log && letter.seq <= seq && seq < letter.seq + letter.count);
+const expires = ({ state }: Version): boolean => state.expiresAt !== null;
 
 /**
  * Checks a handler at one moment. It compares the committed logs and letters with what the function did and
@@ -25,35 +25,37 @@ export class Audit {
   readonly #stage: Stage;
   readonly #journal: Journal;
   readonly #oracle: Oracle;
+  /** The letters for records: the open ones, and all that were ever written. */
   readonly #open: readonly Letter[];
   readonly #letters: readonly Letter[];
-  /** The attempts with stored outputs, and how many are stored. */
-  readonly #stored = new Map<Attempt, number>();
+  readonly #outputs: OutputAudit;
 
   /** Checks what must hold at any moment. Throws `Finding`. */
-  constructor(stage: Stage, oracle: Oracle) {
+  constructor(stage: Stage) {
+    const { name, journal } = stage;
+    const [open, all] = [openLetters(journal.oracle, name), allLetters(journal.oracle, name)];
     this.#stage = stage;
-    this.#journal = stage.journal;
-    this.#oracle = oracle;
-    this.#open = openLetters(oracle, stage.name);
-    this.#letters = allLetters(oracle, stage.name);
-    for (const target of stage.targets) this.#checkTarget(target);
+    this.#journal = journal;
+    this.#oracle = journal.oracle;
+    this.#open = open.filter(({ output }) => output === null);
+    this.#letters = all.filter(({ output }) => output === null);
+    this.#outputs = new OutputAudit(stage, open, all);
     for (const input of this.#inputs()) this.#checkAtMostOnce(input);
   }
 
-  /** Describes some unfinished work, or returns null if everything is done. */
-  get unfinished(): string | null {
-    for (const [{ log, seq, outputs }, count] of this.#stored)
-      if (count < outputs.length) return `${log} ${seq} has ${count} of its ${outputs.length} outputs`;
+  /** Describes some unfinished work outside of the `excused` logs, or returns null if there is none. */
+  unfinished(excused: readonly string[]): string | null {
     for (const input of this.#inputs()) {
+      if (excused.includes(input.log)) continue;
       if (this.#fateOf(input) === null) return `${input.log} ${input.seq} has neither outputs nor a letter`;
       if (this.#awaitsReplay(input)) return `${input.log} ${input.seq} is not replayed`;
     }
-    return null;
+    return this.#outputs.missing;
   }
 
   /** Checks what must hold once all work is done. Returns the fate of each input. */
   finish(): readonly (string | null)[] {
+    this.#outputs.finish();
     return Array.from(this.#inputs(), (input) => {
       this.#checkLetters(input);
       return this.#fateOf(input);
@@ -65,31 +67,7 @@ export class Audit {
       const incarnations = new Map(this.#oracle.history(log).map((version) => [version.log, version]));
       for (const version of incarnations.values())
         for (let seq: number = version.state.start; seq < version.records.length; seq += 1)
-          yield { log, seq, version };
-    }
-  }
-
-  #checkTarget(target: string): void {
-    const journal = this.#journal;
-    const seen = new Set<number>();
-    const last = new Map<string, { readonly seq: number; readonly rewinds: number }>();
-    for (const record of this.#oracle.find(target)?.records ?? []) {
-      const attempt = journal.origins.get(record);
-      const where = (): string => `${record} in ${target}, from ${attempt?.log} ${attempt?.seq}`;
-      require(attempt?.hasSucceeded === true, "a failed attempt emits nothing", where);
-      require(!seen.has(record), "an output is stored once", where);
-      const due = attempt.outputs.find((output) => output.log === target && !seen.has(output.record));
-      require(due?.record === record, "outputs keep their order", where);
-      seen.add(record);
-      this.#stored.set(attempt, (this.#stored.get(attempt) ?? 0) + 1);
-
-      const { log, seq } = attempt;
-      if (this.#wasAskedOfLetter("retry", log, seq)) continue;
-      const before = last.get(log) ?? { seq, rewinds: 0 };
-      const rewinds = before.rewinds + Number(seq < before.seq);
-      const allowed = journal.asked("replay", log, seq).filter(({ emit }) => emit).length;
-      require(rewinds <= allowed, "outputs keep their order", where);
-      last.set(log, { seq, rewinds });
+          if (version.records[seq] !== -1) yield { log, seq, version };
     }
   }
 
@@ -107,8 +85,10 @@ export class Audit {
     const hasFailed = this.#journal.attempts(log, seq).some(({ hasSucceeded }) => !hasSucceeded);
     const hasCrashed = letters.some(({ error }) => error === CRASHED);
     for (const { timestamp } of letters) {
+      if (timestamp === null && expires(version)) continue;
       const hasCause = timestamp === null ? seq < version.state.earliest : hasFailed || hasCrashed;
       require(hasCause, "a letter has a cause", where);
+      require(this.#stage.definition.onFailure !== "stop", "a handler that stops skips nothing", where);
     }
     // A record that has its outputs may fail in a replay, or be trimmed before the replay gets to it.
     if (this.#replaysOf(input).length > 0) return;
@@ -122,12 +102,15 @@ export class Audit {
   #fateOf(input: Input): string | null {
     const { log, seq, version } = input;
     if (this.#setsOf(input) > 0)
-      return this.#wasAskedOfLetter("retry", log, seq) ? "has outputs after a letter" : "has outputs";
+      return this.#journal.wasAskedOfLetter("retry", this.#letters, input)
+        ? "has outputs after a letter"
+        : "has outputs";
     const [letter] = covering(this.#open, log, seq);
-    if (letter !== undefined)
-      return letter.timestamp === null ? "was trimmed, and has a letter" : "has a letter";
-    if (this.#wasAskedOfLetter("dismiss", log, seq)) return "was dismissed";
-    if (this.#journal.attempts(log, seq).some((one) => one.hasSucceeded && one.outputs.length === 0))
+    if (letter?.timestamp === null)
+      return `${expires(version) ? "expired" : "was trimmed"}, and has a letter`;
+    if (letter !== undefined) return "has a letter";
+    if (this.#journal.wasAskedOfLetter("dismiss", this.#letters, input)) return "was dismissed";
+    if (this.#journal.attempts(log, seq).some((one) => one.hasSucceeded && this.#outputs.needsNone(one)))
       return "emits nothing";
     // A replay of one log moves its cursor to a record that is still there, even forwards.
     if (
@@ -135,16 +118,16 @@ export class Audit {
       this.#journal.asked("replay", log, seq).some((one) => one.log === log)
     )
       return "was trimmed, and skipped by a replay";
-    const isPassed = [...this.#stored.keys()].some(
+    const isPassed = [...this.#outputs.committed].some(
       (one) => one.log === log && seq < one.seq && one.seq < version.records.length,
     );
     const hadLetter = covering(this.#letters, log, seq).length > 0;
-    return version.deleted && !isPassed && !hadLetter ? "was deleted first" : null;
+    return version.deleted && !expires(version) && !isPassed && !hadLetter ? "was deleted first" : null;
   }
 
   #awaitsReplay({ log, seq, version }: Input): boolean {
     const replays = this.#journal.asked("replay", log, seq);
-    const isGone = version.deleted || seq < version.state.earliest;
+    const isGone = version.deleted || expires(version) || seq < version.state.earliest;
     const mayBeSkipped = replays.some(({ from = 0 }) => from > seq);
     const hasCrashed = covering(this.#letters, log, seq).some(({ error }) => error === CRASHED);
     if (isGone || mayBeSkipped || hasCrashed) return false;
@@ -153,16 +136,10 @@ export class Audit {
   }
 
   #setsOf({ log, seq }: Input): number {
-    return this.#journal.attempts(log, seq).filter((attempt) => this.#stored.has(attempt)).length;
+    return this.#journal.attempts(log, seq).filter((attempt) => this.#outputs.committed.has(attempt)).length;
   }
 
   #replaysOf({ log, seq }: Input) {
     return this.#journal.asked("replay", log, seq).filter(({ from = 0 }) => from <= seq);
-  }
-
-  #wasAskedOfLetter(kind: "retry" | "dismiss", log: string, seq: number): boolean {
-    return covering(this.#letters, log, seq).some(
-      (one) => this.#journal.asked(kind, log, one.seq).length > 0,
-    );
   }
 }

@@ -16,27 +16,30 @@ import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { varsOf } from "../plan.ts";
+import type { Deployments } from "./deployments.ts";
 import type { HandlerNemesis } from "./nemesis.ts";
 
 interface Deps {
   readonly world: SplitWorld;
   readonly network: ClusterNetwork;
   readonly nemesis: HandlerNemesis;
-  readonly definitions: readonly Definition[];
+  readonly deployments: Deployments;
 }
 
 /** What `ObjectCalls` is in production: a node's way to its real runners, and to the real routing. */
 export class SimulatedHandlerHost implements HandlerHost {
-  readonly declarations: readonly Definition[];
   readonly #machine: Machine;
   readonly #deps: Deps;
   readonly #runners = new Map<string, Runner>();
   #routing: { readonly instance: number; readonly api: Api; readonly nodes: Nodes } | null = null;
 
   constructor(machine: Machine, deps: Deps) {
-    this.declarations = deps.definitions;
     this.#machine = machine;
     this.#deps = deps;
+  }
+
+  get declarations(): readonly Definition[] {
+    return this.#deps.deployments.codeOf(this.#machine);
   }
 
   secret(): string {
@@ -116,7 +119,8 @@ export class SimulatedHandlerHost implements HandlerHost {
       const kind = typeof answer === "string" ? "no outcome" : answer.kind;
       const isRepeat = typeof answer !== "string" && answer.kind === "appended" && answer.duplicate;
       world.coverage.count(`handlers: an output for another shard, ${isRepeat ? "duplicate" : kind}`);
-      back(() => done(answer));
+      const isLost = world.strikes(nemesis.lostAnswers, "an output's answer is lost");
+      back(() => done(isLost ? "no answer" : answer));
     };
     nemesis.ambush(machine);
     world.spawn(send());

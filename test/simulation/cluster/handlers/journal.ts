@@ -1,3 +1,4 @@
+import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import type { HandlerRecord } from "../../../../src/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import type { Oracle } from "../../splits/oracle.ts";
@@ -30,24 +31,44 @@ export interface Operation extends Selection {
   isAcknowledged: boolean;
 }
 
+export const covering = (letters: readonly Letter[], log: string, seq: number): readonly Letter[] =>
+  letters.filter((letter) => letter.log === log && letter.seq <= seq && seq < letter.seq + letter.count);
+
 /** What one handler's function has seen and done, and what operators have asked of that handler. */
 export class Journal {
   readonly operations: Operation[] = [];
   /** The attempt that has emitted each output. */
   readonly origins = new Map<number, Attempt>();
-  readonly #oracle: Oracle;
+  readonly oracle: Oracle;
+  /** After a restore, the letters that the old cluster has had. Some were closed before the backup. */
+  readonly earlierLetters: readonly Letter[];
   readonly #inputs = new Map<string, { readonly id: string; readonly attempts: Attempt[] }>();
   readonly #ids = new Set<string>();
 
-  constructor(oracle: Oracle) {
-    this.#oracle = oracle;
+  constructor(oracle: Oracle, earlierLetters: readonly Letter[] = []) {
+    this.oracle = oracle;
+    this.earlierLetters = earlierLetters;
+  }
+
+  /** The journal of a restored cluster, whose logs end at `tails`. Any operation may be missing there. */
+  restored(oracle: Oracle, letters: readonly Letter[], tails: ReadonlyMap<string, number>): Journal {
+    const journal = new Journal(oracle, letters);
+    for (const operation of this.operations) journal.operations.push({ ...operation, isAcknowledged: false });
+    for (const [record, attempt] of this.origins) journal.origins.set(record, attempt);
+    for (const [key, input] of this.#inputs)
+      if (input.attempts.some(({ log, seq }) => seq < (tails.get(log) ?? 0))) journal.#inputs.set(key, input);
+    return journal;
+  }
+
+  get attemptCount(): number {
+    return this.#inputs.values().reduce((sum, { attempts }) => sum + attempts.length, 0);
   }
 
   /** Checks a record as it reaches the function. Throws `Finding`. */
   begin(log: string, record: HandlerRecord, beganAt: number): Attempt {
     const { seq, id } = record;
     const key = `${log} ${seq}`;
-    const isCommitted = this.#oracle.history(log).some((version) => holds(version, record));
+    const isCommitted = this.oracle.history(log).some((version) => holds(version, record));
     require(isCommitted, "handlers get only committed records", () => key);
     require(this.#inputs.has(key) || !this.#ids.has(id), "ids are unique", () => key);
     const input = this.#inputs.get(key) ?? { id, attempts: [] };
@@ -61,6 +82,16 @@ export class Journal {
 
   attempts(log: string, seq: number): readonly Attempt[] {
     return this.#inputs.get(`${log} ${seq}`)?.attempts ?? [];
+  }
+
+  /** Whether an operator may have retried or dismissed a letter for this record. */
+  wasAskedOfLetter(
+    kind: "retry" | "dismiss",
+    letters: readonly Letter[],
+    { log, seq }: Required<Selection>,
+  ): boolean {
+    const own = [letters, this.earlierLetters].flatMap((some) => covering(some, log, seq));
+    return own.some((one) => one.output === null && this.asked(kind, log, one.seq).length > 0);
   }
 
   /** The requests that may concern a record. */

@@ -11,6 +11,8 @@ import { valuesIn } from "./stored.ts";
 export class HandlerNemesis {
   /** The chance of each fault of a call to a runner. */
   readonly runnerFaults: number;
+  /** The chance that another shard stores an output, but its answer is lost. */
+  readonly lostAnswers: number;
   readonly #ambushes: number;
   readonly #evictions: number;
   readonly #world: SplitWorld;
@@ -20,7 +22,8 @@ export class HandlerNemesis {
 
   constructor(world: SplitWorld, network: Network) {
     this.runnerFaults = world.random.pick([0, 0, 0.02, 0.15]);
-    this.#ambushes = world.random.pick([0, 0.03, 0.15]);
+    this.#ambushes = world.random.pick([0, 0.03, 0.1, 0.15]);
+    this.lostAnswers = world.random.pick([0, 0, 0.3]);
     this.#evictions = world.random.pick([0, 0.7]);
     this.#world = world;
     this.#network = network;
@@ -39,6 +42,10 @@ export class HandlerNemesis {
     const barrier: Barrier = (from, to) => from.shard === to.shard && (from === leader || to === leader);
     this.#network.barriers.add(barrier);
     scheduler.after((1 + 2 * random.float()) * timeoutMs, () => this.#network.barriers.delete(barrier));
+    // Followers that hear of a suspect leader elect another one well before their timeout.
+    const suspicion = { kind: "leader", suspects: [leader.id] } as const;
+    for (const peer of this.#network.machines.filter((one) => one.shard === leader.shard && one !== leader))
+      scheduler.after(0, () => peer.request(suspicion, timeoutMs, true, () => {}));
   }
 
   stepped(machine: Machine, before: Status | null): void {

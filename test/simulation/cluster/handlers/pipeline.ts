@@ -2,20 +2,21 @@ import { isDeepStrictEqual } from "node:util";
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import { CRASHED } from "../../../../src/core/handlers/results.ts";
-import { type Control, keys } from "../../../../src/core/handlers/state.ts";
+import { type Control, type HandlerProgress, keys } from "../../../../src/core/handlers/state.ts";
+import type { Definition } from "../../../../src/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger } from "../../splits/ledger.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
-import type { Scene, Workload } from "../application.ts";
-import { bytesOf } from "../checker.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { Audit } from "./audit.ts";
+import { checkCounts } from "./counts.ts";
+import { Deployments } from "./deployments.ts";
 import { SimulatedHandlerHost } from "./host.ts";
 import { HandlerNemesis } from "./nemesis.ts";
-import { operate, operators } from "./operators.ts";
-import { drawChain, type Stage } from "./stage.ts";
-import { openLetters, valuesIn } from "./stored.ts";
+import { type OperatorTurn, operate, operators, replay, send } from "./operators.ts";
+import type { Chain, Stage } from "./stage.ts";
+import { allLetters, openLetters, stoppedLogs, valuesIn } from "./stored.ts";
 
 /** How long the remaining work may take without faults. It is more than the longest backoff. */
 const timeoutMs = 400_000;
@@ -23,53 +24,132 @@ const timeoutMs = 400_000;
 /** Longer than any run. */
 const foreverMs = 1e9;
 
-/** The handlers of a run. Create it before the first machine. */
+/** Longer than a request can be late at the Worker, be tried there, and hang on its way to the leader. */
+export const drainMs = 45_000;
+
+/** The handlers of one cluster. Create it before the first machine. */
 export class Pipeline {
+  readonly stages: Chain;
+  readonly deployments: Deployments;
   readonly #world: SplitWorld;
   readonly #network: ClusterNetwork;
-  readonly #stages: readonly Stage[];
+  readonly #others: readonly Definition[];
+  readonly #names: readonly string[];
 
-  constructor(world: SplitWorld, network: ClusterNetwork) {
+  /** The `others` run beside the stages, and have checks of their own. */
+  constructor(world: SplitWorld, network: ClusterNetwork, stages: Chain, others: readonly Definition[] = []) {
+    const code = [...stages.map(({ definition }) => definition), ...others];
+    const nemesis = new HandlerNemesis(world, network);
+    const deployments = new Deployments(world, code);
+    this.stages = stages;
+    this.deployments = deployments;
     this.#world = world;
     this.#network = network;
-    this.#stages = drawChain(world, network.oracle);
-    const nemesis = new HandlerNemesis(world, network);
-    const definitions = this.#stages.map(({ definition }) => definition);
+    this.#others = others;
+    this.#names = code.map(({ name }) => name);
     network.handlers = {
-      hostOf: (machine) => new SimulatedHandlerHost(machine, { world, network, nemesis, definitions }),
+      hostOf: (machine) => new SimulatedHandlerHost(machine, { world, network, nemesis, deployments }),
       stepped: (machine, before) => nemesis.stepped(machine, before),
     };
   }
 
-  /** A random subset of what operators do. */
-  drawWorkloads(): readonly Workload[] {
-    const { random } = this.#world;
-    const chosen = Object.values(operators).filter(() => random.chance(0.4));
-    return chosen.map((operator) => (turn) => operator(turn, random.pick(this.#stages)));
+  /** Whether each shard has stored the progress of each handler. */
+  get isRegistered(): boolean {
+    const { ledgers } = this.#network.oracle;
+    return ledgers.every((ledger) => valuesIn(ledger, keys.progress("")).length === this.#names.length);
   }
 
-  /** Checks the handlers after the faults. No request helps them, unless an operator has left one paused. */
+  /** Shuts this cluster down, and moves to one that will be restored from a backup with these `tails`. */
+  moveTo(network: ClusterNetwork, tails: ReadonlyMap<string, number>): Pipeline {
+    const { machines, oracle } = this.#network;
+    for (const machine of machines) machine.crash(foreverMs);
+    for (const stage of this.stages)
+      stage.journal = stage.journal.restored(network.oracle, allLetters(oracle, stage.name), tails);
+    return new Pipeline(this.#world, network, this.stages, this.#others);
+  }
+
+  /** A random subset of what operators do. */
+  drawWorkloads(): readonly ((turn: OperatorTurn) => Promise<unknown>)[] {
+    const { random } = this.#world;
+    const chosen = Object.values(operators).filter(() => random.chance(0.4));
+    return chosen.map((operator) => (turn) => operator(turn, random.pick(this.stages)));
+  }
+
+  /** After the faults, the healthy logs must catch up while the bad and the stopped ones stay as they are. */
+  async awaitHealthyLogs(client: Timberline): Promise<void> {
+    await this.#until("healthy logs make progress", async () => {
+      for (const stage of this.stages) {
+        if (this.#isPaused(stage)) await send(this.#world, "resume", client.handler(stage.name).resume());
+        const work = new Audit(stage).unfinished([...stage.badLogs.keys(), ...this.#stopped(stage).keys()]);
+        if (work !== null) return work;
+      }
+      return null;
+    });
+  }
+
+  /** Cures the bad logs, and checks all handlers. No request helps them, unless they wait for an operator. */
   async settle(client: Timberline): Promise<void> {
-    const { oracle } = this.#network;
-    for (const { name } of this.#stages) {
-      const controls = oracle.ledgers.flatMap((ledger) => valuesIn<Control>(ledger, keys.control(name)));
-      if (controls.some(({ isPaused }) => isPaused)) await client.handler(name).resume();
+    const world = this.#world;
+    for (const { badLogs } of this.stages) badLogs.clear();
+    await world.sleep(drainMs);
+    const unblock = () => Promise.all(this.stages.map((stage) => this.#unblock(stage, client)));
+    for (const fate of await this.#finish(unblock)) world.coverage.count(`handlers: an input ${fate}`);
+    const letters = allLetters(this.#network.oracle, this.stages[0].name);
+    if (letters.some(({ output }) => output !== null)) world.coverage.count("handlers: a target refused");
+  }
+
+  #isPaused({ name }: Stage): boolean {
+    const controls = this.#network.oracle.ledgers.flatMap((one) =>
+      valuesIn<Control>(one, keys.control(name)),
+    );
+    return controls.some(({ isPaused }) => isPaused);
+  }
+
+  #stopped({ name, definition }: Stage): ReadonlyMap<string, number> {
+    return definition.onFailure === "stop" ? stoppedLogs(this.#network.oracle, name) : new Map();
+  }
+
+  /** A log that has stopped at trimmed records only goes on if an operator skips them. */
+  async #unblock(stage: Stage, client: Timberline): Promise<void> {
+    const world = this.#world;
+    const handler = client.handler(stage.name);
+    const stopped = this.#stopped(stage);
+    for (const [log, position] of stopped) {
+      world.coverage.count("handlers: a log stopped");
+      const from = this.#network.oracle.find(log)?.state.earliest ?? 0;
+      if (position < from)
+        await operate({ world }, stage, { kind: "replay", log, from }, () => handler.replay({ log, from }));
     }
-    for (const fate of await this.#finish()) this.#world.coverage.count(`handlers: an input ${fate}`);
+    if (stopped.size > 0 || this.#isPaused(stage)) await send(world, "resume", handler.resume());
+  }
+
+  /** Asks an idle cluster for replays that overlap. Each accepted one must do what its dry run said. */
+  async checkReplays(client: Timberline): Promise<void> {
+    const world = this.#world;
+    const [stage] = this.stages;
+    const before = stage.journal.attemptCount;
+    let said = 0;
+    stage.waitMs = world.random.pick([0, 200]);
+    for (let left = 2; left > 0; left -= 1) said += (await replay({ world, client }, stage))?.records ?? 0;
+    await this.#finish();
+    const repeated = stage.journal.attemptCount - before;
+    require(repeated === said, "a replay does what its dry run said", () =>
+      `${repeated} records, not ${said}`);
+    if (said > 0) world.coverage.count("handlers: a replay matched its dry run");
   }
 
   /**
    * Gives a sleeping cluster new records, and retries all its letters. Then all nodes restart, or each leader
    * is lost for good, or both. No request follows, so only alarms can finish the work.
    */
-  async abandon({ unique }: Scene, client: Timberline): Promise<void> {
+  async abandon(client: Timberline, append: () => Promise<unknown>): Promise<void> {
     const world = this.#world;
     const { random } = world;
     const { oracle, machines } = this.#network;
-    for (const stage of this.#stages.toReversed()) await this.#retryAll(stage, client);
-    for (const stage of this.#stages) stage.isRateLimited = random.chance(0.4);
+    for (const stage of this.stages.toReversed()) await this.#retryAll(stage, client);
+    for (const stage of this.stages) stage.isRateLimited = random.chance(0.4);
     await world.sleep(random.pick([0, 10_000]));
-    await client.log(`log-late-${random.below(100)}`).append([{ bytes: bytesOf(unique()) }]);
+    await append();
     await world.sleep(random.float() * random.pick([0, 300, 10_000]));
 
     const fault = random.pick(["all nodes restart", "the leaders are lost for good", "both"]);
@@ -79,9 +159,7 @@ export class Pipeline {
       for (const voters of oracle.ledgers.map((ledger) => this.#voters(ledger)))
         if (voters.length >= 3) voters.find(({ status }) => status?.role === "leader")?.crash(foreverMs);
     await this.#finish();
-    for (const { log, seq, timestamp, error } of this.#stages.flatMap(({ name }) =>
-      openLetters(oracle, name),
-    ))
+    for (const { log, seq, timestamp, error } of this.stages.flatMap(({ name }) => openLetters(oracle, name)))
       require(timestamp === null || error === CRASHED, "a retry closes its letter", () =>
         `${log} ${seq}: ${error}`);
   }
@@ -100,18 +178,27 @@ export class Pipeline {
   }
 
   /** Waits until all work is done, and the shards sleep with nothing due. Returns the fates of the inputs. */
-  async #finish() {
+  async #finish(unblock?: () => Promise<unknown>) {
+    const { oracle } = this.#network;
+    let audits: readonly Audit[] = [];
+    await this.#until("handlers finish without a request", async () => {
+      await unblock?.();
+      audits = this.stages.map((stage) => new Audit(stage));
+      const [work] = audits.flatMap((audit) => audit.unfinished([]) ?? []);
+      const restless = oracle.ledgers.find((ledger) => !this.#isIdle(ledger));
+      return work ?? (restless ? `${restless.shard} is not idle` : null);
+    });
+    for (const ledger of oracle.ledgers) for (const name of this.#names) checkCounts(ledger, name);
+    return audits.flatMap((audit) => audit.finish());
+  }
+
+  async #until(property: string, obstacle: () => Promise<string | null>): Promise<void> {
     const world = this.#world;
     const deadline = world.scheduler.now + timeoutMs;
-    for (let waitMs = 2_000; ; waitMs *= 1.5) {
-      const audits = this.#stages.map((stage) => new Audit(stage, this.#network.oracle));
-      const [work] = audits.flatMap(({ unfinished }) => unfinished ?? []);
-      const restless = this.#network.oracle.ledgers.find((ledger) => !this.#isIdle(ledger));
-      if (work === undefined && restless === undefined) return audits.flatMap((audit) => audit.finish());
-      if (world.scheduler.now > deadline) {
-        require(work === undefined, "handlers finish without a request", () => `${work}`);
-        require(restless === undefined, "idle shards sleep", () => `${restless?.shard}`);
-      }
+    for (let waitMs = 1_000; ; waitMs *= 1.5) {
+      const left = await obstacle();
+      if (left === null) return;
+      require(world.scheduler.now <= deadline, property, () => left);
       await world.sleep(waitMs);
     }
   }
@@ -120,7 +207,10 @@ export class Pipeline {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
     // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
     const rests = ({ status, isInMemory, hasAlarm }: Machine) => status?.asleep || (!isInMemory && !hasAlarm);
-    return running.every(rests) && valuesIn(ledger, keys.due).length === 0;
+    const counts = valuesIn<HandlerProgress>(ledger, keys.progress("")).map((progress) => progress.counts);
+    const hasWork =
+      valuesIn(ledger, keys.due).length > 0 || counts.some((one) => one.waiting + one.timers > 0);
+    return running.every(rests) && !hasWork;
   }
 
   #voters({ shard, configuration }: Ledger): readonly Machine[] {

@@ -13,19 +13,25 @@ import { type Attempt, Journal } from "./journal.ts";
 /** Outputs have higher numbers than the records of clients. */
 const firstOutput = 1_000_000;
 
-/** A chain of two handlers, one of each form. The first gets all logs that clients write, trim and delete. */
-export function drawChain(world: SplitWorld, oracle: Oracle): readonly Stage[] {
+/** What can be wrong with every record of a log. */
+export const ailments = ["hangs", "hangs", "fails", "is garbage"] as const;
+
+export type Chain = readonly [Stage, Stage];
+
+/** A chain of two handlers, one of each form. The first gets `logs`, which clients write, trim and delete. */
+export function drawChain(world: SplitWorld, oracle: Oracle, logs: string, hasManyLogs = false): Chain {
   const forms = ["record", "batch"] as const;
   const [first, second] = world.random.chance(0.5) ? forms : [forms[1], forms[0]];
+  const stage = (role: Role) => new Stage(world, oracle, role, hasManyLogs);
   return [
-    new Stage(world, oracle, { name: "first", form: first, reads: "", writes: "log-middle/" }),
-    new Stage(world, oracle, { name: "second", form: second, reads: "log-middle/", writes: "log-last/" }),
+    stage({ name: "first", form: first, logs, writes: "log-middle/" }),
+    stage({ name: "second", form: second, logs: "log-middle/*", writes: "log-last/" }),
   ];
 }
 
 interface Role extends Pick<Definition, "name" | "form"> {
-  /** What the names of its sources and of its targets have up to their last slash. */
-  readonly reads: string;
+  readonly logs: string;
+  /** The prefix of its targets. */
   readonly writes: string;
 }
 
@@ -33,16 +39,18 @@ interface Role extends Pick<Definition, "name" | "form"> {
 export class Stage {
   readonly name: string;
   readonly definition: Definition;
-  readonly journal: Journal;
+  journal: Journal;
   readonly targets: readonly string[];
+  /** These logs stay bad even when the other faults are over. */
+  readonly badLogs = new Map<string, (typeof ailments)[number]>();
   /** Whether a new record may fail once, with a delay that lets its shard fall asleep. */
   isRateLimited = false;
+  /** How long each call waits for I/O, even without faults. */
+  waitMs = 0;
   readonly #world: SplitWorld;
-  readonly #oracle: Oracle;
-  readonly #reads: string;
   readonly #chances: Readonly<Record<"transient" | "permanent" | "long" | "io", number>>;
 
-  constructor(world: SplitWorld, oracle: Oracle, { name, form, reads, writes }: Role) {
+  constructor(world: SplitWorld, oracle: Oracle, { name, form, logs, writes }: Role, hasManyLogs: boolean) {
     const { random } = world;
     this.name = name;
     this.journal = new Journal(oracle);
@@ -51,8 +59,6 @@ export class Stage {
       (_, at) => `${writes}${at}-${random.below(100)}`,
     );
     this.#world = world;
-    this.#oracle = oracle;
-    this.#reads = reads;
     this.#chances = {
       transient: random.pick([0, 0.05, 0.3]),
       permanent: random.pick([0, 0.1, 0.3]),
@@ -60,9 +66,10 @@ export class Stage {
       io: random.pick([0, 0.3]),
     };
     const options = {
-      logs: `${reads}*`,
-      maxBatchSize: random.pick([3, 10, 100, 100]),
-      maxConcurrency: random.pick([1, 2, 8]),
+      logs,
+      maxBatchSize: hasManyLogs ? 1_000 : random.pick([3, 10, 100, 100]),
+      ...(!hasManyLogs && random.chance(0.4) && { maxConcurrency: random.pick([1, 2, 8]) }),
+      onFailure: random.chance(0.15) ? ("stop" as const) : ("dead-letter" as const),
       maxRetries: random.pick([1, 2, 20]),
       retryDelay: random.pick([20, 300, 3_000]),
       timeout: random.pick([1_000, 8_000]),
@@ -74,8 +81,9 @@ export class Stage {
 
   /** The names of all logs that it has had to handle. */
   get sources(): readonly string[] {
-    const names = new Set(this.#oracle.ledgers.flatMap((ledger) => ledger.names));
-    return [...names].filter((name) => name.slice(0, name.lastIndexOf("/") + 1) === this.#reads);
+    const names = new Set(this.journal.oracle.ledgers.flatMap((ledger) => ledger.names));
+    const pattern = new RegExp(`^${this.definition.pattern.replaceAll("*", "[^/]+")}$`);
+    return [...names].filter((name) => pattern.test(name));
   }
 
   async #run(records: readonly HandlerRecord[], context: HandlerContext): Promise<void> {
@@ -89,6 +97,11 @@ export class Stage {
     const attempts = await begun;
     for (const attempt of attempts) this.#emit(attempt, context);
 
+    if (this.waitMs > 0) await world.sleep(this.waitMs);
+    const ailment = this.badLogs.get(log);
+    if (ailment === "hangs") await new Promise(() => {});
+    if (ailment === "fails") throw new Error("The customer's receiver is down.");
+    if (ailment === "is garbage") throw new NonRetryableError("The customer sends garbage.");
     const { transient, permanent, long, io } = this.#chances;
     if (world.strikes(long, "a handler takes long")) await world.sleep(random.float() * 10_000);
     else if (!world.healed && random.chance(io)) await world.sleep(random.float() * 200);

@@ -1,0 +1,59 @@
+/** Backs up and restores a cluster with the code of the command line, but without files. */
+import { Connection } from "../../../../src/client/connection.ts";
+import { download } from "../../../../src/client/download-backup.ts";
+import { allLogs, contentsOf } from "../../../../src/core/backup/contents.ts";
+import { BackupError, frame } from "../../../../src/core/backup/frames.ts";
+import { stepsOf } from "../../../../src/core/backup/replay.ts";
+import { theEnd } from "../../../../src/core/backup/restore-point.ts";
+import { BackupPosition, sectionsOf } from "../../../../src/core/backup/sections.ts";
+import { sendControls, sendSteps } from "../../../../src/tools/cli/backup/send-steps.ts";
+import type { SplitWorld } from "../../splits/world.ts";
+import { asProblem } from "../checker.ts";
+import type { Edge } from "../edge.ts";
+
+export class Backup {
+  /** Simulated ms. */
+  readonly beganAt: number;
+  readonly #frames: Uint8Array[] = [];
+
+  private constructor(beganAt: number) {
+    this.beganAt = beganAt;
+  }
+
+  /** Starts over until a backup is complete. Only one that began amid faults may fail. */
+  static async take(world: SplitWorld, edge: Edge): Promise<Backup> {
+    const { healed } = world;
+    const backup = new Backup(world.scheduler.now);
+    const append = async (payload: Uint8Array) => void backup.#frames.push(frame(payload));
+    try {
+      await download(new Connection(edge.clientOptions), { position: new BackupPosition(), append });
+      world.coverage.count(`handlers: a backup began ${healed ? "after" : "amid"} the faults`);
+      return backup;
+    } catch (error) {
+      if (healed) throw error;
+      const { message } = error instanceof BackupError ? error : asProblem(error);
+      world.say(() => `the backup fails: ${message}`);
+      return Backup.take(world, edge);
+    }
+  }
+
+  /** Where each log ends. */
+  async tails(): Promise<ReadonlyMap<string, number>> {
+    const { logs } = await contentsOf(sectionsOf(this.#chunks()), theEnd);
+    return new Map(logs.map(({ name, tail }) => [name, tail]));
+  }
+
+  async restore(edge: Edge): Promise<void> {
+    const connection = new Connection(edge.clientOptions);
+    const read = () => sectionsOf(this.#chunks());
+    const contents = await contentsOf(read(), theEnd);
+    const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
+    await sendControls(connection, contents.controls, "begin");
+    await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);
+    await sendControls(connection, contents.controls, "end");
+  }
+
+  async *#chunks(): AsyncGenerator<Uint8Array> {
+    yield* this.#frames;
+  }
+}

@@ -1,0 +1,187 @@
+import { isProblem, TimberlineError } from "../../../../src/client/errors.ts";
+import type { Timberline } from "../../../../src/client/timberline.ts";
+import { SLOTS, slotOf } from "../../../../src/core/log/slot.ts";
+import {
+  type Definition,
+  define,
+  type HandlerContext,
+  type HandlerRecord,
+} from "../../../../src/runner/definition.ts";
+import { type BankCall, type BankHistory, checkBank, historyBefore } from "../../../bank/checker.ts";
+import {
+  type Account,
+  applyCommand,
+  bankOptions,
+  type Command,
+  type Receipt,
+} from "../../../bank/handler.ts";
+import { require } from "../../checks/finding.ts";
+import type { SplitWorld } from "../../splits/world.ts";
+import { asProblem } from "../checker.ts";
+import type { ClusterNetwork } from "../network.ts";
+import { send } from "./operators.ts";
+
+const NAME = "bank";
+const logs = "log-accounts/*";
+
+/** The bank's handler as it was before it had state. It must get no record after a rollback. */
+export const statelessBank = define(NAME, { logs }, { form: "record", run: () => {} });
+
+/** Runs the bank of `test/bank/` through the real client, and notes what its callers see. */
+export class Bank {
+  readonly definition: Definition;
+  readonly #world: SplitWorld;
+  readonly #accounts: readonly string[];
+  #history: BankHistory = { calls: [], reads: [] };
+  #lastId = 0;
+
+  constructor(world: SplitWorld) {
+    const { random } = world;
+    this.#world = world;
+    this.#accounts = Array.from({ length: random.between(2, 3) }, (_, at) => this.#drawAccount(at));
+    const failures = random.pick([0, 0.1]);
+    const waits = random.pick([0, 0.3]);
+    // Large results leave the entry of the state, and get pages of their own.
+    const padding = " ".repeat(random.pick([0, 1_500]));
+    const run = async (record: HandlerRecord, context: HandlerContext<unknown, string, Account>) => {
+      const receipt = applyCommand(record, context);
+      if (world.strikes(waits, "the bank waits")) await world.sleep(random.float() * 600);
+      if (world.strikes(failures, "the bank fails")) throw new Error("A service is down.");
+      return { receipt, padding };
+    };
+    const options = {
+      ...bankOptions,
+      logs,
+      maxBatchSize: random.pick([2, 100]),
+      retryDelay: 50,
+      timeout: 500,
+    };
+    this.definition = define(NAME, options, { form: "record", run });
+  }
+
+  /** Neighboring accounts are in different halves of the slots, so any two shards part them. */
+  #drawAccount(at: number): string {
+    const name = logs.replace("*", `${at}-${this.#world.random.below(100)}`);
+    return Math.floor((2 * slotOf(name)) / SLOTS) === at % 2 ? name : this.#drawAccount(at);
+  }
+
+  /** One turn of a customer. A read right after an answer is the most likely one to be stale. */
+  async visit(client: Timberline): Promise<void> {
+    const { random } = this.#world;
+    const { calls } = this.#history;
+    const retry = calls.length > 0 && random.chance(0.2) ? random.pick(calls) : null;
+    const account = retry?.account ?? random.pick(this.#accounts);
+    await this.#call(client, { account, command: retry?.command ?? this.#drawCommand(account) });
+    if (random.chance(0.4))
+      await this.#read(client, random.pick([account, ...this.#accounts])).catch(asProblem);
+  }
+
+  /** Reads each account whose shard has two leaders from both, as two Workers might. */
+  readFromRivals(network: ClusterNetwork): void {
+    const invoked = this.#world.scheduler.now;
+    for (const name of this.#accounts) {
+      const leaders = network.leadersOf(name);
+      for (const leader of leaders.length > 1 ? leaders : [])
+        leader.request({ kind: "state", handler: NAME, name }, this.#world.timeoutMs, false, (answer) => {
+          if (answer.kind !== "state") return;
+          this.#noteRead(name, invoked, answer.json === null ? bankOptions.state : JSON.parse(answer.json));
+        });
+    }
+  }
+
+  /** Rebuilds the state of one account or of all. No caller may notice that. */
+  async replay(client: Timberline): Promise<void> {
+    const world = this.#world;
+    const options = world.random.pick([{}, { log: world.random.pick(this.#accounts) }]);
+    await send(world, "replay of the bank", client.handler(NAME).replay(options));
+  }
+
+  /** From now on, the callers use a cluster that was restored from a backup of this time. */
+  goBackTo(time: number): void {
+    this.#history = historyBefore(this.#history, time);
+  }
+
+  /** Repeats a few calls after the faults. Each must get an answer. */
+  async retrySome(client: Timberline): Promise<void> {
+    const { calls } = this.#history;
+    const retry = async (call: BankCall): Promise<void> => {
+      const outcome = await this.#call(client, call);
+      require(outcome !== "unknown", "calls are answered", () => JSON.stringify(call));
+    };
+    await Promise.all(calls.filter(() => this.#world.random.chance(3 / calls.length)).map(retry));
+  }
+
+  /** All outputs and timers must have arrived. Throws `Finding`. */
+  async check(client: Timberline): Promise<void> {
+    const { plan, coverage } = this.#world;
+    const reads = this.#accounts.map(
+      async (account) => [account, await this.#read(client, account)] as const,
+    );
+    const finals = new Map(await Promise.all(reads));
+    const [broken] = checkBank(this.#history, finals, plan.clock.isExact ? 0 : Infinity);
+    require(broken === undefined, "the bank", () => `${broken}`);
+    for (const { statement } of finals.values())
+      for (const [kind] of statement) coverage.count(`bank: a ${kind}`);
+  }
+
+  #drawCommand(account: string): Command {
+    const { random } = this.#world;
+    const common = {
+      id: `c${++this.#lastId}`,
+      amount: random.between(1, 9),
+      failsUntil: random.chance(0.15) ? Date.now() + 1_000 : 0,
+    };
+    const deposit = { ...common, kind: "deposit", amount: random.between(10, 20) } as const;
+    if (!this.#history.calls.some((call) => call.account === account)) return deposit;
+    const to = random.pick(this.#accounts.filter((other) => other !== account));
+    const delayMs = random.pick([1, 300, 300, 1_500, 1_500, 6_000]);
+    return random.pick<Command>([
+      deposit,
+      { ...common, kind: "withdrawal", amount: random.between(1, 30) },
+      { ...common, kind: "hold", delayMs },
+      { ...common, kind: "transfer", to, delayMs: 0 },
+      { ...common, kind: "transfer", to, delayMs },
+    ]);
+  }
+
+  async #call(client: Timberline, { account, command }: Pick<BankCall, "account" | "command">) {
+    const world = this.#world;
+    const { scheduler, random } = world;
+    const { calls } = this.#history;
+    const call: BankCall = {
+      account,
+      command,
+      invoked: scheduler.now,
+      returned: Infinity,
+      outcome: "unknown",
+    };
+    const at = calls.push(call) - 1;
+    const options = { id: command.id, timeout: world.healed ? 120_000 : random.pick([1_000, 5_000]) };
+    const answer = await client.handler(NAME).call(account, { json: command }, options).catch(asProblem);
+    const outcome = outcomeOf(answer);
+    calls[at] = { ...call, returned: scheduler.now, outcome };
+    world.say(() => `bank: ${JSON.stringify(calls[at])} ${answer}`);
+    world.coverage.count(`bank: call, ${answer instanceof TimberlineError ? answer.problem.kind : "done"}`);
+    return outcome;
+  }
+
+  async #read(client: Timberline, account: string): Promise<Account> {
+    const invoked = this.#world.scheduler.now;
+    const state = (await client.handler(NAME).state(account)).state as Account;
+    this.#noteRead(account, invoked, state);
+    return state;
+  }
+
+  #noteRead(account: string, invoked: number, { balance, statement }: Account): void {
+    const returned = this.#world.scheduler.now;
+    this.#history.reads.push({ account, invoked, returned, balance, lines: statement.length });
+    this.#world.say(() => `bank: ${account} has ${balance} after ${JSON.stringify(statement)}`);
+  }
+}
+
+function outcomeOf(answer: unknown): BankCall["outcome"] {
+  if (isProblem(answer, "call-failed")) return "failed";
+  if (answer instanceof TimberlineError) return "unknown";
+  require(answer instanceof Object && "receipt" in answer, "the bank", () => `a call returned ${answer}`);
+  return answer.receipt as Receipt;
+}

@@ -1,0 +1,65 @@
+import { defaultDiscovery, pools } from "../../../../src/protocol/platform/node-options.ts";
+import type { SplitPlan } from "../../splits/plan.ts";
+import { Random } from "../../world/random.ts";
+import { drawClusterPlan, regions } from "../plan.ts";
+
+/** The share of the seeds that has each feature. Features can hide each other's faults (swarm testing). */
+const shares = {
+  trims: 0.4,
+  deletions: 0.3,
+  expiry: 0.4,
+  refusals: 0.4,
+  "bad logs": 0.25,
+  deployments: 0.25,
+  "replays of the bank": 0.3,
+};
+
+export type Feature = keyof typeof shares;
+
+/** What a seed decides for `npm run sim -- --handlers`. */
+export interface HandlerPlan extends SplitPlan {
+  /** How many logs the customers have. */
+  readonly logs: number;
+  readonly features: readonly Feature[];
+  /** What follows once the faults are over, and the handlers have caught up. */
+  readonly ending: "abandon" | "replay" | "restore" | null;
+}
+
+/** More logs than one cycle begins, and than one step of a pass visits. */
+export const MANY_LOGS = 200;
+
+const endings = [null, "abandon", "restore", null, "replay", null, "abandon", null, "restore"] as const;
+
+export const tinyPool = { connections: 2, waitsMax: 2, runnersMax: 2, jobsMax: 3, subrequestsMax: 6 };
+
+/**
+ * One seed in 20 has hundreds of logs, and the limits of production. The others reach the same code with a
+ * few logs and tiny limits, which costs far less.
+ */
+export function drawHandlerPlan(seed: number): HandlerPlan {
+  const plan = drawClusterPlan(2 * seed);
+  const random = new Random(seed ^ 0xba2c);
+  const hasManyLogs = seed % 20 === 0;
+  const ending = endings[seed % endings.length] ?? null;
+  const nodes = Math.min(plan.nodes, 3);
+  const splits = plan.shards === 1 || random.chance(0.15);
+  const limits = hasManyLogs
+    ? { discovery: defaultDiscovery, pool: pools.paid, appendBytesMax: 65_536, uncommittedBytesMax: 1e6 }
+    : {
+        discovery: { ...plan.options.discovery, checkpointRows: random.pick([4, 16, 256, 256]) },
+        pool: random.pick([pools.paid, pools.paid, pools.free, tinyPool]),
+      };
+  const trailingEntries = !hasManyLogs && random.chance(0.15) ? 8 : 10_000;
+  return {
+    ...plan,
+    logs: hasManyLogs ? random.between(MANY_LOGS, 300) : random.between(2, 8),
+    features: (Object.keys(shares) as Feature[]).filter((feature) => random.chance(shares[feature])),
+    ending,
+    nodes,
+    regions: regions.slice(0, nodes),
+    splitEveryMs: splits ? random.pick([2_000, 5_000]) : 0,
+    options: { ...plan.options, ...limits, trailingEntries },
+    // A backup only refers to archived records, and the restored cluster has a bucket of its own.
+    archive: { ...plan.archive, isThere: plan.archive.isThere && !hasManyLogs && ending !== "restore" },
+  };
+}
