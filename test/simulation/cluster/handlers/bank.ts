@@ -101,14 +101,14 @@ export class Bank {
     this.#history = historyBefore(this.#history, time);
   }
 
-  /** Repeats a few calls after the faults. Each must get an answer. */
-  async retrySome(client: Timberline): Promise<void> {
+  /** Repeats each call after the faults, which shows any result that an election has undone. */
+  async retryAll(client: Timberline): Promise<void> {
     const { calls } = this.#history;
     const retry = async (call: BankCall): Promise<void> => {
       const outcome = await this.#call(client, call);
       require(outcome !== "unknown", "calls are answered", () => JSON.stringify(call));
     };
-    await Promise.all(calls.filter(() => this.#world.random.chance(3 / calls.length)).map(retry));
+    await Promise.all(new Map(calls.map((call) => [call.command.id, call])).values().map(retry));
   }
 
   /** All outputs and timers must have arrived. Throws `Finding`. */

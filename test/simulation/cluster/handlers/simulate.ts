@@ -117,7 +117,7 @@ class HandlerRun {
     endFaults(this.#world, this.#network);
     // A sleeping shard only meets new code with its next request.
     if (features.includes("deployments")) await client.handler(pipeline.stages[0].name).deadLetters().next();
-    await Promise.all([...this.#actors, this.#bank.retrySome(client)]);
+    await Promise.all([...this.#actors, this.#bank.retryAll(client)]);
     await pipeline.awaitHealthyLogs(client);
     await this.#customers.checkIsolation();
     await pipeline.settle(client);
@@ -144,7 +144,7 @@ class HandlerRun {
     this.#edge.restart(network);
     bootstrap(world, network);
     await backup.restore(this.#edge);
-    await this.#bank.retrySome(this.#client);
+    await this.#bank.retryAll(this.#client);
     await pipeline.settle(this.#client);
     await this.#bank.check(this.#client);
     world.coverage.count("handlers: a backup was restored");
