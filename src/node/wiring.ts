@@ -49,6 +49,8 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     now(),
   );
   const splits = new Splits(identity, raft, storage);
+  // Reading the slots verifies the steps of splits. A leader with a damaged step must not resume its term.
+  if (raft.state.role.name === "leader") splits.slotsAt(lastIndex);
   const logs = new RecentLogs(raft.state, storage);
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
