@@ -13,8 +13,8 @@ import type { Incarnation } from "../../core/log/view.ts";
 import { writeAppState } from "./app-state.ts";
 import { appendHere } from "./courier.ts";
 import type { Cursors } from "./cursors.ts";
-import { changeLetters } from "./letters.ts";
-import type { LoadedCursor } from "./loaded-cursor.ts";
+import { changeLetters, rewrittenBytes } from "./letters.ts";
+import { carriedBytes, type LoadedCursor } from "./loaded-cursor.ts";
 import { writeTimer } from "./timers.ts";
 
 /** A step of a turn that waits for its transaction. */
@@ -50,7 +50,7 @@ export function commitSome(cursors: Cursors, finished: Set<Finished>): boolean {
       const effects = source && step.decide();
       if (source === null || effects === null) continue;
       decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
-      weight += weightOf(effects);
+      weight += weightOf(effects) + rewrittenBytes(cursors, effects.letters);
       if (weight >= WEIGHT_MAX) break;
     }
     appendOutputs(cursors, decided);
@@ -65,7 +65,8 @@ function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffec
     ),
     ...letters.map(([, letter]) => ENTRY_WEIGHT + ((letter?.record ?? letter?.output?.records)?.length ?? 0)),
     ...results.map((result) => ("json" in result ? result.json : result.error)?.length ?? 0),
-    ...[state, cursor.replay?.state].map((json) => (json ? ENTRY_WEIGHT + json.length : 0)),
+    state ? ENTRY_WEIGHT + state.length : 0,
+    carriedBytes(cursor),
   ];
   return sizes.reduce((sum, size) => sum + size, 0);
 }

@@ -7,7 +7,7 @@ import {
   letterId,
   pageOf,
 } from "../../core/handlers/letters.ts";
-import { keys } from "../../core/handlers/state.ts";
+import { encodeValue, keys } from "../../core/handlers/state.ts";
 import type { Cursors } from "./cursors.ts";
 
 const readPage = ({ store, handler }: Cursors, page: string): readonly Letter[] =>
@@ -31,6 +31,12 @@ export function* lettersIn(cursors: Cursors, prefix: string, after: string | nul
     yield* page.filter((letter) => after === null || letterId(letter) > after);
     last = key;
   }
+}
+
+/** The size of the pages that these changes would write again. */
+export function rewrittenBytes(cursors: Cursors, changes: readonly LetterChange[]): number {
+  const pages = new Set(changes.map(([id]) => pageOf(id)));
+  return [...pages].reduce((sum, page) => sum + encodeValue(readPage(cursors, page)).length, 0);
 }
 
 /** Opens, updates and closes letters. Must be called in a transaction of their handler. */

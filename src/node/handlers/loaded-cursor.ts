@@ -10,6 +10,16 @@ import {
 } from "../../core/handlers/state.ts";
 import type { Lane } from "./work-queue.ts";
 
+/** The size of a cursor's outputs, and of the state that its replay has rebuilt. */
+export const carriedBytes = ({ outbox, replay }: Cursor): number =>
+  (outbox?.outputs ?? []).reduce((sum, { records }) => sum + records.length, replay?.state?.length ?? 0);
+
+/**
+ * Whether each change to a cursor must be weighed by `commitSome`. Suppose that 100 outboxes of 500 kB fail
+ * together. If they were all stored later, that one transaction would not fit into a message.
+ */
+export const isHeavy = (cursor: Cursor): boolean => carriedBytes(cursor) > 4_096;
+
 /** A cursor in a leader's memory, with what the leader knows about its log. `Cursors` stores it. */
 export class LoadedCursor {
   readonly log: string;
@@ -68,6 +78,7 @@ export class LoadedCursor {
    */
   isOnlyAttempt(next: Cursor): boolean {
     const { cursor, stored } = this;
+    if (isHeavy(next)) return false;
     const isFailing = (one: Cursor): boolean => retryStatus(blockingRetry(one)) === "failing";
     const isSameWork =
       next.position === cursor.position &&
