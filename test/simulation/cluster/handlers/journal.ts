@@ -44,6 +44,8 @@ export class Journal {
   readonly earlierLetters: readonly Letter[];
   readonly #inputs = new Map<string, { readonly id: string; readonly attempts: Attempt[] }>();
   readonly #ids = new Set<string>();
+  /** The cluster that this one was restored from. */
+  #original: Oracle | null = null;
 
   constructor(oracle: Oracle, earlierLetters: readonly Letter[] = []) {
     this.oracle = oracle;
@@ -53,6 +55,7 @@ export class Journal {
   /** The journal of a restored cluster, whose logs end at `tails`. Any operation may be missing there. */
   restored(oracle: Oracle, letters: readonly Letter[], tails: ReadonlyMap<string, number>): Journal {
     const journal = new Journal(oracle, letters);
+    journal.#original = this.oracle;
     for (const operation of this.operations) journal.operations.push({ ...operation, isAcknowledged: false });
     for (const [record, attempt] of this.origins) journal.origins.set(record, attempt);
     for (const [key, input] of this.#inputs)
@@ -68,7 +71,10 @@ export class Journal {
   begin(log: string, record: HandlerRecord, beganAt: number): Attempt {
     const { seq, id } = record;
     const key = `${log} ${seq}`;
-    const isCommitted = this.oracle.history(log).some((version) => holds(version, record));
+    // A restored letter has a copy of its record, even if the log was deleted before the backup.
+    const hadLetter = this.earlierLetters.some((letter) => letter.log === log && letter.seq === seq);
+    const oracles = hadLetter ? [this.oracle, this.#original] : [this.oracle];
+    const isCommitted = oracles.some((one) => one?.history(log).some((version) => holds(version, record)));
     require(isCommitted, "handlers get only committed records", () => key);
     require(this.#inputs.has(key) || !this.#ids.has(id), "ids are unique", () => key);
     const input = this.#inputs.get(key) ?? { id, attempts: [] };
