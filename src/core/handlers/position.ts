@@ -33,13 +33,13 @@ type Passes = Pick<HandlerProgress, "watermarks" | "replay">;
 /** Whether a handler can get records from this incarnation. */
 export const isReadable = (log: Incarnation): boolean => !log.deleted && !isIncomplete(log);
 
-const hasVisited = ({ after }: Scan, name: string): boolean => after === null || name <= after;
+const hasScanned = ({ after }: Scan, name: string): boolean => after === null || name <= after;
 
 /** The cursor of a log that has none stored. */
 export function impliedCursor(source: HandlerSource, { watermarks }: Passes): Cursor {
   const { id, name, state } = source.incarnation;
   if (!isReadable(source.incarnation)) return blankCursor;
-  const covering = watermarks.filter((one) => handles(one, name) && hasVisited(one, name));
+  const covering = watermarks.filter((one) => handles(one, name) && hasScanned(one, name));
   if (covering.length === 0) return firstCursor(source);
   const index = Math.max(...covering.map((one) => one.index));
   const end = index < id ? 0 : source.endAt(index);
@@ -71,9 +71,9 @@ function startOf(from: Replay["from"], source: HandlerSource): Pick<Cursor, "pos
 /** What is left of a cursor when its log has ended. */
 export const withoutLog = ({ outbox, redrives }: Cursor): Cursor => ({ ...blankCursor, outbox, redrives });
 
-/** Whether a replay of all logs has still to visit this one. */
+/** Whether a replay of all logs has still to scan this one. */
 export const awaitsReplay = ({ replay }: Passes, name: string): boolean =>
-  replay !== null && !hasVisited(replay, name) && handles(replay, name);
+  replay !== null && !hasScanned(replay, name) && handles(replay, name);
 
 /** A log's cursor, for its current incarnation and with any pending replay. Returns `stored` if it can. */
 export function currentCursor(stored: Cursor | null, source: HandlerSource, passes: Passes): Cursor {

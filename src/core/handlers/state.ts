@@ -50,12 +50,12 @@ export interface HandlerProgress {
 /** A pass over the logs of a pattern, in the order of their names. */
 export interface Scan {
   readonly pattern: string;
-  /** The last name that was visited: empty at the start, and null once the pass is complete. */
+  /** The last name that was scanned: empty at the start, and null once the pass is complete. */
   readonly after: string | null;
 }
 
 /**
- * In each visited log without a stored cursor, the handler has handled exactly the records that were appended
+ * In each scanned log without a stored cursor, the handler has handled exactly the records that were appended
  * up to the Raft index `index`, and those that are trimmed or archived.
  */
 export interface Watermark extends Scan {

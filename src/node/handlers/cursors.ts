@@ -4,7 +4,7 @@
  * handler's progress if it will soon change again, and under its own key otherwise.
  *
  * Invariant: the next leader finds each log that has work. Either the log has a row after the watermark, or
- * the progress lists its cursor, or that cursor is in the index by due time, or a pass has yet to visit it.
+ * the progress lists its cursor, or that cursor is in the index by due time, or a pass has yet to scan it.
  */
 
 import { queues } from "../../core/handlers/due.ts";

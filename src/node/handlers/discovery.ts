@@ -1,7 +1,7 @@
 /**
  * Finds the logs that have work for a handler. A shard can have far too many logs to check each one, so it
  * looks in three places: the rows after the watermark, the index by due time, and the names that a new
- * pattern or a replay has yet to visit. Each step reads a bounded number of rows.
+ * pattern or a replay has yet to scan. Each step reads a bounded number of rows.
  */
 
 import { delayIn } from "../../core/handlers/due.ts";
@@ -24,10 +24,10 @@ export class Discovery {
   readonly #cursors: Cursors;
   readonly #pattern: string;
   readonly #names = new Map<LogId, string | null>();
-  /** The logs that a pass visited last. It goes on once each has had a turn, which bounds the progress. */
-  readonly #visited = new Set<LoadedCursor>();
+  /** The logs that a pass scanned last. It goes on once each has had a turn, which bounds the progress. */
+  readonly #lastScanned = new Set<LoadedCursor>();
 
-  /** A new pattern gets a new watermark. The old one stays, for the logs that the pass has not visited. */
+  /** A new pattern gets a new watermark. The old one stays, for the logs that the pass has not scanned. */
   constructor(cursors: Cursors, pattern: string) {
     this.#deps = cursors.store.deps;
     this.#cursors = cursors;
@@ -49,7 +49,7 @@ export class Discovery {
 
   /** Whether `step` would read anything. */
   get hasNext(): boolean {
-    return this.#hasRows || this.#mayVisit;
+    return this.#hasRows || this.#mayScan;
   }
 
   get #control() {
@@ -66,7 +66,7 @@ export class Discovery {
       this.#makeRoom();
       this.readRows();
     }
-    if (this.#mayVisit) this.#visitNames();
+    if (this.#mayScan) this.#scanNames();
   }
 
   get #rowsBehind(): number {
@@ -127,38 +127,38 @@ export class Discovery {
     return [watermarks.at(-1), replay].some((pass) => typeof pass?.after === "string");
   }
 
-  get #mayVisit(): boolean {
+  get #mayScan(): boolean {
     if (!this.#hasPass || this.#control.isPaused) return false;
     const { queue, loaded } = this.#cursors;
-    for (const item of this.#visited) {
+    for (const item of this.#lastScanned) {
       const awaitsTurn =
         item.readAt === null && item.lane === "backlog" && queue.stateOf(item.log) === "ready";
       if (awaitsTurn && loaded.get(item.log) === item) return false;
-      this.#visited.delete(item);
+      this.#lastScanned.delete(item);
     }
     return true;
   }
 
   /** Call this when a log's turn begins. */
   began(item: LoadedCursor): void {
-    this.#visited.delete(item);
+    this.#lastScanned.delete(item);
   }
 
-  #visitNames(): void {
+  #scanNames(): void {
     const cursors = this.#cursors;
     const { watermarks, replay } = cursors.progress;
     const last = watermarks.at(-1);
     if (last !== undefined && last.after !== null) {
-      const after = this.#visit(last);
+      const after = this.#scan(last);
       const older = watermarks
         .slice(0, -1)
         .filter(({ pattern }) => after !== null || pattern !== last.pattern);
       cursors.update({ watermarks: [...older, { ...last, after }] });
-    } else if (replay !== null) cursors.update({ replay: { ...replay, after: this.#visit(replay) } });
+    } else if (replay !== null) cursors.update({ replay: { ...replay, after: this.#scan(replay) } });
   }
 
   /** Loads the cursors of the next names, which fixes their positions. Returns where the pass then is. */
-  #visit(pass: Scan): string | null {
+  #scan(pass: Scan): string | null {
     const { storage, raft } = this.#deps;
     const limit = this.#pageSize;
     const range = { prefix: literalPrefix(pass.pattern), after: pass.after, limit };
@@ -166,7 +166,7 @@ export class Discovery {
     for (const name of names.filter((one) => handles(pass, one))) {
       const item = this.#cursors.load(name);
       this.#cursors.wake(item);
-      this.#visited.add(item);
+      this.#lastScanned.add(item);
     }
     return names[limit - 1] ?? null;
   }

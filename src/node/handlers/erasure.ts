@@ -93,7 +93,7 @@ class Step {
     return isPrefix ? log.startsWith(name) : log === name;
   }
 
-  /** This also visits logs that are deleted already, because they may have forks. */
+  /** This also scans logs that are deleted already, because they may have forks. */
   #deleteLogs(): ErasureStep | null {
     const store = this.#store;
     const { storage, raft, logs: view, host } = store.deps;
@@ -155,7 +155,7 @@ class Step {
   }
 
   /**
-   * Visits the next keys, and returns the last one, or null at the end. No index leads from a target to its
+   * Scans the next keys, and returns the last one, or null at the end. No index leads from a target to its
    * outputs, so it reads all keys. Letters come last, because a refused output becomes one at any time.
    */
   #clearKeys(all: readonly Cursors[]): string | null {

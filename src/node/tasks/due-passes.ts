@@ -1,10 +1,10 @@
 import type { DueRange, ScheduledLog } from "../storage/sweep-index.ts";
 
 /**
- * The sweeper's position in the index by due time. A pass visits the logs that were due when it began.
+ * The sweeper's position in the index by due time. A pass checks the logs that were due when it began.
  *
  * Suppose that 30,000 logs of one tenant expire at midnight. That pass takes a while, so a second one takes
- * turns with it, and visits the logs that have come due since.
+ * turns with it, and checks the logs that have come due since.
  */
 export class DuePasses {
   /** What is left of each pass. The first one has the next turn. */

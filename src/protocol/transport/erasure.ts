@@ -10,7 +10,7 @@ export interface EraseRequest {
 /** How far an erasure has come in a shard. It deletes the logs, and then removes the handlers' copies. */
 export interface ErasurePosition {
   readonly part: "logs" | "copies";
-  /** The last name or key that was visited, or empty. */
+  /** The last name or key that was scanned, or empty. */
   readonly after: string;
   /** If this is false, the copies are only searched once a log was deleted. */
   readonly needsCopies: boolean;

@@ -41,7 +41,7 @@ describe("a log without a cursor", () => {
 
   it.each<[string, Watermark[], number]>([
     ["at the watermark", [watermark], 70],
-    ["at its start until a new pattern's pass has visited it", [{ ...watermark, after: "in/0" }], 0],
+    ["at its start until a new pattern's pass has scanned it", [{ ...watermark, after: "in/0" }], 0],
     ["at the old pattern's watermark until then", [watermark, { pattern: "**", index: 90, after: "" }], 70],
     ["where it was when the pattern dropped it", [watermark, { pattern: "b", index: 90, after: null }], 70],
   ])("is %s", (_, watermarks, position) => {

@@ -25,7 +25,7 @@ export interface HandlerPlan extends SplitPlan {
   readonly ending: "abandon" | "replay" | "restore" | null;
 }
 
-/** More logs than one cycle begins, and than one step of a pass visits. */
+/** More logs than one cycle begins, and than one step of a pass scans. */
 export const MANY_LOGS = 200;
 
 const endings = [null, "abandon", "restore", null, "replay", null, "abandon", null, "restore"] as const;
