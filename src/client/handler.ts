@@ -250,7 +250,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   }
 
   /**
-   * Makes waiting timers due now, in their order. No clock moves, and timers that are set afterwards keep
+   * Makes waiting timers due now. No clock moves, and timers that are set afterwards keep
    * waiting. If a response is lost, this throws an `OutcomeUnknownError`, because a retry could fire those.
    * @returns how many timers fire early
    * @example

@@ -86,8 +86,8 @@ export interface Handled {
   readonly next: number;
   /** What the completed records emitted. Outputs to the same log are in order. */
   readonly outputs: readonly Output[];
-  /** What they emitted for later. A delay counts from the commit, on the leader's clock. */
-  readonly timers: readonly { readonly output: Output; readonly due: { at: number } | { delayMs: number } }[];
+  /** What they emitted for later. */
+  readonly timers: readonly NewTimer[];
   /** The state after the completed records, as JSON. Null if it is unchanged. */
   readonly state: string | null;
   /** What the function returned for the completed records that are calls: JSON, or null for `undefined`. */
@@ -110,6 +110,14 @@ export interface RecordFailure {
   readonly cause: "record" | "permanent" | "batch" | "cluster";
   /** The retry delay that the error asked for, if any. */
   readonly delayMs: number | null;
+}
+
+interface NewTimer {
+  readonly output: Output;
+  /** A delay counts from the commit, on the leader's clock. */
+  readonly due: { at: number } | { delayMs: number };
+  /** Only a timer that comes back from a dead letter has an id already. */
+  readonly id?: string;
 }
 
 /** A runner starts no new record after this long, so that one log's backlog can't hold up the others. */

@@ -2,7 +2,7 @@
  * Dead letters and their ids. The letters of neighboring records share a page, which is one metadata entry.
  * With an entry for each, one append of 1,000 invalid records would write 10,000 rows.
  */
-import { type Output, sortable } from "./state.ts";
+import { type Output, sortable, type Timer } from "./state.ts";
 
 /**
  * An open dead letter: a record that the handler gave up on, a range of records that it never got, or an
@@ -79,6 +79,15 @@ export function gapLetter(
   const error = `Records ${place.seq} to ${until - 1} ${what} before they were handled.`;
   return { ...withoutRecord, ...place, count: until - place.seq, error };
 }
+
+/**
+ * The origin of a timer's letter, which includes the timer's id. Suppose that another shard has stored the
+ * record, its answer is lost, and the clock jumps by a week. The letter's retry must have the same producer.
+ */
+export const timerOrigin = ({ output, id }: Timer): string => `~${sortable(output.seq)}.timer.${id}`;
+
+/** The id in an origin from `timerOrigin`, or null for any other. */
+export const timerIdIn = (origin: string): string | null => origin.split(".timer.")[1] ?? null;
 
 /** The letter for an output that can't be appended. */
 export function outputLetter(

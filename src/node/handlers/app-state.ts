@@ -97,7 +97,8 @@ export function writeResults(
 export function expireResults(store: HandlerMetadata): void {
   const { host, logs } = store.deps;
   const now = host.now();
-  for (const { log: id, key, due } of store.results.take(EXPIRED_MAX, (one) => timeIn(one) <= now)) {
+  const expired = [...store.results.take(EXPIRED_MAX, (due) => timeIn(due) <= now)];
+  for (const { log: id, key, due } of expired) {
     const log = presentIncarnation(id, logs);
     if (log === null || !store.owns(log.name)) continue;
     const page = unexpired(store.read<CallResult[]>(key, log.name)?.value ?? [], log.state.earliest, now);

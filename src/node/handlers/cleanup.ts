@@ -48,8 +48,11 @@ export class Cleanup {
     const pass = `${cursors.handler} ${slots}`;
     store.save(cursors, () => {
       const page = logKeys(cursors, this.#moved?.pass === pass ? this.#moved.after : null);
-      for (const key of page) if (!store.owns(logOfKey(key))) removeMovedKey(cursors, key);
-      this.#moved = { pass, after: page.at(-1) ?? null };
+      for (const key of page) {
+        if (cursors.fillsTransaction) return;
+        if (!store.owns(logOfKey(key))) removeMovedKey(cursors, key);
+        this.#moved = { pass, after: key };
+      }
       if (page.length === PAGE_MAX) return;
       for (const item of cursors.loaded.values()) if (!store.owns(item.log)) cursors.move(item, blankCursor);
       cursors.update({ slots });

@@ -94,9 +94,9 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   const { host, raft } = store.deps;
   const { name: log, id, state } = incarnation;
   const now = host.now();
-  for (const { output, due } of effects.timers) {
+  for (const { output, due, id: oldId } of effects.timers) {
     const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
-    const timerId = `${sortable(at)}.${uniqueName(cursors)}`;
+    const timerId = oldId ?? `${sortable(at)}.${uniqueName(cursors)}`;
     writeTimer(cursors, { handler, log, createdAt: state.createdAt, id: timerId, at, output });
   }
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);

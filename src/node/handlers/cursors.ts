@@ -26,7 +26,7 @@ import {
 } from "../../core/handlers/state.ts";
 import type { LogChange } from "../storage/contract.ts";
 import { DueQueue } from "./due-queue.ts";
-import { countsOf, LoadedCursor } from "./loaded-cursor.ts";
+import { carriedBytes, countsOf, isLarge, LoadedCursor } from "./loaded-cursor.ts";
 import type { HandlerMetadata } from "./metadata.ts";
 import { WorkQueue } from "./work-queue.ts";
 
@@ -35,8 +35,8 @@ export interface CursorHints {
   readonly due: string | null;
 }
 
-/** The progress is written again and again, so a larger cursor gets its own key. */
-const LISTED_BYTES_MAX = 4_096;
+/** Once this many bytes of large cursors have changed, they must be stored before more are loaded. */
+const UNSAVED_BYTES_MAX = 1_048_576;
 
 /** A leader reads each listed log after an eviction. So a sleeping shard lists only a few idle ones. */
 const LISTED_ASLEEP_MAX = 4;
@@ -59,6 +59,9 @@ export class Cursors {
   #progress: HandlerProgress;
   /** The cursors that are listed, or whose place may have to change. */
   readonly #unsettled = new Set<LoadedCursor>();
+  /** The bytes of the large cursors in memory, and of those that the next transaction will write. */
+  #loadedBytes = 0;
+  #unsavedBytes = 0;
 
   constructor(store: HandlerMetadata, handler: string, hints: CursorHints | undefined) {
     this.store = store;
@@ -132,6 +135,7 @@ export class Cursors {
       item.lastIndex = this.unread.get(log)?.last.index ?? 0;
       this.unread.delete(log);
       this.loaded.set(log, item);
+      this.#weigh(item);
     }
     item.isLeaving = false;
     this.#unsettled.add(item);
@@ -156,12 +160,14 @@ export class Cursors {
       this.#unsettled.add(item);
     }
     item.cursor = cursor;
+    this.#weigh(item);
     this.store.onChange(item.log);
   }
 
   /** Like `set`, for a change from outside of the log's turn. It drops the result of a job in flight. */
   move(item: LoadedCursor, cursor: Cursor): void {
     Object.assign(item, { cursor, isChanged: true, generation: item.generation + 1 });
+    this.#weigh(item);
     this.store.onChange(item.log);
     this.changedAt ??= this.store.deps.now();
     this.wake(item);
@@ -170,10 +176,12 @@ export class Cursors {
   /** Removes a cursor that is not active from memory: now, or once it is stored. */
   unload(item: LoadedCursor): void {
     item.isLeaving = true;
+    this.queue.remove(item.log);
     const isSettled = item.stored ? this.#toStored(item) === item.stored : !this.#unsettled.has(item);
     if (isSettled) this.#forget(item);
     else {
       this.#unsettled.add(item);
+      this.#unsavedBytes += item.weight;
       this.changedAt ??= this.store.deps.now();
     }
   }
@@ -192,7 +200,32 @@ export class Cursors {
     return this.loaded.size > this.store.deps.options.discovery.loadedMax / 2;
   }
 
+  /** Whether a pass or the index by due time may load another cursor, which could be a large one. */
+  get hasRoom(): boolean {
+    return this.#loadedBytes < this.store.deps.options.discovery.loadedBytesMax / 2 && !this.fillsTransaction;
+  }
+
+  /** Whether so much has changed that it must be stored at once. */
+  get fillsTransaction(): boolean {
+    return this.#unsavedBytes >= UNSAVED_BYTES_MAX;
+  }
+
+  /** Whether a cursor may stay in memory. A small one always may, so large ones hold up no fresh record. */
+  fits({ weight }: LoadedCursor): boolean {
+    return weight === 0 || this.#loadedBytes - weight < this.store.deps.options.discovery.loadedBytesMax;
+  }
+
+  #weigh(item: LoadedCursor): void {
+    const weight = isLarge(item.cursor) ? carriedBytes(item.cursor) : 0;
+    this.#loadedBytes += weight - item.weight;
+    // A cursor that has shrunk keeps its old value in memory until it is stored.
+    if (item.isChanged) this.#unsavedBytes += Math.max(weight, item.weight);
+    item.weight = weight;
+  }
+
   #forget(item: LoadedCursor): void {
+    this.#loadedBytes -= item.weight;
+    item.weight = 0;
     this.loaded.delete(item.log);
     this.#unsettled.delete(item);
     this.queue.remove(item.log);
@@ -221,7 +254,7 @@ export class Cursors {
     for (const item of [...this.#unsettled].reverse()) {
       const isNeeded = !this.#isImplied(item);
       item.isListed = isNeeded && this.#mayList(item) && item.listing.bytes <= room;
-      item.isLeaving ||= !item.isListed && this.loaded.size > loadedMax;
+      item.isLeaving ||= !item.isListed && (this.loaded.size > loadedMax || !this.fits(item));
       this.#write(item, isNeeded && !item.isListed ? this.#toStored(item) : null);
       if (item.isListed) {
         cursors.push([item.log, item.listing.fields]);
@@ -234,6 +267,7 @@ export class Cursors {
     }
     this.#progress = { ...this.#progress, cursors };
     this.changedAt = null;
+    this.#unsavedBytes = 0;
     return this.#progress;
   }
 
@@ -254,7 +288,7 @@ export class Cursors {
     // Most failures end with the first retry, which is not worth a key.
     if (item.isLeaving || (blockingRetry(item.cursor)?.failures ?? 0) > 1) return false;
     const isStored = item.stored !== null && this.#toStored(item) === item.stored;
-    return !isStored && item.listing.bytes <= LISTED_BYTES_MAX;
+    return !isStored && !isLarge(item.cursor);
   }
 
   #write(item: LoadedCursor, stored: StoredCursor | null): void {

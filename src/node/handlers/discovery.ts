@@ -118,7 +118,7 @@ export class Discovery {
     if (!this.#isFull) return;
     cursors.store.save(cursors, () => {
       const oldest = [...cursors.unread.keys()].slice(0, this.#pageSize);
-      for (const log of oldest) cursors.unload(cursors.load(log));
+      for (const log of oldest) if (!cursors.fillsTransaction) cursors.unload(cursors.load(log));
     });
   }
 
@@ -128,7 +128,7 @@ export class Discovery {
   }
 
   get #mayScan(): boolean {
-    if (!this.#hasPass || this.#control.isPaused) return false;
+    if (!this.#hasPass || this.#control.isPaused || !this.#cursors.hasRoom) return false;
     const { queue, loaded } = this.#cursors;
     for (const item of this.#lastScanned) {
       const awaitsTurn =
@@ -167,6 +167,7 @@ export class Discovery {
       const item = this.#cursors.load(name);
       this.#cursors.wake(item);
       this.#lastScanned.add(item);
+      if (!this.#cursors.hasRoom) return name;
     }
     return names[limit - 1] ?? null;
   }
@@ -175,9 +176,9 @@ export class Discovery {
    * When the next cursor in the index is due: 0 for now, and Infinity if there is none or no room for it.
    */
   get dueAt(): number {
-    const { head } = this.#cursors.due;
-    const hasRoom = this.#cursors.loaded.size < this.#deps.options.discovery.loadedMax;
-    return head !== null && hasRoom ? this.#timeOf(head) : Infinity;
+    const { due, loaded, hasRoom } = this.#cursors;
+    const mayLoad = hasRoom && loaded.size < this.#deps.options.discovery.loadedMax;
+    return due.head !== null && mayLoad ? this.#timeOf(due.head) : Infinity;
   }
 
   #timeOf(key: string): number {
@@ -192,6 +193,7 @@ export class Discovery {
     for (const { key } of cursors.due.take(limit, (due) => this.#timeOf(due) === 0)) {
       const log = key.slice(keys.cursor(cursors.handler, "").length);
       if (!cursors.loaded.has(log)) cursors.wake(cursors.load(log));
+      if (!cursors.hasRoom) return;
     }
   }
 }

@@ -27,23 +27,26 @@ export class DueQueue {
     return this.#head;
   }
 
-  /** Takes up to `limit` entries, and stops at the first one that is not due. */
-  take(limit: number, isDue: (key: string) => boolean): readonly DueEntry[] {
-    if (this.head === null || !isDue(this.head)) return [];
-    const taken: DueEntry[] = [];
+  /**
+   * Takes up to `limit` entries, and stops at the first one that is not due. The caller may stop earlier, but
+   * must not change the queue in between.
+   */
+  *take(limit: number, isDue: (key: string) => boolean): Generator<DueEntry> {
+    if (limit <= 0 || this.head === null || !isDue(this.head)) return;
+    let taken = 0;
     // Usually just one entry is due, so the pages start small.
     for (let size = 2; ; size *= 4) {
       const page = this.#read(size);
       for (const entry of page) {
         this.#head = keyOf(entry);
-        if (taken.length >= limit || !isDue(entry.due)) return taken;
-        taken.push(entry);
+        if (taken === limit || !isDue(entry.due)) return;
+        taken += 1;
         this.#after = entry.due;
+        yield entry;
       }
       if (page.length < size) break;
     }
     this.#head = null;
-    return taken;
   }
 
   /** Call this for each entry that is written. Taken entries with later keys are then taken again. */

@@ -10,15 +10,17 @@ import {
 } from "../../core/handlers/state.ts";
 import type { Lane } from "./work-queue.ts";
 
-/** The size of a cursor's outputs, and of the state that its replay has rebuilt. */
-export const carriedBytes = ({ outbox, replay }: Cursor): number =>
-  (outbox?.outputs ?? []).reduce((sum, { records }) => sum + records.length, replay?.state?.length ?? 0);
+/** Roughly the size of a cursor's outputs, and of the state that its replay has rebuilt. */
+export function carriedBytes({ outbox, replay }: Cursor): number {
+  const sizes = outbox?.outputs.map(({ log, records }) => log.length + records.length) ?? [];
+  return sizes.reduce((sum, size) => sum + size, replay?.state?.length ?? 0);
+}
 
 /**
- * Whether each change to a cursor must be weighed by `commitSome`. Suppose that 100 outboxes of 500 kB fail
- * together. If they were all stored later, that one transaction would not fit into a message.
+ * A large cursor has its own key, is stored at each change, and leaves memory while it waits. Suppose that
+ * 100 outboxes of 500 kB fail together. Stored later, their one transaction would not fit into a message.
  */
-export const isHeavy = (cursor: Cursor): boolean => carriedBytes(cursor) > 4_096;
+export const isLarge = (cursor: Cursor): boolean => carriedBytes(cursor) > 4_096;
 
 /** A cursor in a leader's memory, with what the leader knows about its log. `Cursors` stores it. */
 export class LoadedCursor {
@@ -32,6 +34,8 @@ export class LoadedCursor {
   isChanged = false;
   /** Whether the cursor leaves memory once it is stored. */
   isLeaving = false;
+  /** What the cursor adds to the bytes of large cursors in memory. */
+  weight = 0;
   /** An entry of the transaction that last stored the cursor. */
   savedAt = 0;
   /** How many records were handled since then. */
@@ -78,7 +82,7 @@ export class LoadedCursor {
    */
   isOnlyAttempt(next: Cursor): boolean {
     const { cursor, stored } = this;
-    if (isHeavy(next)) return false;
+    if (isLarge(next)) return false;
     const isFailing = (one: Cursor): boolean => retryStatus(blockingRetry(one)) === "failing";
     const isSameWork =
       next.position === cursor.position &&

@@ -191,16 +191,21 @@ function listLetters(cursors: Cursors, { log, seq, after, limit }: Operation<"le
 function redrive(cursors: Cursors, ids: readonly string[]): Served {
   const { store } = cursors;
   const byLog = [...Map.groupBy(ids, logOfLetter)].filter(([log]) => store.owns(log));
-  const queues = byLog.map(([log, own]) => [log, withRedrives(cursors, log, own)] as const);
-  if (queues.some(([, { length }]) => length > REDRIVES_MAX)) return refused("too-many-redrives");
-  const isWritten = store.save(cursors, () => {
+  const queues = new Map(byLog.map(([log, own]) => [log, withRedrives(cursors, log, own)]));
+  if ([...queues.values()].some(({ length }) => length > REDRIVES_MAX)) return refused("too-many-redrives");
+  const addSome = (): void => {
     for (const [log, redrives] of queues) {
+      if (cursors.fillsTransaction) return;
+      queues.delete(log);
+      // The request may come again after some of its transactions. Those must not use up the room again.
+      if (JSON.stringify(cursors.explicit(log)?.redrives) === JSON.stringify(redrives)) continue;
       const item = cursors.load(log);
       cursors.set(item, { ...item.cursor, redrives });
       cursors.wake(item);
     }
-  });
-  return written(isWritten);
+  };
+  while (queues.size > 0) if (!store.save(cursors, addSome)) return null;
+  return result(null);
 }
 
 /** Adds letters to a log's queue of ranges. A range only grows if no other letter is in between. */

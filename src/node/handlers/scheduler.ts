@@ -12,7 +12,7 @@ import { waitOf } from "../../core/handlers/plan.ts";
 import { commitSome, type Finished } from "./commit.ts";
 import type { Cursors } from "./cursors.ts";
 import { Discovery } from "./discovery.ts";
-import type { LoadedCursor } from "./loaded-cursor.ts";
+import { isLarge, type LoadedCursor } from "./loaded-cursor.ts";
 import { Pool } from "./pool.ts";
 import type { TermContext } from "./term-context.ts";
 import { takeTurn } from "./turn.ts";
@@ -30,9 +30,6 @@ const LINGER_MS = 500;
 
 /** A cursor that waits longer than this leaves memory. The default retries come a little sooner. */
 const LONG_WAIT_MS = 120_000;
-
-/** So does a waiting cursor that is larger than this, because of its outbox or a state. */
-const LARGE_BYTES = 4_096;
 
 /** How many logs a new leader suspects. A record that keeps crashing it is soon among the first ones. */
 const IN_DOUBT_MAX = 256;
@@ -100,6 +97,7 @@ export class Scheduler implements HandlerParts {
   /** The time until which the shard may sleep: 0 if it must stay awake, and Infinity if there is no work. */
   get dueAt(): number {
     if (this.lacksState) return Infinity;
+    if (this.cursors.fillsTransaction) return 0;
     if (this.discovery.hasNext || (this.#nextLog !== null && !this.pool.isFull)) return 0;
     let first = Math.min(this.cursors.queue.dueAt, this.discovery.dueAt);
     for (const { dueAt } of this.#turns.keys()) first = Math.min(first, dueAt);
@@ -111,7 +109,8 @@ export class Scheduler implements HandlerParts {
   }
 
   get #mayBegin(): boolean {
-    return this.finished.size < TURNS_MAX && this.#nextLog !== null && this.pool.hasRoom;
+    const mustSave = this.finished.size >= TURNS_MAX || this.cursors.fillsTransaction;
+    return !mustSave && this.#nextLog !== null && this.pool.hasRoom;
   }
 
   /** Releases the retries that are due. */
@@ -156,6 +155,10 @@ export class Scheduler implements HandlerParts {
   #begin(log: string): void {
     const source = this.term.store.source(this.handler.name, log);
     const item = this.cursors.load(log, source);
+    if (!this.cursors.fits(item)) {
+      this.cursors.unload(item);
+      return;
+    }
     this.cursors.queue.begin(log);
     this.discovery.began(item);
     const suspected = this.#suspected;
@@ -179,14 +182,17 @@ export class Scheduler implements HandlerParts {
     cursors.queue.end(item.log, end, item.lane);
     const state = cursors.queue.stateOf(item.log);
     if (state === null) cursors.release(item);
-    if (state !== "waiting" || end !== waitOf(item.cursor, this.#control)) return;
-    if (end.ms > LONG_WAIT_MS || cursors.isCrowded || item.listing.bytes > LARGE_BYTES) cursors.unload(item);
+    else if (!cursors.fits(item)) cursors.unload(item);
+    else if (state === "waiting" && end === waitOf(item.cursor, this.#control)) {
+      if (end.ms > LONG_WAIT_MS || cursors.isCrowded || isLarge(item.cursor)) cursors.unload(item);
+    }
   }
 
   #save(isAwaited: boolean): void {
     const { raft, options, now } = this.term.deps;
-    const { changedAt, frontier, progress } = this.cursors;
-    const hasLingered = changedAt !== null && (isAwaited || now() - changedAt >= LINGER_MS);
+    const { changedAt, frontier, progress, fillsTransaction } = this.cursors;
+    const hasLingered =
+      changedAt !== null && (isAwaited || fillsTransaction || now() - changedAt >= LINGER_MS);
     // The handlers' own entries don't count. Otherwise they could keep each other writing for ever.
     const rows = frontier - (progress.watermarks.at(-1)?.index ?? 0) - 2 * this.term.store.handlers.length;
     if (this.finished.size === 0 && !hasLingered && rows < options.discovery.checkpointRows) return;

@@ -12,7 +12,7 @@ import { isOnlyCursor, type JobEffects, type ResultContext } from "../../core/ha
 import type { Cursor } from "../../core/handlers/state.ts";
 import type { Finished } from "./commit.ts";
 import type { Cursors } from "./cursors.ts";
-import { isHeavy, type LoadedCursor } from "./loaded-cursor.ts";
+import { isLarge, type LoadedCursor } from "./loaded-cursor.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import type { Pool } from "./pool.ts";
 import type { TermContext } from "./term-context.ts";
@@ -112,7 +112,7 @@ export class TurnContext {
   #mayStoreLater(effects: JobEffects): boolean {
     const { cursor: before, unsavedRecords } = this.item;
     const { position, lostCalls } = effects.cursor;
-    if (!isOnlyCursor(effects) || isHeavy(effects.cursor) || lostCalls !== before.lostCalls) return false;
+    if (!isOnlyCursor(effects) || isLarge(effects.cursor) || lostCalls !== before.lostCalls) return false;
     const areFew = unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
     return (areFew && this.#hasCaughtUp(effects)) || position === before.position;
   }

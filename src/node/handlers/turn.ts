@@ -7,7 +7,7 @@
  * - A log gets no job while it has an outbox, which keeps its outputs in order.
  */
 import type { Job } from "../../core/handlers/invocation.ts";
-import { type Letter, letterId, letterPrefix } from "../../core/handlers/letters.ts";
+import { type Letter, letterId, letterPrefix, timerIdIn } from "../../core/handlers/letters.ts";
 import { handles, nextStep, type PlannedStep, secretOf, unlessResumed } from "../../core/handlers/plan.ts";
 import { type HandlerSource, isReadable } from "../../core/handlers/position.ts";
 import {
@@ -26,7 +26,7 @@ import {
   unreachedAgain,
   whyNotApplied,
 } from "../../core/handlers/results.ts";
-import type { Cursor, Delay } from "../../core/handlers/state.ts";
+import type { Cursor, Delay, Output } from "../../core/handlers/state.ts";
 import { clipBatch } from "../../core/log/records.ts";
 import { type StoredBatch, toSeq } from "../../core/log/types.ts";
 import type { PageResult, PageStart } from "../../protocol/transport/requests.ts";
@@ -238,7 +238,7 @@ function* retryLetter(
   const { log, attempts, emits, timestamp, output } = letter;
   const { control, incarnation } = source;
   const impossible = (why: string) => ({ error: why + letter.error.replace(why, "") });
-  if (output !== null) return { outputs: [{ ...output, origin: letter.origin }], timers: [], state: null };
+  if (output !== null) return sentAgain(letter, output);
   // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
   if (timestamp === null) return { error: letter.error };
   const why = turn.handler.hasState ? whyNotApplied(letter, incarnation) : null;
@@ -249,6 +249,14 @@ function* retryLetter(
   const terms = { omitted: [], attempts, emits, skipsMax: 0, secret: secretOf(control, incarnation) };
   const result = yield* turn.run({ log, batches, ...terms, state: stateOf(turn) });
   return result.kind === "handled" ? (result.failure ?? result) : result.kind;
+}
+
+/** A timer for another log is set again under its old id, from which its producer is derived. */
+function sentAgain({ log, origin }: Letter, output: Output): RedriveResult {
+  const id = output.log === log ? null : timerIdIn(origin);
+  return id === null
+    ? { outputs: [{ ...output, origin }], timers: [], state: null }
+    : { outputs: [], timers: [{ output, due: { delayMs: 0 }, id }], state: null };
 }
 
 function recordOf(

@@ -12,6 +12,7 @@
 import { tenantOf } from "../../core/handlers/pattern.ts";
 import type { Delay } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
+import { FairQueue } from "./fair-queue.ts";
 
 export type Lane = "fresh" | "backlog" | "retries";
 
@@ -32,8 +33,8 @@ interface Place {
 export class WorkQueue {
   /** The pattern that says which tenant a log belongs to. */
   pattern = "";
-  /** The ready logs by lane and tenant. Whichever was served last is moved to the end. */
-  readonly #lanes = new Map<Lane, Map<string, Set<string>>>();
+  /** The ready logs by lane. The lane that was served last is moved to the end. */
+  readonly #lanes = new Map<Lane, FairQueue>();
   readonly #ready = new Map<string, Place>();
   readonly #active = new Map<string, Place & { hasChanged: boolean }>();
   readonly #waiting = new Map<string, Delay>();
@@ -56,8 +57,9 @@ export class WorkQueue {
     if (active !== undefined) active.hasChanged = true;
     if (active !== undefined || this.#ready.has(log)) return;
     const tenant = tenantOf(this.pattern, log);
-    const tenants = this.#lanes.get(lane) ?? new Map<string, Set<string>>();
-    this.#lanes.set(lane, tenants.set(tenant, (tenants.get(tenant) ?? new Set<string>()).add(log)));
+    const logs = this.#lanes.get(lane) ?? new FairQueue();
+    logs.add(tenant, log);
+    this.#lanes.set(lane, logs);
     this.#waiting.delete(log);
     this.#ready.set(log, { lane, tenant });
   }
@@ -66,22 +68,19 @@ export class WorkQueue {
   remove(log: string): void {
     this.#waiting.delete(log);
     const place = this.#ready.get(log);
-    const tenants = place && this.#lanes.get(place.lane);
-    const logs = place && tenants?.get(place.tenant);
-    if (!place || !tenants || !logs) return;
+    const logs = place && this.#lanes.get(place.lane);
+    if (!place || !logs) return;
     this.#ready.delete(log);
-    logs.delete(log);
-    tenants.delete(place.tenant);
-    if (logs.size > 0) tenants.set(place.tenant, logs);
+    logs.remove(place.tenant, log);
     this.#lanes.delete(place.lane);
-    this.#lanes.set(place.lane, tenants);
+    this.#lanes.set(place.lane, logs);
   }
 
   /** The log whose turn is next, or null if none may begin. */
   next(shares: Shares): string | null {
-    for (const [lane, tenants] of this.#lanes) {
+    for (const [lane, logs] of this.#lanes) {
       if (lane === "retries" && this.#activeRetries >= shares.retries) continue;
-      for (const [tenant, [log = null]] of tenants)
+      for (const [tenant, log] of logs.heads())
         if ((this.#activeByTenant.get(tenant) ?? 0) < shares.tenant) return log;
     }
     return null;

@@ -90,6 +90,8 @@ export const defaultDiscovery: DiscoveryOptions = {
   rowsMax: 500,
   queuedMax: 20_000,
   loadedMax: 5_000,
+  loadedBytesMax: 8_388_608,
+  timersMax: 50_000,
   progressBytesMax: 32_768,
   checkpointRows: 256,
 };
@@ -304,6 +306,10 @@ export interface DiscoveryOptions {
   readonly queuedMax: number;
   /** How many cursors a leader keeps in memory. Further ones wait in the index by due time. */
   readonly loadedMax: number;
+  /** The same limit for the bytes of large cursors, which carry outputs or a state that is being rebuilt. */
+  readonly loadedBytesMax: number;
+  /** How many due timers a leader reads ahead. Tenants take turns among those. */
+  readonly timersMax: number;
   /** The maximum size of the cursors in a handler's progress. Further ones get keys of their own. */
   readonly progressBytesMax: number;
   /** An idle handler's watermark is stored once that saves the next leader this many rows. */

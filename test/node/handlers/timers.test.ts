@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
 import { newNodes } from "../splitting.ts";
-import { HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+import { deployed, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
 
 const source = nameIn("main", "in/");
 const near = nameIn("main", "in/target-");
@@ -18,8 +18,8 @@ function deploy(app: HandlerApp): Promise<HandlerApp> {
   );
 }
 
-async function twoShards(): Promise<HandlerApp> {
-  const app = await deploy(new HandlerApp());
+async function twoShards(discovery = deployed.discovery): Promise<HandlerApp> {
+  const app = await deploy(new HandlerApp({ options: { discovery } }));
   app.split();
   await app.untilIdle();
   return app;
@@ -55,6 +55,19 @@ describe.each([
     expect(app.read(target)).toEqual([5_000, 20_000]);
   });
 
+  it("does not wait for another tenant's burst", async () => {
+    const app = await twoShards();
+    const burst = range(0, 600).map((at) => minuteMs + at);
+    app.append(source, ...burst.map((delay) => [target, delay]));
+    app.append(nameIn("main", "in/other-"), [target, 2 * minuteMs]);
+    await app.pass(10_000);
+    app.cluster.jumpClocks(3 * minuteMs);
+    await app.untilIdle(3 * minuteMs);
+    const fired = app.read(target);
+    expect(fired.indexOf(2 * minuteMs)).toBeLessThan(300);
+    expect(fired.toSorted()).toEqual([...burst, 2 * minuteMs].sort());
+  });
+
   it("becomes a dead letter if its target refuses it", async () => {
     const app = await twoShards();
     app.do(createCommand(target, { closed: true }));
@@ -65,7 +78,7 @@ describe.each([
 });
 
 it("timers for a shard that is down hold up no other, and fire once although answers are lost", async () => {
-  const app = await twoShards();
+  const app = await twoShards({ ...deployed.discovery, timersMax: 100 });
   for (const node of newNodes) app.down.add(node);
   app.append(source, ...range(1, 151).map((delay) => [far, delay]), [near, 1_000]);
   await app.pass(2_000);
@@ -76,6 +89,20 @@ it("timers for a shard that is down hold up no other, and fire once although ans
   app.losesAnswers = false;
   await app.untilIdle();
   expect(app.read(far).toSorted()).toEqual(range(1, 151).sort());
+});
+
+it("a timer is not doubled if its answer is lost, clocks jump by days, and its letter is retried", async () => {
+  const app = await twoShards();
+  app.losesAnswers = true;
+  app.append(source, [far, 1_000]);
+  await app.pass(2_000);
+  app.cluster.jumpClocks(0.9 * weekMs);
+  await app.untilIdle();
+  expect(app.letters()).toHaveLength(1);
+  app.losesAnswers = false;
+  app.redrive();
+  await app.untilIdle();
+  expect([app.read(far), app.letters(), app.status()?.timers]).toEqual([[1_000], [], 0]);
 });
 
 it("a split takes along a log's timers", async () => {

@@ -1,17 +1,28 @@
-/** A transaction travels in one message, so it must stay small however many logs finish together. */
-import { expect, it, vi } from "vitest";
+/**
+ * A transaction travels in one message, so it must stay small however many logs finish together. So must the
+ * leader's memory.
+ */
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { Cursors } from "../../../src/node/handlers/cursors.ts";
+import { carriedBytes } from "../../../src/node/handlers/loaded-cursor.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { range } from "../../core/handlers/records.ts";
 import { newNodes } from "../splitting.ts";
-import { appending, HandlerApp, nameIn } from "./handler-app.ts";
+import { appending, deployed, HandlerApp, nameIn } from "./handler-app.ts";
 
 const BYTES_MAX = 2_000_000;
 const logs = range(0, 24).map((at) => `${nameIn("main", "in/")}~${at}`);
 
-/** Appends to all logs at once, and returns the size of the largest write at a follower. */
-async function largestWrite(app: HandlerApp, ms: number): Promise<number> {
-  const write = vi.spyOn(app.cluster.machine("main/2").storage, "write");
+afterEach(() => void vi.restoreAllMocks());
+
+function appendToAll(app: HandlerApp): void {
   app.ask({ kind: "commands", commands: logs.map((log) => appending(log, [0])) });
+}
+
+/** Returns the size of the largest write at a follower, from `act` until `ms` later. */
+async function largestWrite(app: HandlerApp, ms: number, act = appendToAll): Promise<number> {
+  const write = vi.spyOn(app.cluster.machine("main/2").storage, "write");
+  act(app);
   await app.pass(ms);
   const sizes = write.mock.calls.map(([{ append }]) =>
     append.reduce((sum, { data }) => sum + data.length, 0),
@@ -19,18 +30,64 @@ async function largestWrite(app: HandlerApp, ms: number): Promise<number> {
   return Math.max(...sizes);
 }
 
-it("large outboxes that fail together are stored a few at a time", async () => {
+/** The returned list gets the bytes of all cursors in memory, each time that one is loaded. */
+function watchMemory(): readonly number[] {
+  const sizes: number[] = [];
+  const { load } = Cursors.prototype;
+  vi.spyOn(Cursors.prototype, "load").mockImplementation(function (this: Cursors, ...given) {
+    sizes.push([...this.loaded.values()].reduce((sum, { cursor }) => sum + carriedBytes(cursor), 0));
+    return load.apply(this, given);
+  });
+  return sizes;
+}
+
+const littleMemory = { ...deployed.discovery, loadedBytesMax: 500_000 };
+
+function replayAll(app: HandlerApp): void {
+  app.operate({ kind: "replay", log: null, at: app.now, from: { timestamp: 0 }, emits: false });
+}
+
+describe("large outboxes", () => {
   const far = nameIn("main~8", "out-");
-  const app = await new HandlerApp().deploy(
-    {},
-    (_, { emit }) => emit(far, { data: "x".repeat(200_000) }),
-    null,
-  );
-  app.split();
-  await app.untilIdle();
-  for (const node of newNodes) app.down.add(node);
-  expect(await largestWrite(app, 12_000)).toBeLessThan(BYTES_MAX);
-  expect(app.status()?.failingLogs).toBe(logs.length);
+
+  /** Each log has a dead letter, and the target of its next record is down. */
+  async function withTargetDown(discovery = deployed.discovery): Promise<HandlerApp> {
+    const app = await new HandlerApp({ options: { discovery } }).deploy(
+      {},
+      ({ seq }, { emit }) => {
+        if (seq === 0) throw new NonRetryableError("invalid");
+        if (seq === 1) emit(far, { json: "x".repeat(160_000) });
+      },
+      null,
+    );
+    app.split();
+    appendToAll(app);
+    await app.untilIdle();
+    for (const node of newNodes) app.down.add(node);
+    return app;
+  }
+
+  it("are stored a few at a time if they fail together, and if an operator changes them", async () => {
+    const app = await withTargetDown();
+    expect(await largestWrite(app, 12_000)).toBeLessThan(BYTES_MAX);
+    expect(app.status()?.failingLogs).toBe(logs.length);
+    expect(await largestWrite(app, 1_000, replayAll)).toBeLessThan(BYTES_MAX);
+    expect(await largestWrite(app, 1_000, () => app.redrive())).toBeLessThan(BYTES_MAX);
+  });
+
+  it("are loaded a few at a time by a new leader, and all arrive", async () => {
+    const app = await withTargetDown(littleMemory);
+    appendToAll(app);
+    await app.pass(5_000);
+    const sizes = watchMemory();
+    app.restart();
+    appendToAll(app);
+    await app.pass(5_000);
+    app.down.clear();
+    await app.untilIdle();
+    expect(Math.max(...sizes)).toBeLessThan(BYTES_MAX);
+    expect(app.read(far)).toHaveLength(logs.length);
+  });
 });
 
 it("small dead letters that join large pages are stored a few at a time", async () => {

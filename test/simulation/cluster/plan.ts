@@ -30,6 +30,7 @@ export function drawClusterPlan(seed: number): SplitPlan {
   if (!hasHandlers(seed)) return plan;
   const random = new Random(seed ^ 0x4a2d);
   const { appendBytesMax, uncommittedBytesMax, discovery, electionTimeoutMs } = plan.options;
+  const { loadedMax, loadedBytesMax, timersMax } = discovery;
   return {
     ...plan,
     shards: random.pick([1, 2, 2]),
@@ -42,7 +43,10 @@ export function drawClusterPlan(seed: number): SplitPlan {
       discovery: {
         rowsMax: random.pick([3, discovery.rowsMax]),
         queuedMax: random.chance(0.2) ? 2 : discovery.queuedMax,
-        loadedMax: random.pick([4, discovery.loadedMax]),
+        ...random.pick([
+          { loadedMax: 4, loadedBytesMax: 10_000, timersMax: 8 },
+          { loadedMax, loadedBytesMax, timersMax },
+        ]),
         progressBytesMax: random.pick([0, 100, discovery.progressBytesMax]),
         checkpointRows: random.pick([4, 4, 16, discovery.checkpointRows]),
       },

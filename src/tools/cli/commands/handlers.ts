@@ -163,7 +163,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 
   "fire-timers": command({
-    about: "Fire waiting timers now, in their order.",
+    about: "Fire waiting timers now.",
     example: "checkout --log orders/17 --within 1d",
     takes: {
       name,

@@ -101,7 +101,7 @@ const firedOutput = z
 export const fireTimers = route({
   summary: "Fire timers early",
   description:
-    "Makes waiting timers due now, in their order. The body `{}` selects all. To continue, send the " +
+    "Makes waiting timers due now. The body `{}` selects all. To continue, send the " +
     "request again with the returned `cursor`. Timers that are set after the first request keep waiting.",
   allows: "admin",
   problems: ["not-found", "log-not-found"],
