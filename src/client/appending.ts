@@ -25,6 +25,12 @@ export interface AppendOptions extends Signalled {
   /** Closes the log with this batch. That can't be undone. @default false */
   readonly close?: boolean | undefined;
   /**
+   * Whether a new name creates a log. With false, it throws `log-not-found`, and nothing is stored. Use that
+   * if the name comes from a request.
+   * @default the client's `createsLogs`
+   */
+  readonly create?: boolean | undefined;
+  /**
    * An idempotency key for this batch, in visible ASCII without commas. If the log already has these records
    * under this id, nothing is stored, and you get their position with `duplicate: true`. If it has other
    * records under it, the append throws `batch-mismatch`. Use it if your program may repeat the call, for
@@ -36,7 +42,7 @@ export interface AppendOptions extends Signalled {
 }
 
 /** The options of an append that are passed on to the server unchanged. */
-export type AppendTerms = Omit<AppendOptions, "id" | "signal">;
+export type AppendTerms = Omit<AppendOptions, "id" | "create" | "signal">;
 
 /** The API's name for each of these options. The type check fails if a new option has no name here. */
 const apiNames: Readonly<Record<keyof AppendTerms, string>> = {
@@ -77,7 +83,7 @@ export interface Appended {
   readonly created?: true | undefined;
 }
 
-interface Sending extends AppendTerms, Pick<ApiCall, "history" | "signal"> {
+interface Sending extends AppendTerms, Pick<AppendOptions, "create">, Pick<ApiCall, "history" | "signal"> {
   /** Set if later batches may mix JSON, text and bytes. A new log then gets no content type. */
   readonly isMixed?: boolean | undefined;
 }
@@ -91,13 +97,13 @@ export async function appendBatch(
   log: string,
   records: readonly string[],
   producer: BatchNumber,
-  { signal, history, isMixed, ...terms }: Sending,
+  { signal, history, isMixed, create = connection.options.createsLogs, ...terms }: Sending,
 ): Promise<Appended> {
   const untyped = isMixed ? "untyped" : undefined;
   const call = {
     method: "POST",
     path: logPath(log, "records"),
-    query: { ...apiTerms(terms), create: connection.options.createsLogs === false ? false : untyped },
+    query: { ...apiTerms(terms), create: create === false ? false : untyped },
     headers: {
       "Content-Type": "application/json",
       "Producer-Id": producer.id,

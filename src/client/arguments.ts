@@ -50,6 +50,7 @@ const classOf = (value: unknown): string => Object.prototype.toString.call(value
 /** Describes a value without quoting a string, which may be a secret. */
 function shown(value: unknown): string {
   if (typeof value === "string") return value === "" ? "empty" : "a string that does not fit";
+  if (value instanceof Date && Number.isNaN(value.getTime())) return "an invalid Date";
   return Object(value) === value || typeof value === "bigint" ? `of type ${classOf(value)}` : String(value);
 }
 

@@ -1,7 +1,7 @@
 // Calls a handler, exactly once. Every attempt has the same id, so asking again never applies a record twice.
 
-import { randomId } from "./appending.ts";
-import { aDuration, anId, aSignal, checkedOptions } from "./arguments.ts";
+import { type AppendOptions, randomId } from "./appending.ts";
+import { aBoolean, aDuration, anId, aSignal, checkedOptions } from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { isProblem, OutcomeUnknownError } from "./errors.ts";
@@ -9,7 +9,7 @@ import type { BufferedResponse } from "./failure.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
 /** The options of a call. Aborting `signal` ends the wait, but the handler may still get the record. */
-export interface CallOptions extends Signalled {
+export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
   /**
    * An idempotency key, in visible ASCII without commas. A repeat with the same record gets the first
    * result for at least a day, and is not applied again. Another record or handler gets `batch-mismatch`.
@@ -70,7 +70,7 @@ export type TypesOf<Declared> =
 /** How long one request waits for the result, in milliseconds. */
 const WAIT_MS = 10_000;
 
-const callRules = { id: anId, timeout: aDuration, signal: aSignal };
+const callRules = { id: anId, create: aBoolean, timeout: aDuration, signal: aSignal };
 
 export async function sendCall(
   connection: Connection,
@@ -79,6 +79,7 @@ export async function sendCall(
   options: CallOptions,
 ): Promise<unknown> {
   const { id = randomId(), timeout = "1m", signal } = checkedOptions(options, callRules);
+  const { create = connection.options.createsLogs } = options;
   const history = { isUncertain: false };
   const headers = { "Content-Type": "application/json", "Idempotency-Key": JSON.stringify(id) };
   const body = encodeRecord(undefined, record);
@@ -86,7 +87,7 @@ export async function sendCall(
   let leftMs = toMs(timeout);
   const deadline = performance.now() + leftMs;
   for (;;) {
-    const query = { wait: Math.ceil(Math.min(leftMs, WAIT_MS)), create: connection.options.createsLogs };
+    const query = { wait: Math.ceil(Math.min(leftMs, WAIT_MS)), create };
     const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
     try {
       return await connection.request({ ...call, query, retryForMs }, resultIn);

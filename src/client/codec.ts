@@ -232,7 +232,7 @@ function draftOf(record: Partial<LogRecord>): Draft {
   const { data, bytes, headers } = record;
   ofOneForm({ json: jsonOf(record), data, bytes }, "A record");
   // `append({ json, expectedSeq })` would append without its condition. A handler's record has its own `id`.
-  for (const name of ["expectedSeq", "fencingToken", "close", "id"])
+  for (const name of ["expectedSeq", "fencingToken", "close", "create", "id"])
     if (name in record && !("seq" in record))
       throw new ArgumentError(`${name} is an option of append, not a field of a record.`);
   // JSON would turn a `Headers` object or a `Map` into `{}`.

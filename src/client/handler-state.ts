@@ -9,6 +9,8 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
    * it, as during a deployment. Otherwise `paused`, or the status of its worst log.
    */
   readonly status: HandlerLog["status"] | "paused" | "missing" | "removed";
+  /** The newest call that the handler gave up on. It is shown for a day, or until its log is deleted. */
+  readonly lastFailedCall: FailedCall | null;
   /** How many dead letters are open. */
   readonly deadLetters: number;
   /** How many timers are waiting. They don't count as lag. */
@@ -49,6 +51,12 @@ export interface HandlerLog {
 export interface SlowLog extends Pick<HandlerLog, "name" | "lag"> {
   /** How long the handler recently took for each record, in milliseconds. */
   readonly recordMs: number;
+}
+
+/** A call that ended with `call-failed`. It blocks nothing, and has no dead letter. */
+export interface FailedCall extends Pick<HandlerError, "log" | "message" | "at"> {
+  /** The sequence number of the call's record. */
+  readonly seq: number;
 }
 
 /** The failure that blocks a handler in a log. */

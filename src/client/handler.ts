@@ -95,6 +95,8 @@ export interface ReplayCount {
   readonly records: number;
   /** False if counting stopped after about 100,000 logs. The replay still covers all logs. */
   readonly complete: boolean;
+  /** Whether the handler has state, which a replay rebuilds with the current code. */
+  readonly rebuildsState: boolean;
 }
 
 /** Selects dead letters. */
@@ -114,7 +116,8 @@ const COUNT_PAGES_MAX = 10;
 /**
  * Inspects and controls a handler. The token must cover all logs, with `read` to inspect and `admin` to make
  * changes. The methods throw `not-found` for an unknown name, and `log-not-found` if `log` is not one
- * of the handler's logs. After an `OutcomeUnknownError`, a change may have reached only some logs.
+ * of the handler's logs. `call` and `state` throw `not-found` for a log outside the handler's pattern.
+ * After an `OutcomeUnknownError`, a change may have reached only some logs.
  */
 export class Handler<In = unknown, State = unknown, Result = unknown> {
   /** The name under which the handler is declared. */
@@ -192,16 +195,18 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     const path = `${this.#path}/replay`;
     const start = from instanceof Date ? { timestamp: from.getTime() } : from !== "earliest" && { seq: from };
     let records = 0;
+    let rebuildsState = false;
     let cursor: string | undefined;
     for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
       const call = { query: { log, ...start, cursor }, signal };
-      const page = await this.#connection().ask<Page<{ records: number }>>("GET", path, call);
+      const page = await this.#connection().ask<Page<Omit<ReplayCount, "complete">>>("GET", path, call);
       records += page.records;
+      rebuildsState ||= page.rebuildsState;
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
     }
     if (!dryRun) await this.#change("replay", { log, ...start, emit }, signal);
-    return { records, complete: cursor === undefined };
+    return { records, complete: cursor === undefined, rebuildsState };
   }
 
   /**

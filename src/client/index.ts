@@ -46,7 +46,14 @@ export type {
   TimerOptions,
   WaitingTimer,
 } from "./handler.ts";
-export type { HandlerError, HandlerLog, HandlerState, HandlerSummary, SlowLog } from "./handler-state.ts";
+export type {
+  FailedCall,
+  HandlerError,
+  HandlerLog,
+  HandlerState,
+  HandlerSummary,
+  SlowLog,
+} from "./handler-state.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";

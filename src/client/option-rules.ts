@@ -40,7 +40,7 @@ export const clientRules = {
 export const aFencingToken = either(aName, among(null));
 
 const writeRules = { expectedSeq: aCount, fencingToken: aName, signal: aSignal };
-export const appendRules = { ...writeRules, close: aBoolean, id: anId };
+export const appendRules = { ...writeRules, close: aBoolean, create: aBoolean, id: anId };
 export const producerRules = {
   ...writeRules,
   name: anId,

@@ -17,6 +17,18 @@ export const letterRange = ({ seq, count }: DeadLetter): string =>
 export const replaySize = ({ records, complete }: ReplayCount): string =>
   `${complete ? "" : "at least "}${count(records, "record")}`;
 
+/** What a replay does to the state, with a space in front. It is empty if no state changes. */
+export const rebuildWarning = ({ records, rebuildsState }: ReplayCount): string =>
+  rebuildsState && records > 0
+    ? " The replay rebuilds the state with the current code, while new calls wait."
+    : "";
+
+/** The line above a state. A mistyped log has the initial state, which must not pass for a stored one. */
+export const stateCaption = (position: number): string =>
+  position === 0
+    ? "The initial state, because no record of this log has been handled:"
+    : `The state before record ${position.toLocaleString("en")}:`;
+
 /** Why a log is behind, and what helps. It has no final full stop. */
 export const slowLogText = ({ name, lag, recordMs }: SlowLog): string =>
   `The log ${name} has ${count(lag, "record")} waiting. They are handled in order, and each takes about ` +

@@ -147,7 +147,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   ["Timberline.erase", (o) => client.erase(o), { ...ofLog, prefix: name }],
   ["Timberline.handlers", (o) => client.handlers(o), signalled],
   ["Timberline.handlersIdle", (o) => client.handlersIdle(o), signalled],
-  ["Log.append", (o) => log.append(record, o), { ...write, close: flag, id: name }],
+  ["Log.append", (o) => log.append(record, o), { ...write, close: flag, create: flag, id: name }],
   ["Log.producer", (o) => log.producer(o), { ...write, ...batching, name, epoch: count }],
   ["Producer.append", (o) => log.producer({ batchRecords: 1 }).append(record, o), { close: flag }],
   [
@@ -177,7 +177,11 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   ["Consumer.move", (o) => consumer.move(1, o), signalled],
   ["Consumer.delete", (o) => consumer.delete(o), signalled],
   ["Consumer.write", (o) => consumer.write(o), { position: count, lease: ["object"] }],
-  ["Handler.call", (o) => handler.call("a", record, o), { ...signalled, id: name, timeout: amount }],
+  [
+    "Handler.call",
+    (o) => handler.call("a", record, o),
+    { ...signalled, id: name, create: flag, timeout: amount },
+  ],
   ["Handler.state", (o) => handler.state("a", o), signalled],
   ["Handler.get", (o) => handler.get(o), signalled],
   ["Handler.pause", (o) => handler.pause(o), signalled],
@@ -240,13 +244,17 @@ it("the table has every method that takes options", () => {
   ]);
 });
 
-it.each([{ expectedSeq: 0 }, { id: "a" }])("refuses the option %j inside the record", async (option) => {
-  await expect(log.append({ json: 1, ...option })).rejects.toThrow("is an option of append");
-});
+it.each([{ expectedSeq: 0 }, { id: "a" }, { create: false }])(
+  "refuses the option %j inside the record",
+  async (option) => {
+    await expect(log.append({ json: 1, ...option })).rejects.toThrow("is an option of append");
+  },
+);
 
 it("the error names the option and what is wrong with it", async () => {
   const id = new Headers().get("Idempotency-Key") as string;
   await expect(log.append(record, { id })).rejects.toThrow(/^id must be 1 to 255 .*, but is null\.$/);
+  await expect(handler.replay({ from: new Date(Number.NaN) })).rejects.toThrow("but is an invalid Date.");
 });
 
 it("a write sends its arguments as they were at the call, although the caller reuses them", async () => {

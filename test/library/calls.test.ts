@@ -20,4 +20,13 @@ test("an account is never overdrawn, and can pay any account but itself", async 
   expect(results.filter(({ paid }) => paid)).toHaveLength(7);
   const { stdout } = await program.run("handlers", "state", "ledger", "accounts/ben");
   expect(stdout).toBe('The state before record 1:\n{\n  "balance": 3\n}\n');
+
+  const handlers = (...args: string[]) => program.run("handlers", ...args);
+  expect((await handlers("state", "ledger", "accounts/typo")).stdout).toContain("The initial state");
+  expect((await handlers("ls")).stdout).toMatch(/record 2 of accounts\/anna .+would wait for itself/);
+  expect((await handlers("get", "ledger")).stdout).toMatch(/last failed call.+would wait for itself/s);
+  expect((await handlers("replay", "ledger")).stderr).toContain("rebuilds the state");
+  await bank.client.handler("ledger").pause();
+  const pending = await handlers("call", "ledger", "accounts/ben", '{"amount":1}', "--timeout", "1s");
+  expect(pending).toMatchObject({ code: 4, stderr: expect.stringMatching(/paused\. Pass the id with --id/) });
 });

@@ -257,6 +257,7 @@ describe("the health of handlers", () => {
     deadLetters: 0,
     timers: 0,
     slowLog: null,
+    lastFailedCall: null,
     failingLogs: 0,
     stoppedLogs: 0,
     complete: true,

@@ -7,7 +7,7 @@
  * is an increasing number that orders the changes that operators make.
  */
 import { pack, unpack } from "../log/packed.ts";
-import type { Batch } from "../log/types.ts";
+import type { Batch, LogId } from "../log/types.ts";
 
 /** The form of a handler's name. */
 export const handlerNamePattern = /^[A-Za-z0-9][\w.-]{0,63}$/;
@@ -43,6 +43,11 @@ export interface HandlerProgress {
   /** Short-lived cursors, by log. Any other cursor has a key of its own, and no log has both. */
   readonly cursors: readonly (readonly [log: string, cursor: Partial<Cursor>])[];
   readonly counts: KeyCounts;
+  /**
+   * Where the newest failed call is, for operators. Its error stays in its log's results, so that an erasure
+   * has nothing to remove here. Backups leave this out.
+   */
+  readonly lastFailedCall?: { readonly log: LogId; readonly seq: number; readonly at: number };
   /** How many slots the shard had when it last removed the keys of logs that a split has moved. */
   readonly slots: number;
 }

@@ -1,5 +1,5 @@
 import type { Handler } from "../../client/handler.ts";
-import type { HandlerError, HandlerSummary } from "../../client/handler-state.ts";
+import type { FailedCall, HandlerError, HandlerSummary } from "../../client/handler-state.ts";
 import { errorSummary, slowLogText } from "../../wording/handlers.ts";
 import { span, visibleLines } from "../../wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
@@ -47,6 +47,7 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
       {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
       {lastError && <LastError of={lastError} />}
+      {state.lastFailedCall && <LastFailedCall of={state.lastFailedCall} />}
       {(log !== undefined || timers > 0) && <StateAndTimers handler={name} log={log} />}
       {allows("admin") && (
         <div class="row">
@@ -71,6 +72,18 @@ function LastError({ of: { log, seq, at, retryAt, message } }: { readonly of: Ha
             The next attempt is <Time at={retryAt} />.
           </>
         )}
+      </p>
+      <ErrorText of={message} />
+    </div>
+  );
+}
+
+function LastFailedCall({ of: { log, seq, at, message } }: { readonly of: FailedCall }) {
+  return (
+    <div>
+      <p class="state">
+        The last failed call was <a href={recordHref(log, seq)}>record {seq.toLocaleString("en")}</a> of{" "}
+        <LogLink to={log} />, <Time at={at} />.
       </p>
       <ErrorText of={message} />
     </div>

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { isProblem } from "../../client/errors.ts";
 import type { PendingOutput, WaitingTimer } from "../../client/handler.ts";
+import { stateCaption } from "../../wording/handlers.ts";
 import { count, visibleLines } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";
 import { LogLink } from "../logs/names.tsx";
@@ -47,7 +48,7 @@ function Contents({ handler: name, log }: StoredProps) {
       <ErrorNotice of={query.error} />
       {stored && (
         <div>
-          <p class="state">The state before record {stored.position.toLocaleString("en")}:</p>
+          <p class="state">{stateCaption(stored.position)}</p>
           <pre>{visibleLines(JSON.stringify(stored.state, null, 2))}</pre>
         </div>
       )}

@@ -12,6 +12,7 @@ import { dueKey, timeIn } from "../../core/handlers/due.ts";
 import type { JobEffects } from "../../core/handlers/results.ts";
 import { encodeValue } from "../../core/handlers/state.ts";
 import { type Incarnation, presentIncarnation } from "../../core/log/view.ts";
+import type { FailedCallStatus } from "../../protocol/transport/handlers.ts";
 import type { Cursors } from "./cursors.ts";
 import type { HandlerMetadata } from "./metadata.ts";
 
@@ -53,6 +54,22 @@ export function resultsAround(cursors: Cursors, log: string, seq: number): reado
   return key === undefined ? [] : (store.read<CallResult[]>(key, log)?.value ?? []);
 }
 
+/**
+ * The newest failed call of the last day, if this shard still has its log. Such a call leaves no dead letter
+ * and no lag. So without this, a deployment that fails every call would look healthy.
+ */
+export function readLastFailedCall(cursors: Cursors): FailedCallStatus | null {
+  const { store, progress } = cursors;
+  const { host, logs } = store.deps;
+  const failed = progress.lastFailedCall;
+  if (failed === undefined || host.now() >= failed.at + RESULT_MEMORY_MS) return null;
+  const log = presentIncarnation(failed.log, logs)?.name;
+  if (log === undefined || !store.owns(log)) return null;
+  const { seq, at } = failed;
+  const result = resultsAround(cursors, log, seq).find((one) => one.seq === seq);
+  return result && "error" in result ? { log, seq, at, message: result.error } : null;
+}
+
 /** The pages after this key end at `seq` or later. */
 const keyBefore = (handler: string, seq: number): string | null =>
   seq === 0 ? null : appKeys.results(handler, seq - 1);
@@ -60,12 +77,14 @@ const keyBefore = (handler: string, seq: number): string | null =>
 /** Stores a job's state and results. Must be called in a transaction of the handler. */
 export function writeAppState(
   cursors: Cursors,
-  { name: log, state: { earliest } }: Incarnation,
+  { id, name: log, state: { earliest } }: Incarnation,
   effects: JobEffects,
 ): void {
   const { store, handler } = cursors;
   if (effects.state === undefined && effects.results.length === 0) return;
   const now = store.deps.host.now();
+  const failed = effects.results.findLast((result) => "error" in result);
+  if (failed) cursors.update({ lastFailedCall: { log: id, seq: failed.seq, at: failed.at } });
   const before = readAppState(cursors, log);
   const { state = before.state } = effects;
   let results = [...unexpired(before.results, earliest, now), ...effects.results];

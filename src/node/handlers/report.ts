@@ -8,6 +8,7 @@ import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../
 import { isReadable } from "../../core/handlers/position.ts";
 import { type Control, type Cursor, keys, noCounts } from "../../core/handlers/state.ts";
 import type { HandlerLogStatus, HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
+import { readLastFailedCall } from "./app-state.ts";
 import { countsOf } from "./loaded-cursor.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { HandlerStore } from "./store.ts";
@@ -53,7 +54,9 @@ export class Reporter {
       const { letters: openLetters, timers } = control ? store.cursorsOf(name).progress.counts : noCounts;
       const pattern = patterns.get(name) ?? null;
       const work = scheduler ? workOf(scheduler) : { ...noWork, isComplete: pattern === null };
-      return { name, pattern, isPaused: control?.isPaused ?? false, openLetters, timers, ...work };
+      const lastFailedCall = control ? readLastFailedCall(store.cursorsOf(name)) : null;
+      const isPaused = control?.isPaused ?? false;
+      return { name, pattern, isPaused, openLetters, timers, lastFailedCall, ...work };
     });
     this.#last = isLarge ? { at: now(), report } : null;
     return report;

@@ -50,7 +50,10 @@ export const logName = z
 export const logPrefix = z
   .string()
   .max(LOG_NAME_LENGTH_MAX)
-  .regex(/^[A-Za-z0-9._~:/-]*$/, "must be the beginning of a log's name");
+  .regex(
+    /^[A-Za-z0-9._~:/-]*$/,
+    "must have only letters (a-z, A-Z), digits and ._~:/-. `encodeId` escapes the rest: @ becomes ~40",
+  );
 
 /** The name of a log's consumer: one segment of a log's name. */
 export const consumerName = z

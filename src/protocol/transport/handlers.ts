@@ -164,6 +164,7 @@ export interface HandlerStatus {
   readonly openLetters: number;
   /** The timers that have not fired yet. */
   readonly timers: number;
+  readonly lastFailedCall: FailedCallStatus | null;
   /** Unhandled records in all logs. */
   readonly lag: number;
   /** Since when the oldest unhandled record or undelivered output has waited. Null if nothing waits. */
@@ -174,6 +175,13 @@ export interface HandlerStatus {
   readonly logs: readonly HandlerLogStatus[];
   /** False if more logs may have work than were counted. */
   readonly isComplete: boolean;
+}
+
+export interface FailedCallStatus {
+  readonly log: string;
+  readonly seq: number;
+  readonly at: number;
+  readonly message: string;
 }
 
 export interface HandlerLogStatus {

@@ -69,14 +69,17 @@ const wrongName = /^path "(\w+)": /;
 /** An error in one or two sentences. */
 export function sentenceOf(error: unknown): string {
   if (!(error instanceof TimberlineError)) return describeError(error);
-  const { kind } = error.problem;
   const detail = visible(error.problem.detail).replace(wrongName, "The name of the $1 ");
   const last = error.cause instanceof TimberlineError ? visible(error.cause.problem.detail) : "";
   const extra = last.replace(detail, "").trim();
   const cause = detail.includes(extra) ? "" : ` The last answer: ${extra}`;
+  return [`${detail}${cause}`, adviceFor(error)].filter((part) => part !== undefined).join(" ");
+}
+
+function adviceFor(error: TimberlineError): string | undefined {
+  if (isProblem(error.cause, "call-pending")) return "Pass the id with --id.";
   const isDeleted = isProblem(error, "log-not-found") && error.problem.deleted === true;
-  const todo = isDeleted ? "`timberline logs create NAME` creates a new one." : advice[kind];
-  return [`${detail}${cause}`, todo].filter((part) => part !== undefined).join(" ");
+  return isDeleted ? "`timberline logs create NAME` creates a new one." : advice[error.problem.kind];
 }
 
 export function exitCodeOf(error: unknown): number {

@@ -1,4 +1,5 @@
 import { expect, it, vi } from "vitest";
+import { RESULT_MEMORY_MS } from "../../../src/core/handlers/app-state.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
@@ -46,6 +47,22 @@ it("a result that never commits reaches no caller", async () => {
   expect(await app.outcomeIn(answers)).toMatchObject({ reason: "outcome-unknown" });
   await app.pass(10_000);
   expect(await app.call(1, "x")).toMatchObject(returned(10));
+});
+
+it.each<[string, (app: Ledger) => unknown]>([
+  ["its log is deleted", (app) => app.do({ kind: "delete", name: "in/a" })],
+  ["it is as old as a result can be", (app) => app.cluster.jumpClocks(RESULT_MEMORY_MS)],
+])("each leader reports the last failed call, until %s", async (_, change) => {
+  const app = await new Ledger().open();
+  app.broken.add(5);
+  for (const [id, amount] of [5, 5, 1].entries()) await app.call(amount, `${id}`);
+  app.down.add("main/1");
+  await app.pass(10_000);
+  expect(app.leader()).not.toBe(1);
+  const message = expect.stringContaining("out of ink");
+  expect(app.status()?.lastFailedCall).toMatchObject({ log: "in/a", seq: 1, message });
+  change(app);
+  expect(app.status()?.lastFailedCall).toBeNull();
 });
 
 async function waiting() {

@@ -89,6 +89,8 @@ test("an erasure removes dead letters, names a fork, and keeps a timer for anoth
   await orders.append([{ json: { price: 1_000 } }, { json: "invalid" }]);
   await orders.fork("copy");
   await shop.client.handlersIdle();
+  expect(await shop.run("erase", "orders", "--yes")).toMatch(/^Found no log .+--prefix orders\//);
+  expect(await shop.refusal("erase", "--prefix", "orders/a@b/", "--yes")).toContain("encodeId");
   const erase = ["erase", "--prefix", "orders/anna-"];
   expect(await shop.refusal(...erase)).toContain("Add --yes");
   expect(await shop.refusal(...erase, "--yes")).toContain("stay in the fork copy");

@@ -20,13 +20,17 @@ export const erase = command({
     const erased = await connect().timberline.erase({ log, prefix });
     const { logs, keptOutputs, forks } = erased;
     const kept = keptOutputs === 0 ? "" : ` Kept ${count(keptOutputs, "waiting output")} for other logs.`;
-    await printOutput(
-      erased,
-      () => `Deleted ${count(logs, "log")}, and removed the handlers' copies.${kept}`,
-    );
+    await printOutput(erased, () => `${deletionText(logs, log)}${kept}`);
     if (forks.length > 0)
       throw new CliError(
         `Records stay in the ${formatList("fork", forks)}. Erase each fork, and run this again.`,
       );
   },
 });
+
+/** A repeated erasure finds no log, so that is no error. But a wrong name must not read like a success. */
+function deletionText(logs: number, log: string | undefined): string {
+  if (logs > 0) return `Deleted ${count(logs, "log")}, and removed the handlers' copies.`;
+  const advice = log === undefined ? "Check the prefix" : `Check the name, or try \`--prefix ${log}/\``;
+  return `Found no log to delete. ${advice}. If you deleted it earlier, the handlers' copies are now gone.`;
+}

@@ -2,22 +2,31 @@
 
 import { type LogRecord, toBase64 } from "../../../client/codec.ts";
 import type { DeadLetter, PendingOutput, WaitingTimer } from "../../../client/handler.ts";
-import type { HandlerError, HandlerState, HandlerSummary } from "../../../client/handler-state.ts";
+import type {
+  FailedCall,
+  HandlerError,
+  HandlerState,
+  HandlerSummary,
+} from "../../../client/handler-state.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
 import { errorSummary, letterRange, slowLogText } from "../../../wording/handlers.ts";
 import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
 import { globalOptions } from "../command.ts";
 import { pairs, table, writeOutput } from "../output.ts";
 
-const errorText = (error: HandlerError | null): string =>
-  error === null ? "" : `record ${error.seq} of ${error.log}: ${errorSummary(error.message)}`;
+function errorText({ lastError, lastFailedCall }: HandlerSummary): string {
+  const error = lastError ?? lastFailedCall;
+  if (error === null) return "";
+  const kind = lastError ? "" : ` (a call, ${relativeTime(error.at)})`;
+  return `record ${error.seq} of ${error.log}${kind}: ${errorSummary(error.message)}`;
+}
 
 const lagOf = ({ lag, complete }: HandlerSummary): string => `${lag}${complete ? "" : " or more"}`;
 
 const ageText = (ms: number): string => (ms === 0 ? "" : span(ms));
 
 /** The columns in which `handlers ls` and `status` show a handler. */
-export const handlerColumns = ["handler", "logs", "state", "lag", "lag age", "dead letters", "timers"];
+export const handlerColumns = ["handler", "logs", "status", "lag", "lag age", "dead letters", "timers"];
 
 export function handlerRow(handler: HandlerSummary): readonly (string | number)[] {
   const { name, pattern, status, lagAgeMs, deadLetters, timers } = handler;
@@ -26,7 +35,7 @@ export function handlerRow(handler: HandlerSummary): readonly (string | number)[
 
 export function listText(all: readonly HandlerState[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
-  const rows = all.map((one) => [...handlerRow(one), errorText(one.lastError)]);
+  const rows = all.map((one) => [...handlerRow(one), errorText(one)]);
   return table([...handlerColumns, "last error"], rows);
 }
 
@@ -35,7 +44,7 @@ export function stateText(state: HandlerState): string {
   const facts = pairs({
     handler: name,
     logs: pattern,
-    state: status,
+    status,
     lag: lagOf(state),
     "lag age": ageText(lagAgeMs),
     "failing logs": failingLogs,
@@ -51,10 +60,14 @@ export function stateText(state: HandlerState): string {
     ageText(log.lagAgeMs),
     errorSummary(log.lastError?.message ?? ""),
   ]);
-  const work = rows.length > 0 && table(["log", "state", "position", "lag", "lag age", "last error"], rows);
+  const work = rows.length > 0 && table(["log", "status", "position", "lag", "lag age", "last error"], rows);
   const cause = state.slowLog && `${slowLogText(state.slowLog)}.`;
-  return [facts, work, cause, lastError && stackText(lastError)].filter(Boolean).join("\n\n");
+  const call = state.lastFailedCall && failedCallText(state.lastFailedCall);
+  return [facts, work, cause, lastError && stackText(lastError), call].filter(Boolean).join("\n\n");
 }
+
+const failedCallText = ({ log, seq, at, message }: FailedCall): string =>
+  `The last failed call was record ${seq} of ${log}, at ${formatTime(at)}.\n${visibleLines(message)}`;
 
 function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
   const next = retryAt === null ? "The log waits for `resume`" : `The retry is due ${relativeTime(retryAt)}`;

@@ -1,5 +1,5 @@
 import type { DeadLetterOptions } from "../../../client/handler.ts";
-import { replaySize } from "../../../wording/handlers.ts";
+import { rebuildWarning, replaySize, stateCaption } from "../../../wording/handlers.ts";
 import { count, exactSpan, visibleLines } from "../../../wording/text.ts";
 import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -46,11 +46,12 @@ export const handlers = commandSet("Show and control the functions that your Wor
       log: argument("<log>", "the name of the log"),
       value: argument("<value>", "the record's JSON value"),
       id: option("--id <ID>", "an idempotency key: a repeat gets the first result (default: random)"),
+      timeout: option("--timeout <DURATION>", "how long to wait for the result (default: 1m)", duration),
     },
-    async run({ name, log, value, id }) {
+    async run({ name, log, value, id, timeout }) {
       const result = await connect()
         .timberline.handler(name)
-        .call(log, { jsonText: checkedJson(value) }, { id });
+        .call(log, { jsonText: checkedJson(value) }, { id, timeout });
       await printOutput({ result }, () =>
         result === undefined ? `${name} returned nothing.` : jsonLines(result),
       );
@@ -63,7 +64,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
     takes: { name, log: argument("<log>", "the name of the log") },
     async run({ name, log }) {
       const read = await connect().timberline.handler(name).state(log);
-      await printOutput(read, () => `The state before record ${read.position}:\n${jsonLines(read.state)}`);
+      await printOutput(read, () => `${stateCaption(read.position)}\n${jsonLines(read.state)}`);
     },
   }),
 
@@ -110,13 +111,13 @@ export const handlers = commandSet("Show and control the functions that your Wor
         const maySkip = size.records === 0 && log !== undefined && (from ?? "earliest") !== "earliest";
         const outputs = emit ? "They emit their outputs again." : "They emit nothing.";
         const effect = maySkip ? "Unhandled records before that position are skipped." : outputs;
-        await askToConfirm(`${name} will repeat ${replaySize(size)} of ${where}. ${effect}`, yes);
+        await askToConfirm(
+          `${name} will repeat ${replaySize(size)} of ${where}. ${effect}${rebuildWarning(size)}`,
+          yes,
+        );
       }
       const size = await handler.replay({ log, from, emit });
-      await printOutput(
-        { name, ...size },
-        () => `Moved ${name}: it repeats ${replaySize(size)} of ${where}.`,
-      );
+      await printOutput({ name, ...size }, () => `${name} now repeats ${replaySize(size)} of ${where}.`);
     },
   }),
 

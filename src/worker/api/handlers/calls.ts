@@ -119,7 +119,7 @@ export const getHandlerState = route({
     "The state includes every call that was answered before this request. A log that does not exist has " +
     `the initial state, at position 0. ${exposure("state")}`,
   allows: "read",
-  problems: ["not-found", "log-not-found", "log-incomplete"],
+  problems: ["not-found", "log-incomplete"],
   params: handlerLogParams,
   responses: { 200: json("The committed state.", stateOutput) },
   async handle({ c, api, params, grant, context }) {
@@ -139,7 +139,7 @@ export const getHandlerState = route({
 const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
 
 /**
- * Throws `forbidden`, `not-found` and `log-not-found`.
+ * Throws `forbidden` and `not-found`.
  *
  * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
  * never meant to return anything. So a customer may only call a handler that says so.
@@ -154,7 +154,7 @@ function declarationFor(
     throw new ProblemError("forbidden", exposure(use));
   if (declaration === undefined) throw handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
-  throw new ProblemError("log-not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
+  throw new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
 }
 
 const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;

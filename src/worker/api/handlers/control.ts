@@ -127,9 +127,10 @@ export const replayHandler = route({
 const countOutput = z
   .object({
     records: z.int().min(0).describe("How many records would be repeated in the logs of this page."),
+    rebuilds_state: z.boolean().describe("Whether the handler has state, which a replay rebuilds."),
     cursor: cursorOutput,
   })
-  .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
+  .meta({ ...z.named("ReplayCount"), example: { records: 600, rebuilds_state: false, cursor: null } });
 
 /**
  * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
@@ -152,10 +153,14 @@ export const countReplay = route({
   responses: { 200: json("The count.", countOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
-    if (!(await describeHandler(ctx, handler)).isDeclared) throw handlerNotFound(handler);
+    const { isDeclared, shards } = await describeHandler(ctx, handler);
+    if (!isDeclared) throw handlerNotFound(handler);
     const from = startOf(query);
-    if (query.log === undefined) return c.json(await countPage(ctx, handler, from, query.cursor));
-    return c.json({ records: await countInLog(ctx, handler, query.log, from), cursor: null });
+    const page =
+      query.log === undefined
+        ? await countPage(ctx, handler, from, query.cursor)
+        : { records: await countInLog(ctx, handler, query.log, from), cursor: null };
+    return c.json({ ...page, rebuilds_state: shards.some(({ hasState }) => hasState) });
   },
 });
 
@@ -165,7 +170,7 @@ async function countPage(
   handler: string,
   from: Replay["from"],
   cursor = "0",
-): Promise<z.infer<typeof countOutput>> {
+): Promise<Pick<z.infer<typeof countOutput>, "records" | "cursor">> {
   const spareMs = leftMs(ctx) / 2;
   const [firstSlot, lastLog = null] = cursor.split(" ");
   let slot = Number(firstSlot);

@@ -10,6 +10,11 @@ export const handlerMetrics: readonly Metric<HandlerOutput>[] = [
     (handler) => handler.lag_age_ms / 1000,
   ),
   gauge("dead_letters", "The handler's open dead letters.", (handler) => handler.dead_letters),
+  gauge(
+    "last_failed_call_timestamp_seconds",
+    "When the handler last gave up on a call, or 0 if it has not for a day.",
+    (handler) => (handler.last_failed_call?.at ?? 0) / 1000,
+  ),
   gauge("timers", "The handler's timers that have not fired yet.", ({ timers }) => timers),
   gauge("failing_logs", "Logs that are waiting for a retry.", (handler) => handler.failing_logs),
   gauge("stopped_logs", "Logs that are waiting for an operator.", (handler) => handler.stopped_logs),

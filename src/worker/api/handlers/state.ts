@@ -29,6 +29,15 @@ const errorOutput = z
   })
   .meta(z.named("HandlerError"));
 
+const failedCallOutput = z
+  .object({
+    log: z.string().describe("The log that was called."),
+    seq: z.int().min(0).describe("The call's record."),
+    message: errorOutput.shape.message,
+    at: errorOutput.shape.at,
+  })
+  .meta(z.named("FailedCall"));
+
 const progressFields = {
   lag: z.int().min(0).describe("How many records are not handled yet."),
   lag_age_ms: z
@@ -72,6 +81,9 @@ const summaryFields = {
         "it, as during a deployment. Otherwise `paused`, or the status of its worst log.",
     ),
   ...progressFields,
+  last_failed_call: failedCallOutput
+    .or(z.null())
+    .describe("The newest call that the handler gave up on, for a day. It has no dead letter."),
   dead_letters: z.int().min(0).describe("How many dead letters are open."),
   timers: z.int().min(0).describe("How many timers are waiting. They don't count as lag."),
   slow_log: slowLogOutput
@@ -93,6 +105,7 @@ const example = {
   lag: 2,
   lag_age_ms: 40,
   last_error: null,
+  last_failed_call: null,
   dead_letters: 0,
   timers: 0,
   slow_log: null,
@@ -148,7 +161,8 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
     status: pattern === null ? "removed" : status,
     lag: sum((part) => part.lag),
     lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),
-    last_error: logs.flatMap((log) => log.last_error ?? []).sort((a, b) => b.at - a.at)[0] ?? null,
+    last_error: newest(logs.flatMap((log) => log.last_error ?? [])),
+    last_failed_call: newest(parts.flatMap((part) => part.lastFailedCall ?? [])),
     dead_letters: sum((part) => part.openLetters),
     timers: sum((part) => part.timers),
     slow_log: isPaused ? null : slowestOf(parts.flatMap((part) => part.logs)),
@@ -158,6 +172,9 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
     logs: logs.slice(0, LISTED_MAX),
   };
 }
+
+const newest = <Failure extends { readonly at: number }>(all: readonly Failure[]): Failure | null =>
+  all.toSorted((a, b) => b.at - a.at)[0] ?? null;
 
 function slowestOf(logs: readonly HandlerLogStatus[]): z.infer<typeof slowLogOutput> | null {
   const backlogMs = ({ lag, recordMs }: HandlerLogStatus): number => lag * (recordMs ?? 0);

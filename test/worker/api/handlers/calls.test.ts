@@ -82,7 +82,7 @@ test("bad input reaches no node", async () => {
     expect(await post(body)).toMatchObject(problem(400, "invalid-body"));
   expect(await call("x".repeat(1_100_000))).toMatchObject(problem(413, "too-large"));
   expect(await call(5, "x", path.replace("bill", "nobody"))).toMatchObject(problem(404, "not-found"));
-  expect(await call(5, "x", path.replace("in%2F", ""))).toMatchObject(problem(404, "log-not-found"));
+  expect(await call(5, "x", path.replace("in%2F", ""))).toMatchObject(problem(404, "not-found"));
   expect(await api.send("GET", `${path.replace("bill", "other")}/state`)).toMatchObject(
     problem(404, "not-found"),
   );
@@ -99,6 +99,19 @@ test("a record is stored as its schema leaves it, and a random default does not 
     declaredHandler(client, "other", "keys").call({}, { json: { isAdmin: true } }, { id: "x" });
   const result = await call();
   expect([await call(), app.read("keys")]).toEqual([result, [result]]);
+});
+
+test("with create: false, a call or an append to a made-up name stores nothing", async () => {
+  const { client, bill } = await setUp();
+  const writes = [
+    () => bill.call("in/a", { json: 1 }, { create: false }),
+    () => client.log("in/a").append({ json: 2 }, { create: false }),
+  ];
+  for (const write of writes) await expect(write()).rejects.toHaveProperty("problem.kind", "log-not-found");
+  expect((await client.logsPage()).logs).toEqual([]);
+  await client.log("in/a").create();
+  for (const write of writes) await write();
+  expect(await bill.call("in/a", { json: 0 })).toBe(3);
 });
 
 test("an append can't pass for a call", async () => {

@@ -135,7 +135,7 @@ describe("a replay", () => {
         return { logs: 1, records: 1, next: page < pages ? String(page) : null };
       },
     });
-    expect(await handler.replay({ dryRun: true })).toEqual(size);
+    expect(await handler.replay({ dryRun: true })).toEqual({ ...size, rebuildsState: false });
     expect(methods).toHaveLength(requests);
     expect(sent("replay")).toEqual([]);
   });

@@ -12,6 +12,7 @@ const idle: HandlerStatus = {
   isPaused: false,
   openLetters: 0,
   timers: 0,
+  lastFailedCall: null,
   lag: 0,
   waitingSince: null,
   failingLogs: 0,
@@ -64,6 +65,14 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
   const metrics = { lag_records: 6, lag_seconds: 0.7, dead_letters: 3, failing_logs: 1, stopped_logs: 0 };
   for (const [name, value] of Object.entries({ ...metrics, timers: 4, paused: 0, complete: 1 }))
     expect(text).toContain(`timberline_handler_${name}{cluster="main",handler="bill"} ${value}\n`);
+});
+
+test("the last failed call is the newest of all shards", async () => {
+  const calls = [1_000, 3_000, 2_000].map((at) => ({ log: "a", seq: 7, message: "503", at }));
+  const api = await reporting(...calls.map((lastFailedCall) => ({ lastFailedCall })));
+  expect((await api.send("GET", path)).json.last_failed_call).toEqual(calls[1]);
+  const { text } = await api.send("GET", "/metrics");
+  expect(text).toContain('last_failed_call_timestamp_seconds{cluster="main",handler="bill"} 3\n');
 });
 
 test("without one leader, the state is incomplete, and no name is known to be wrong", async () => {
