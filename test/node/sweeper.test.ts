@@ -99,3 +99,32 @@ it("a leader without peers that a read wakes sweeps before it sleeps again", () 
   cluster.untilAsleep();
   expect(isDeleted()).toBe(true);
 });
+
+it("an alarm while the shard falls asleep begins no sweep that would go on in its sleep", () => {
+  const cluster = new ScriptedCluster({
+    manual: true,
+    options: { sleepAfterMs: 1, electionTimeoutMs: 60_000, uncommittedBytesMax: 100_000 },
+  });
+  cluster.elect(1);
+  // These fill the first step of the sweep, which only moves them and so does not keep the shard awake.
+  const renewed = Array.from({ length: 200 }, (_, at) => `renewed-${at}`);
+  const settings = { ...plainSettings, ttlS: 4 };
+  cluster.ask(1, {
+    kind: "commands",
+    commands: [...renewed, "a"].map((name) => createCommand(name, { settings })),
+  });
+  cluster.pass(3_000);
+  cluster.ask(1, { kind: "commands", commands: renewed.map((name) => appendTo(name, {})) });
+  cluster.pass(500);
+  cluster.deliver();
+  cluster.network.passes = (_from, _to, messages) => !messages.some((one) => "sleep" in one && one.sleep);
+  cluster.ask(1, described("b"));
+  cluster.pass(1_500);
+  cluster.heal();
+  cluster.heartbeat(1);
+  cluster.pass(1_000);
+  expect(cluster.node(1).status()).toMatchObject({ role: "leader", asleep: true });
+  cluster.ask(1, described("b"));
+  cluster.pass(100);
+  expect(cluster.machine(1).storage.view(toIndex(1_000_000)).incarnation("a")?.deleted).toBe(true);
+});

@@ -84,6 +84,9 @@ export class Sweeper implements BackgroundTask {
     // Sweep a burst before the shard sleeps. The next lone request would otherwise have to read all of it.
     const endsBurst = isLast && commitIndex - Math.max(this.#watermark, this.#target) >= STEP_SIZE;
     if (role.name !== "leader" || sleepState !== null || (now < this.#dueAt && !endsBurst)) return;
+    // Once the followers are told to sleep, `isBusy` no longer keeps the shard awake. Suppose that the first
+    // step only moves logs. The second would then propose its entries in a leader that is asleep.
+    if (role.sleepRound !== null) return;
     this.#dueAt = now + INTERVAL_MS;
     this.#checkTerm();
     this.#begin(commitIndex);
