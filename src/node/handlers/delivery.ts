@@ -63,14 +63,19 @@ function* sendFirsts(
   const firsts = [...new Map(outputs.toReversed().map((output) => [output.log, output])).values()].reverse();
   const verdicts = new Map<Numbered, Verdict>();
   const giveUpAt = deps.now() + ROOM_WAIT_MS;
+  let localIndex = 0;
   for (const output of firsts) {
     const command = appendOf(output, { id, epoch: output.epoch });
     const range = rangeOf(output.log);
     const verdict = appendHere(store, command);
+    if (verdict?.kind === "stored") localIndex = deps.raft.state.lastIndex;
     while (verdict === null && !courier.hasRoom(range) && deps.now() < giveUpAt) yield;
     if (verdict === null && courier.hasRoom(range)) courier.send(command, (one) => verdicts.set(output, one));
     else verdicts.set(output, verdict ?? verdictOn("too many outputs are in flight"));
   }
   yield* turn.until(() => verdicts.size === firsts.length, DELIVERY_MS);
+  // Suppose that a split now moves a local target, so the courier sends its next output. If an election undid
+  // the first one, that would then have a stale epoch, and count as stored.
+  yield* turn.committed(localIndex);
   return verdicts;
 }

@@ -8,11 +8,12 @@ import {
 } from "../../../src/core/log/limits.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../../src/core/log/types.ts";
+import { Cleanup } from "../../../src/node/handlers/cleanup.ts";
 import { define, type HandlerContext } from "../../../src/runner/definition.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/runner/outputs.ts";
 import { range } from "../../core/handlers/records.ts";
-import { asking, doing, newNodes } from "../splitting.ts";
+import { asking, doing, newNodes, stepOf } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 
@@ -188,6 +189,45 @@ it("another shard gets no output that an election undoes", async () => {
     ![from, to].includes("main/1") || [from, to].some((end) => newNodes.includes(end));
   await app.pass(10_000);
   expect(app.read(far)).toEqual(["call 2"]);
+});
+
+it("a split lets no output overtake an earlier one that an election could undo", async () => {
+  const app = new HandlerApp({ options: { electionTimeoutMs: 10_000 } });
+  const { cluster } = app;
+  await app.deploy(
+    { maxConcurrency: 1 },
+    async ({ json }, { log, emit }) => {
+      if (log !== source) emit(near, { json: await app.io(300).then(() => 0) });
+      else for (const at of range(0, Number(json))) emit(far, { json: at });
+    },
+    null,
+  );
+  app.do(restoring(far));
+  app.append(source, BATCH_RECORDS_MAX, 1);
+  await app.pass(100);
+  // The calls of this backlog come between the two outputs, and use up the transactions in flight.
+  app.operate({ kind: "pause", at: app.now });
+  for (const at of range(0, 24)) app.append(`${source}~${at}`, 0);
+  app.operate({ kind: "resume", at: app.now });
+  await app.pass(1_000);
+  app.do({ kind: "delete", name: far });
+  app.do(createCommand(far));
+  for (const node of newNodes) cluster.stop(node);
+  app.ask({ kind: "split" });
+  await app.pass(100);
+  cluster.network.passes = (_from, _to, messages) =>
+    !messages.some((one) => "entries" in one && one.entries.length > 0);
+  const send = vi.spyOn(cluster.machine(1).handlers, "append");
+  // The cleanup after a split would store the cursor, but it may be busy with another handler.
+  const cleanup = vi.spyOn(Cleanup.prototype, "removeMoved").mockReturnValue();
+  await app.pass(3_500);
+  for (const node of newNodes) cluster.restart(node);
+  await app.pass(5_000);
+  cleanup.mockRestore();
+  expect([stepOf(cluster), send.mock.calls.length]).toEqual(["bootstrapping", 0]);
+  cluster.heal();
+  await app.untilIdle();
+  expect(send.mock.lastCall?.[0]).toMatchObject({ name: far, count: 1 });
 });
 
 it("an outbox of six days is sent again only after a resume, since its target may forget it", async () => {
