@@ -65,8 +65,7 @@ function keepPosition(cursors: Cursors, source: HandlerSource, until: number): R
   // If the position stayed in memory, the next leader would report these records as missed.
   if (item?.isChanged && item.cursor.position >= until) return [];
   if (cursors.peek(source).position >= until) return null;
-  if (item === undefined ? cursors.explicit(name) !== null : item.stored !== null && !item.isChanged)
-    return null;
+  if (item === undefined ? cursors.explicit(name) !== null : item.isSaved) return null;
   cursors.wake(cursors.load(name, source));
   return [];
 }

@@ -63,6 +63,11 @@ export class LoadedCursor {
     return this.readAt !== null && !hasWork(this.cursor, this.tail);
   }
 
+  /** Whether the cursor's own key or its handler's progress has this position. */
+  get isSaved(): boolean {
+    return (this.stored !== null || this.isListed) && !this.isChanged;
+  }
+
   get lane(): Lane {
     return blockingRetry(this.cursor) === null ? "backlog" : "retries";
   }

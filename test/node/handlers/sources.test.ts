@@ -182,3 +182,15 @@ it("a log that is older than its handler gets a letter for a record that is trim
   await app.untilIdle();
   expect(app.letters()).toMatchObject([{ log: "in/old", seq: 1, count: 1 }]);
 });
+
+it("only the first trim of a log that is behind stores its cursor", async () => {
+  const app = await new HandlerApp().deploy();
+  await app.deployAll([]);
+  app.append("in/a", 0, 1, 2);
+  const trims = [1, 2].map((before) => ({ kind: "trim", name: "in/a", before }) as const);
+  const { entries } = app;
+  app.ask({ kind: "commands", commands: trims });
+  expect(app.entries - entries).toBe(trims.length + 1);
+  await app.deploy();
+  expect([app.read(), app.letters()]).toMatchObject([[2], [{ seq: 0, count: 2 }]]);
+});
