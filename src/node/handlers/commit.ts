@@ -58,7 +58,7 @@ export function commitSome(cursors: Cursors, finished: Set<Finished>): boolean {
   });
 }
 
-function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {
+export function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {
   const sizes = [
     ...[...outputs, ...timers.map(({ output }) => output)].map(
       ({ records }) => ENTRY_WEIGHT + records.length,

@@ -16,6 +16,7 @@ import {
   type Report,
   TIME_SLICE_MS,
 } from "../../core/handlers/invocation.ts";
+import { tenantOf } from "../../core/handlers/pattern.ts";
 import type { TermContext } from "./term-context.ts";
 import type { Shares } from "./work-queue.ts";
 
@@ -30,12 +31,16 @@ const RECORDS_MAX = 4_000;
 const JOBS_MAX = 128;
 const CYCLE_BYTES_MAX = 1_048_576;
 
-/** Once the running jobs hold this many bytes, only small ones begin. */
+/**
+ * Once the running jobs hold this many bytes, only small ones begin. A tenant gets half of that. If its jobs
+ * hang, the others still have room for a large record or state.
+ */
 const BYTES_MAX = 16_777_216;
 const SMALL_BYTES = 4_096;
 
 interface Running {
   readonly job: Job;
+  readonly tenant: string;
   readonly bytes: number;
   readonly beganAt: number;
   readonly done: (result: JobResult) => void;
@@ -48,7 +53,7 @@ interface Runner {
   fullUntil: number;
 }
 
-const bytesOf = ({ batches, state }: Job): number =>
+export const bytesOf = ({ batches, state }: Job): number =>
   batches.reduce((sum, { records }) => sum + records.length, state?.length ?? 0);
 
 /** Times are on Raft's clock. */
@@ -61,6 +66,7 @@ export class Pool {
   #cycle = { jobs: 0, records: 0, bytes: 0 };
   #jobs = 0;
   #bytes = 0;
+  readonly #tenantBytes = new Map<string, number>();
   /** The jobs that began within `SLOW_MS`, oldest first. */
   readonly #young = new Set<Running>();
   /** How many jobs of an invocation are expected to end without I/O, and so to need no connection. */
@@ -93,15 +99,27 @@ export class Pool {
     return this.#nextRunner() !== null;
   }
 
-  /** How many records the next job should get. */
-  get jobSize(): number {
+  /** How many records a log's next job should get. */
+  jobSize(log: string): number {
     const { form, maxBatchSize } = this.handler;
-    if (this.#bytes > BYTES_MAX) return 1;
+    if (!this.#hasMemoryFor(log)) return 1;
     return form === "batch" ? maxBatchSize : Math.min(maxBatchSize, this.#sliceRecords);
   }
 
   fits(job: Job): boolean {
-    return this.#bytes <= BYTES_MAX || bytesOf(job) <= SMALL_BYTES;
+    return this.#hasMemoryFor(job.log) || bytesOf(job) <= SMALL_BYTES;
+  }
+
+  #hasMemoryFor(log: string): boolean {
+    const own = this.#tenantBytes.get(tenantOf(this.handler.pattern, log)) ?? 0;
+    return this.#bytes <= BYTES_MAX && own <= BYTES_MAX / 2;
+  }
+
+  #addBytes(tenant: string, bytes: number): void {
+    this.#bytes += bytes;
+    const own = (this.#tenantBytes.get(tenant) ?? 0) + bytes;
+    if (own > 0) this.#tenantBytes.set(tenant, own);
+    else this.#tenantBytes.delete(tenant);
   }
 
   #nextRunner(): Runner | null {
@@ -134,13 +152,14 @@ export class Pool {
       done({ kind: "declined" });
       return;
     }
-    const running = { job, bytes: bytesOf(job), beganAt: this.#term.deps.now(), done };
+    const tenant = tenantOf(this.handler.pattern, job.log);
+    const running = { job, tenant, bytes: bytesOf(job), beganAt: this.#term.deps.now(), done };
     this.#runners[runner.number] = runner;
     this.#unsent.set(runner, [...(this.#unsent.get(runner) ?? []), running]);
     this.#young.add(running);
     runner.jobs += 1;
     this.#jobs += 1;
-    this.#bytes += running.bytes;
+    this.#addBytes(tenant, running.bytes);
     this.#cycle.jobs += 1;
     this.#cycle.bytes += running.bytes;
     for (const { count } of job.batches) this.#cycle.records += count;
@@ -187,7 +206,7 @@ export class Pool {
       this.#young.delete(running);
       runner.jobs -= 1;
       this.#jobs -= 1;
-      this.#bytes -= running.bytes;
+      this.#addBytes(running.tenant, -running.bytes);
       if (result.kind === "handled") records += result.next - (running.job.batches[0]?.start ?? 0);
       running.done(result);
     }

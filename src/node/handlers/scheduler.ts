@@ -22,6 +22,12 @@ import type { TurnEnd } from "./work-queue.ts";
 /** The most turns that begin in one cycle. None begins while this many results wait for a transaction. */
 const TURNS_MAX = 128;
 
+/**
+ * Nor does a turn begin while this many bytes wait for a commit. Suppose that a handler copies a backlog of
+ * large records faster than the followers store them. Its results would fill the leader's memory.
+ */
+const HELD_BYTES_MAX = 16_777_216;
+
 /** The most transactions in flight. Further results wait, and then share one. */
 const TRANSACTIONS_MAX = 4;
 
@@ -42,6 +48,8 @@ export class Scheduler implements HandlerParts {
   readonly inDoubt = new Set<string>();
   discovery: Discovery;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
+  /** What the turns held after they were last resumed. */
+  #heldBytes = 0;
   /** The version of the control that was last applied. */
   #controlVersion: number | null = null;
   /** The last entries of the transactions in flight. */
@@ -110,7 +118,7 @@ export class Scheduler implements HandlerParts {
 
   get #mayBegin(): boolean {
     const mustSave = this.finished.size >= TURNS_MAX || this.cursors.fillsTransaction;
-    return !mustSave && this.#nextLog !== null && this.pool.hasRoom;
+    return !mustSave && this.#heldBytes < HELD_BYTES_MAX && this.#nextLog !== null && this.pool.hasRoom;
   }
 
   /** Releases the retries that are due. */
@@ -126,6 +134,7 @@ export class Scheduler implements HandlerParts {
   run(isAwaited: boolean): boolean {
     if (this.lacksState) return false;
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
+    this.#heldBytes = [...this.#turns.keys()].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
     const hasControl = this.#followControl();
     if (hasControl) this.#beginTurns();
     this.pool.flush();

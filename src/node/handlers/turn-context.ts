@@ -10,11 +10,11 @@ import { type Declaration, invocationMs, type Job, type JobResult } from "../../
 import type { HandlerSource } from "../../core/handlers/position.ts";
 import { isOnlyCursor, type JobEffects, type ResultContext } from "../../core/handlers/results.ts";
 import type { Cursor } from "../../core/handlers/state.ts";
-import type { Finished } from "./commit.ts";
+import { type Finished, weightOf } from "./commit.ts";
 import type { Cursors } from "./cursors.ts";
 import { isLarge, type LoadedCursor } from "./loaded-cursor.ts";
 import type { HandlerDeps } from "./metadata.ts";
-import type { Pool } from "./pool.ts";
+import { bytesOf, type Pool } from "./pool.ts";
 import type { TermContext } from "./term-context.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
@@ -45,6 +45,8 @@ export class TurnContext {
   readonly pool: Pool;
   readonly handler: Declaration;
   readonly item: LoadedCursor;
+  /** About how much memory its job and its effects take, once the pool no longer counts them. */
+  heldBytes = 0;
   readonly #parts: HandlerParts;
   readonly #generation: number;
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
@@ -95,6 +97,7 @@ export class TurnContext {
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
     const mayGoOn = effects.results.length > 0 && this.#hasCaughtUp(effects);
     const step = { item, decide: () => rule(item.cursor) };
+    this.heldBytes += weightOf(effects);
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
     if (!mayGoOn) yield* this.committed(item.savedAt);
@@ -152,6 +155,7 @@ export class TurnContext {
     const results: JobResult[] = [];
     this.pool.submit(job, (result) => results.push(result));
     yield* this.until(() => results.length > 0, invocationMs(this.handler));
+    this.heldBytes += bytesOf(job);
     const result = results[0] ?? { kind: "lost" };
     while (result.kind === "handled" && !this.term.store.versions.record(result.version)) yield;
     return result;

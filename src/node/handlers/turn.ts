@@ -141,7 +141,8 @@ const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
 function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
   const { item, deps, pool } = turn;
   const { position } = item.cursor;
-  const job = nextJob(turn, source, readRecords(turn, position, Math.min(until - position, pool.jobSize)));
+  const count = Math.min(until - position, pool.jobSize(item.log));
+  const job = nextJob(turn, source, readRecords(turn, position, count));
   item.waitingSince = job.batches[0]?.timestamp ?? null;
   if (!pool.fits(job)) return later(turn, 1_000);
   const beganAt = deps.now();

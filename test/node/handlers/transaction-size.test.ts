@@ -97,3 +97,15 @@ it("small dead letters that join large pages are stored a few at a time", async 
   expect(await largestWrite(app, 1_000)).toBeLessThan(BYTES_MAX);
   expect(app.status()?.openLetters).toBe(26 * logs.length);
 });
+
+it("no further job begins while large results wait for their commit", async () => {
+  const data = "x".repeat(1_000_000);
+  const app = await new HandlerApp().deploy({}, (_, { emit }) => emit("out", { data }), null);
+  appendToAll(app);
+  app.down.add("main/1");
+  await app.pass(200);
+  expect(app.calls.length).toBeLessThan(20);
+  app.down.clear();
+  await app.untilIdle();
+  expect(new Set(app.calls.map(({ log }) => log)).size).toBe(logs.length);
+});
