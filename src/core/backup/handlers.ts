@@ -73,6 +73,7 @@ export function handlersIn(metadata: FoundMetadata, slots: Slots): FoundHandlers
     else if (kind === "timer") of(handler, log).timers.push(decodeValue(value));
     else if (key !== keys.due && key !== keys.version) throw unknownKey(key);
   }
+  for (const [handler, { isDeleted }] of found.controls) if (isDeleted) found.controls.delete(handler);
   for (const [handler, { cursors }] of found.progress)
     for (const [log, fields] of cursors) of(handler, log).cursor = { ...blankCursor, ...fields };
   return found;

@@ -30,6 +30,11 @@ export interface Control {
   readonly resumedAt: number;
   /** The stamp of the last change. Stamps only grow, so a late request can't undo a newer one. */
   readonly changedAt: number;
+  /**
+   * Set by the first step of a deletion. Suppose that it stops there, and the handler is deployed again.
+   * Some logs would keep their position without their state. So the leader first completes the deletion.
+   */
+  readonly isDeleted?: true;
 }
 
 /** How far a handler has come in all logs of a shard. It refers to Raft indexes, so it is never restored. */

@@ -106,7 +106,7 @@ function outcomesIn(
   const incarnation = store.deps.logs.incarnation(log);
   if (incarnation === null || !holds(store.slots, incarnation)) return () => null;
   // During a deployment, the Worker may know the handler before the leader does.
-  const source = store.control(handler) && store.source(handler, log);
+  const source = store.livingControl(handler) && store.source(handler, log);
   if (source === null) return () => ({ status: "pending", obstacle: null });
   const cursors = store.cursorsOf(handler);
   const cursor = cursors.peek(source);
@@ -130,7 +130,7 @@ export function readState(store: HandlerStore, { handler, name }: StateRequest):
   const { logs, host } = store.deps;
   const slot = movedTo(name, logs.incarnation(name), logs, store.slots);
   if (slot !== null) return { kind: "state-refused", refusal: { reason: "moved", slot } };
-  const source = store.control(handler) && store.source(handler, name);
+  const source = store.livingControl(handler) && store.source(handler, name);
   if (source === null || isOver(source.incarnation, logs, host.now()))
     return { kind: "state", json: null, position: 0 };
   if (isIncomplete(source.incarnation))

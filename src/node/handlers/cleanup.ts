@@ -65,7 +65,9 @@ export class Cleanup {
    */
   deleteSome(handler: string): boolean | null {
     const store = this.#store;
-    if (store.control(handler) === null) return true;
+    const control = store.control(handler)?.value;
+    if (control === undefined) return true;
+    if (!control.isDeleted && !store.writeControl(handler, { ...control, isDeleted: true })) return null;
     if (this.#deletedTo.get(handler) !== null && !this.#deleteAppState(handler)) return null;
     if (this.#deletedTo.get(handler) !== null) return false;
     const page = logKeys(store.cursorsOf(handler), null);

@@ -172,6 +172,12 @@ export class HandlerMetadata {
     return control;
   }
 
+  /** Like `control`, but null as soon as the handler's deletion has begun. */
+  livingControl(handler: string): Versioned<Control> | null {
+    const control = this.control(handler);
+    return control?.value.isDeleted ? null : control;
+  }
+
   /** Creates `HANDLERS_LOG`, unless it exists. */
   createLog(): void {
     const { logs, host } = this.deps;
@@ -187,13 +193,14 @@ export class HandlerMetadata {
     return this.write(keys.control(handler), control);
   }
 
-  /** Writes the first control of a handler, or records that it has gained state. */
+  /** Writes the first control of a handler, or records that it has gained state. Waits for a deletion. */
   register(handler: Declaration): boolean {
     const { host } = this.deps;
     const { name, hasState } = handler;
     const control = this.control(name)?.value;
     if (control === undefined)
       return this.writeControl(name, firstControl(handler, host.handlers.secret(), host.now()));
+    if (control.isDeleted) return false;
     return control.hasState || !hasState || this.writeControl(name, { ...control, hasState });
   }
 

@@ -57,6 +57,8 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
     const isDone = cleanup.deleteSome(name);
     return isDone === null ? null : result({ isDone });
   }
+  const mustDelete = operation.kind === "restore" && store.control(name)?.value.isDeleted;
+  if (mustDelete && !cleanup.deleteSome(name)) return null;
   const control = store.control(name)?.value;
   if (operation.kind === "restore") {
     const restored = restoredControl(control, operation.control);

@@ -20,7 +20,7 @@ export function restoreHandler(store: HandlerStore, name: string, step: HandlerS
   if (declared !== undefined && !store.register(declared)) return false;
   const log = logs.incarnation(name);
   // A single log may be restored into a cluster that does not have this handler.
-  if (log === null || store.control(step.handler) === null) return true;
+  if (log === null || store.livingControl(step.handler) === null) return true;
   const cursors = store.cursorsOf(step.handler);
   // An earlier run already wrote the cursor, which comes last. Writing the dead letters again could reopen
   // some that an operator has closed since.

@@ -99,7 +99,7 @@ export class HandlerTerm implements TermContext {
   schedulers(): readonly Scheduler[] {
     const { role } = this.deps.raft.state;
     for (const handler of this.#declared) {
-      const control = this.#schedulers.has(handler.name) ? null : this.store.control(handler.name);
+      const control = this.#schedulers.has(handler.name) ? null : this.store.livingControl(handler.name);
       if (control === null) continue;
       // A control from before this term means that an earlier leader ran this handler.
       const isInherited = role.name === "leader" && control.version < role.termStart;
@@ -115,11 +115,17 @@ export class HandlerTerm implements TermContext {
 
   /** Does a bounded part of the work. Returns whether more can be done immediately. */
   run(isAwaited: boolean): boolean {
+    const isDeleting = this.#halfDeleted.some(({ name }) => this.cleanup.deleteSome(name) === false);
     for (const handler of this.#declared) this.store.register(handler);
     const hasMore = [...this.schedulers().map((scheduler) => scheduler.run(isAwaited)), this.#timers.run()];
     this.cleanup.removeMoved();
     expireResults(this.store);
-    return hasMore.includes(true);
+    return isDeleting || hasMore.includes(true);
+  }
+
+  /** The handlers that came back before their deletion was complete. */
+  get #halfDeleted(): readonly Declaration[] {
+    return this.#declared.filter(({ name }) => this.store.control(name)?.value.isDeleted);
   }
 
   /** Uncommitted outputs count as work, because another handler may receive them once they commit. */
@@ -135,7 +141,7 @@ export class HandlerTerm implements TermContext {
 
   /** When work is due, in ms since the epoch. */
   get dueAt(): number {
-    if (this.cleanup.hasMoved) return 0;
+    if (this.cleanup.hasMoved || this.#halfDeleted.length > 0) return 0;
     return Math.min(this.#timers.dueAt, ...this.#running.map(({ dueAt }) => dueAt));
   }
 

@@ -10,6 +10,7 @@ import { appendCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/runner/definition.ts";
 import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
+import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
 
@@ -47,6 +48,18 @@ test("a replay that has not reached a log yet repeats its records after the rest
   copy.operate({ kind: "resume", at: 9 });
   await copy.untilIdle();
   expect([copy.seqs, copy.read()]).toEqual([[1], [1, 2]]);
+});
+
+test("a half-deleted handler is left out of a backup, and a restore replaces it", async () => {
+  const app = await new HandlerApp({ nodes: 1 }).deploy();
+  const controls = async () => (await contentsOf(sectionsOf(inPieces(await fileOf(app))), theEnd)).controls;
+  const before = await controls();
+  await app.deployAll([]);
+  app.fill(range(0, 200));
+  expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: false } });
+  expect([before.size, (await controls()).size]).toEqual([1, 0]);
+  for (const control of before.values()) app.operate({ kind: "restore", control });
+  expect(await controls()).toEqual(before);
 });
 
 test("timers fire once and not early, even from a backup that is weeks old", async () => {

@@ -130,6 +130,24 @@ describe("a log's state", () => {
     expect(app.state()).toEqual([1, 1]);
   });
 
+  it("starts afresh in all logs if its handler comes back half deleted", async () => {
+    const app = await new Ledger({ nodes: 1 }).open();
+    app.fill(range(1, 210));
+    await app.deployAll([]);
+    expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: false } });
+    expect([app.state("in/1"), app.state("in/99")]).toEqual([
+      [null, 0],
+      [null, 0],
+    ]);
+    app.factor = 2;
+    await app.open();
+    await app.untilIdle();
+    expect([app.state("in/1"), app.state("in/99")]).toEqual([
+      [2, 1],
+      [198, 1],
+    ]);
+  });
+
   it("is never read at a position that a crash could take back", async () => {
     const app = await new Ledger().open();
     await app.add(1);
