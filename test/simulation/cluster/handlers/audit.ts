@@ -118,6 +118,7 @@ export class Audit {
       this.#journal.asked("replay", log, seq).some((one) => one.log === log)
     )
       return "was trimmed, and skipped by a replay";
+    if (version.deleted && this.#journal.mayBeErased(log)) return "was erased";
     const isPassed = [...this.#outputs.committed].some(
       (one) => one.log === log && seq < one.seq && one.seq < version.records.length,
     );

@@ -35,7 +35,7 @@ export class Bank {
   #history: BankHistory = { calls: [], reads: [] };
   #lastId = 0;
 
-  constructor(world: SplitWorld) {
+  constructor(world: SplitWorld, hasLargeStates: boolean) {
     const { random } = world;
     this.#world = world;
     this.#accounts = Array.from({ length: random.between(2, 3) }, (_, at) => this.#drawAccount(at));
@@ -51,6 +51,7 @@ export class Bank {
     };
     const options = {
       ...bankOptions,
+      state: { ...bankOptions.state, padding: " ".repeat(hasLargeStates ? 5_000 : 0) },
       logs,
       maxBatchSize: random.pick([2, 100]),
       retryDelay: 50,
@@ -65,8 +66,8 @@ export class Bank {
     return Math.floor((2 * slotOf(name)) / SLOTS) === at % 2 ? name : this.#drawAccount(at);
   }
 
-  /** One turn of a customer. A read right after an answer is the most likely one to be stale. */
-  async visit(client: Timberline): Promise<void> {
+  /** A call, and perhaps a read. A read right after an answer is the most likely one to be stale. */
+  async transact(client: Timberline): Promise<void> {
     const { random } = this.#world;
     const { calls } = this.#history;
     const retry = calls.length > 0 && random.chance(0.2) ? random.pick(calls) : null;
@@ -102,11 +103,13 @@ export class Bank {
   }
 
   /** Repeats each call after the faults, which shows any result that an election has undone. */
-  async retryAll(client: Timberline): Promise<void> {
+  async retryAll(client: Timberline, mayHaveExpired = false): Promise<void> {
     const { calls } = this.#history;
     const retry = async (call: BankCall): Promise<void> => {
-      const outcome = await this.#call(client, call);
-      require(outcome !== "unknown", "calls are answered", () => JSON.stringify(call));
+      const answer = await this.#call(client, call);
+      const hasExpired = mayHaveExpired && answer instanceof Error && isProblem(answer.cause, "result-gone");
+      require(outcomeOf(answer) !== "unknown" || hasExpired, "calls are answered", () =>
+        JSON.stringify(call));
     };
     await Promise.all(new Map(calls.map((call) => [call.command.id, call])).values().map(retry));
   }
@@ -158,11 +161,10 @@ export class Bank {
     const at = calls.push(call) - 1;
     const options = { id: command.id, timeout: world.healed ? 120_000 : random.pick([1_000, 5_000]) };
     const answer = await client.handler(NAME).call(account, { json: command }, options).catch(asProblem);
-    const outcome = outcomeOf(answer);
-    calls[at] = { ...call, returned: scheduler.now, outcome };
+    calls[at] = { ...call, returned: scheduler.now, outcome: outcomeOf(answer) };
     world.say(() => `bank: ${JSON.stringify(calls[at])} ${answer}`);
     world.coverage.count(`bank: call, ${answer instanceof TimberlineError ? answer.problem.kind : "done"}`);
-    return outcome;
+    return answer;
   }
 
   async #read(client: Timberline, account: string): Promise<Account> {

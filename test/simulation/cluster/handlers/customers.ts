@@ -7,6 +7,8 @@ import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { bytesOf } from "../checker.ts";
 import type { ClusterNetwork } from "../network.ts";
+import type { Deployments } from "./deployments.ts";
+import type { Pipeline } from "./pipeline.ts";
 import { type Feature, type HandlerPlan, MANY_LOGS, tinyPool } from "./plan.ts";
 import { ailments, type Stage } from "./stage.ts";
 
@@ -25,15 +27,18 @@ export class Customers {
   readonly #plan: HandlerPlan;
   readonly #network: ClusterNetwork;
   readonly #stage: Stage;
+  readonly #deployments: Deployments;
   readonly #logs: readonly string[];
   #lastRecord = 0;
 
-  constructor(world: SplitWorld, plan: HandlerPlan, network: ClusterNetwork, stage: Stage) {
+  constructor(world: SplitWorld, plan: HandlerPlan, network: ClusterNetwork, pipeline: Pipeline) {
+    const [stage] = pipeline.stages;
     const { random } = world;
     this.#world = world;
     this.#plan = plan;
     this.#network = network;
     this.#stage = stage;
+    this.#deployments = pipeline.deployments;
     this.#logs = Array.from({ length: plan.logs }, (_, at) => `log-in/${at % 3}/${at}-${random.below(100)}`);
     const bad = plan.features.includes("bad logs") ? Math.min(20, Math.ceil(plan.logs / 3)) : 0;
     for (const log of this.#logs.slice(0, bad)) stage.badLogs.set(log, random.pick(ailments));
@@ -62,6 +67,29 @@ export class Customers {
 
   append(log: string, count = this.#world.random.pick([1, 1, 3])): void {
     this.#send(appendCommand(log, this.#batch(count), { creates: "untyped" }));
+  }
+
+  /** Erases a source or a target, and often creates it again at once. */
+  async erase(erase: (log: string) => Promise<void>): Promise<void> {
+    const { random } = this.#world;
+    const log = random.pick(this.#mayDeleteTargets && random.chance(0.6) ? this.#stage.targets : this.#logs);
+    await erase(log);
+    if (random.chance(0.7)) this.#send(createCommand(log));
+  }
+
+  /** Wakes the shards of the deleted sources, so that they forget them. Then it uses those names again. */
+  async reuseNames(): Promise<void> {
+    const world = this.#world;
+    const { oracle } = this.#network;
+    const names = this.#stage.sources.filter((name) => oracle.find(name)?.deleted);
+    await world.sleep(15_000);
+    for (const name of names) this.append(name);
+    await world.sleep(3_000);
+    for (const name of names) {
+      if (oracle.ledgers.every((ledger) => ledger.slotOfLog(name) === undefined))
+        world.coverage.count("handlers: a forgotten name was used again");
+      this.#send(createCommand(name, { batch: this.#batch(2) }));
+    }
   }
 
   /** Fills a runner with more logs that hang, and then times a healthy one. The faults must be over. */
@@ -116,8 +144,12 @@ export class Customers {
   }
 
   /** A backup lacks the records of a deleted target, so they could not be audited after a restore. */
+  get #mayDeleteTargets(): boolean {
+    return this.#plan.ending !== "restore";
+  }
+
   #refuse(name: string): void {
-    const closes = this.#plan.ending === "restore" || this.#world.random.chance(0.3);
+    const closes = !this.#mayDeleteTargets || this.#world.random.chance(0.3);
     if (closes) this.#send({ kind: "close", name, producer: null });
     else this.#deleteOrCreate(name);
   }
@@ -135,8 +167,11 @@ export class Customers {
   }
 
   #send(command: Command): void {
+    const { newest, versions } = this.#deployments;
+    const { version } = newest;
+    if (command.kind === "append") versions.wrote(version, command.name, command.records);
     this.#leaderOf(command.name)?.request(
-      { kind: "command", command },
+      { kind: "command", command, version },
       this.#world.timeoutMs,
       false,
       () => {},

@@ -16,7 +16,7 @@ import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { varsOf } from "../plan.ts";
-import type { Deployments } from "./deployments.ts";
+import type { Deployments, Release } from "./deployments.ts";
 import type { HandlerNemesis } from "./nemesis.ts";
 
 interface Deps {
@@ -26,11 +26,15 @@ interface Deps {
   readonly deployments: Deployments;
 }
 
+interface Instance extends Release {
+  readonly runner: Runner;
+}
+
 /** What `ObjectCalls` is in production: a node's way to its real runners, and to the real routing. */
 export class SimulatedHandlerHost implements HandlerHost {
   readonly #machine: Machine;
   readonly #deps: Deps;
-  readonly #runners = new Map<string, Runner>();
+  readonly #runners = new Map<string, Instance>();
   #routing: { readonly instance: number; readonly api: Api; readonly nodes: Nodes } | null = null;
 
   constructor(machine: Machine, deps: Deps) {
@@ -39,7 +43,7 @@ export class SimulatedHandlerHost implements HandlerHost {
   }
 
   get declarations(): readonly Definition[] {
-    return this.#deps.deployments.codeOf(this.#machine);
+    return this.#deps.deployments.releaseOf(this.#machine).code;
   }
 
   secret(): string {
@@ -67,15 +71,25 @@ export class SimulatedHandlerHost implements HandlerHost {
   }
 
   async #run(invocation: Invocation, pending: PendingJobs): Promise<void> {
-    const { world, nemesis } = this.#deps;
+    const { world, nemesis, deployments } = this.#deps;
     const strikes = (fault: string): boolean => world.strikes(nemesis.runnerFaults, `a runner ${fault}`);
     await world.sleep(world.random.float() * (strikes("is late") ? 3_000 : 10));
     if (strikes("loses a call")) return pending.end({ kind: "lost" });
-    const declared = strikes("has another version") ? [] : this.declarations;
+    const { runner, version, code } = this.#instanceOf(invocation);
+    const declared = strikes("has another version") ? [] : code;
     const handler = declared.find(({ name }) => name === invocation.handler);
+    const refusal = runner.refusalOf(handler, invocation);
+    if (refusal === "restart") {
+      world.coverage.count("handlers: a runner restarted to get new code");
+      this.#runners.delete(runnerName(invocation));
+      return this.#run(invocation, pending);
+    }
+    if (refusal !== null) return pending.end(refusal);
+    deployments.versions.check(version, invocation.jobs);
     // Reports share a stream. A late one delays those behind it, and none follows a lost one.
     let stream = Promise.resolve();
-    await this.#runnerOf(invocation).invoke(handler, invocation.jobs, (report) => {
+    await runner.invoke(handler, invocation.jobs, (report) => {
+      deployments.versions.reported(version, report);
       stream = stream.then(async () => {
         if (strikes("loses its answer")) return pending.end({ kind: "lost" });
         if (strikes("answers late")) await world.sleep(world.random.float() * 10_000);
@@ -86,24 +100,28 @@ export class SimulatedHandlerHost implements HandlerHost {
     await stream;
   }
 
-  #runnerOf(invocation: Invocation): Runner {
-    const { world } = this.#deps;
-    const name = `${invocation.handler}/${invocation.runner}`;
+  #instanceOf(invocation: Invocation): Instance {
+    const { world, deployments } = this.#deps;
+    const name = runnerName(invocation);
     const known = this.#runners.get(name);
-    if (known?.needsReset === false) return known;
+    const isReplaced = world.healed && known?.version !== deployments.newest.version;
+    if (known?.runner.needsReset === false && !isReplaced) return known;
+    const release = deployments.drawForRunner(this.#machine);
     const runner = new Runner({
       env: {},
+      version: release.version,
       pool: world.plan.options.pool,
       after: world.after,
       now: () => Date.now(),
       outages: () => 0,
       logError: (line, thrown) => world.say(() => `${line} ${thrown}`),
     });
-    this.#runners.set(name, runner);
-    return runner;
+    const instance = { ...release, runner };
+    this.#runners.set(name, instance);
+    return instance;
   }
 
-  append(command: AppendCommand, _version: number, done: (answer: Outcome | string) => void): void {
+  append(command: AppendCommand, version: number, done: (answer: Outcome | string) => void): void {
     const { world, nemesis } = this.#deps;
     const machine = this.#machine;
     const back = machine.wayBack();
@@ -114,7 +132,14 @@ export class SimulatedHandlerHost implements HandlerHost {
       await null;
       const env = varsOf(world.plan) as Call["env"];
       const beganAt = machine.now();
-      const call = { env, nodes, deadline: beganAt + DELIVERY_MS, beganAt, location: null };
+      const call = {
+        env,
+        nodes,
+        deadline: beganAt + DELIVERY_MS,
+        beganAt,
+        location: null,
+        header: { version },
+      };
       const answer = await api.shards.command(call, firstShard(env), command).catch(messageOf);
       const kind = typeof answer === "string" ? "no outcome" : answer.kind;
       const isRepeat = typeof answer !== "string" && answer.kind === "appended" && answer.duplicate;
@@ -144,6 +169,8 @@ export class SimulatedHandlerHost implements HandlerHost {
     return { instance: machine.workingInstance, api, nodes };
   }
 }
+
+const runnerName = ({ handler, runner }: Invocation): string => `${handler}/${runner}`;
 
 function withoutStacks(result: JobResult): JobResult {
   if (result.kind !== "handled") return result;

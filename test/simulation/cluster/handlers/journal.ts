@@ -1,3 +1,4 @@
+import type { EraseOptions } from "../../../../src/client/erasure.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import type { HandlerRecord } from "../../../../src/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
@@ -11,7 +12,7 @@ export interface Attempt {
   /** Simulated ms. */
   readonly beganAt: number;
   /** Each output has a number that no other attempt uses. The numbers grow in the order of `emit`. */
-  readonly outputs: { readonly log: string; readonly record: number }[];
+  readonly outputs: { readonly log: string; readonly record: number; readonly isTimer: boolean }[];
   hasSucceeded: boolean;
 }
 
@@ -34,9 +35,13 @@ export interface Operation extends Selection {
 export const covering = (letters: readonly Letter[], log: string, seq: number): readonly Letter[] =>
   letters.filter((letter) => letter.log === log && letter.seq <= seq && seq < letter.seq + letter.count);
 
+export const isErasedBy = ({ log, prefix }: EraseOptions, name: string): boolean =>
+  prefix === undefined ? name === log : name.startsWith(prefix);
+
 /** What one handler's function has seen and done, and what operators have asked of that handler. */
 export class Journal {
   readonly operations: Operation[] = [];
+  readonly erasures: EraseOptions[] = [];
   /** The attempt that has emitted each output. */
   readonly origins = new Map<number, Attempt>();
   readonly oracle: Oracle;
@@ -57,6 +62,7 @@ export class Journal {
     const journal = new Journal(oracle, letters);
     journal.#original = this.oracle;
     for (const operation of this.operations) journal.operations.push({ ...operation, isAcknowledged: false });
+    journal.erasures.push(...this.erasures);
     for (const [record, attempt] of this.origins) journal.origins.set(record, attempt);
     for (const [key, input] of this.#inputs)
       if (input.attempts.some(({ log, seq }) => seq < (tails.get(log) ?? 0))) journal.#inputs.set(key, input);
@@ -98,6 +104,10 @@ export class Journal {
   ): boolean {
     const own = [letters, this.earlierLetters].flatMap((some) => covering(some, log, seq));
     return own.some((one) => one.output === null && this.asked(kind, log, one.seq).length > 0);
+  }
+
+  mayBeErased(log: string): boolean {
+    return this.erasures.some((erasure) => isErasedBy(erasure, log));
   }
 
   /** The requests that may concern a record. */

@@ -1,6 +1,7 @@
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import { require } from "../../checks/finding.ts";
 import { decodeBatch } from "../../clients/payload.ts";
+import { isLateTimer } from "./clock-leap.ts";
 import type { Attempt, Journal } from "./journal.ts";
 import type { Stage } from "./stage.ts";
 
@@ -21,7 +22,7 @@ export class OutputAudit {
   readonly #stored = new Map<number, { readonly deleted: boolean }>();
 
   /** Checks what must hold at any moment. Throws `Finding`. */
-  constructor({ journal, targets }: Stage, open: readonly Letter[], letters: readonly Letter[]) {
+  constructor({ journal, targets, mayBeLate }: Stage, open: readonly Letter[], letters: readonly Letter[]) {
     const known = [...letters, ...journal.earlierLetters];
     this.#journal = journal;
     this.#letters = letters;
@@ -32,8 +33,9 @@ export class OutputAudit {
     );
     for (const target of targets) this.#checkOrder(target, this.#readTarget(target));
     for (const record of outputsIn(letters)) this.#commit(record);
-    for (const { output, error } of letters) {
-      if (output === null) continue;
+    for (const letter of letters) {
+      const { output, error } = letter;
+      if (output === null || (mayBeLate && isLateTimer(letter))) continue;
       const refuses = journal.oracle
         .history(output.log)
         .some(({ deleted, state }) => deleted || state.closed);
@@ -44,15 +46,19 @@ export class OutputAudit {
   /** Describes an output that has still to arrive, if there is one. */
   get missing(): string | null {
     for (const { log, seq, outputs } of this.committed)
-      for (const { record } of outputs)
-        if (![this.#stored, this.#open, this.#dismissed].some((some) => some.has(record)))
+      for (const { record } of outputs.filter((output) => !this.#mayBeRemoved(output)))
+        if (!this.#stored.has(record) && !this.#open.has(record))
           return `${log} ${seq} lacks its output ${record}`;
     return null;
   }
 
   /** Whether an attempt can be committed without leaving a trace. */
   needsNone({ outputs }: Attempt): boolean {
-    return outputs.every(({ record }) => this.#dismissed.has(record));
+    return outputs.every((output) => this.#mayBeRemoved(output));
+  }
+
+  #mayBeRemoved({ log, record }: Attempt["outputs"][number]): boolean {
+    return this.#dismissed.has(record) || this.#journal.mayBeErased(log);
   }
 
   /** Checks what must hold once all work is done. */
@@ -92,9 +98,10 @@ export class OutputAudit {
     for (const record of records) {
       const attempt = this.#commit(record);
       const { log, seq, outputs } = attempt;
-      if (this.#refused.has(record)) continue;
+      const isTimer = outputs.some((output) => output.record === record && output.isTimer);
+      if (isTimer || this.#refused.has(record)) continue;
       const where = (): string => `${record} in ${target}, from ${log} ${seq}`;
-      const due = outputs.find((output) => output.log === target && !seen.has(output.record));
+      const due = outputs.find((one) => one.log === target && !one.isTimer && !seen.has(one.record));
       require(due?.record === record, "outputs keep their order", where);
       seen.add(record);
 

@@ -10,6 +10,7 @@ import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { Audit } from "./audit.ts";
+import { ClockLeap, isLateTimer } from "./clock-leap.ts";
 import { checkCounts } from "./counts.ts";
 import { Deployments } from "./deployments.ts";
 import { SimulatedHandlerHost } from "./host.ts";
@@ -31,6 +32,7 @@ export const drainMs = 45_000;
 export class Pipeline {
   readonly stages: Chain;
   readonly deployments: Deployments;
+  readonly clockLeap: ClockLeap;
   readonly #world: SplitWorld;
   readonly #network: ClusterNetwork;
   readonly #others: readonly Definition[];
@@ -43,12 +45,16 @@ export class Pipeline {
     const deployments = new Deployments(world, code);
     this.stages = stages;
     this.deployments = deployments;
+    this.clockLeap = new ClockLeap(world);
     this.#world = world;
     this.#network = network;
     this.#others = others;
     this.#names = code.map(({ name }) => name);
     network.handlers = {
-      hostOf: (machine) => new SimulatedHandlerHost(machine, { world, network, nemesis, deployments }),
+      hostOf: (machine) => {
+        this.clockLeap.add(machine);
+        return new SimulatedHandlerHost(machine, { world, network, nemesis, deployments });
+      },
       stepped: (machine, before) => nemesis.stepped(machine, before),
     };
   }
@@ -73,6 +79,21 @@ export class Pipeline {
     const { random } = this.#world;
     const chosen = Object.values(operators).filter(() => random.chance(0.4));
     return chosen.map((operator) => (turn) => operator(turn, random.pick(this.stages)));
+  }
+
+  /** Does what an operator must do after an outage of days: resumes, and retries the late timers. */
+  async recoverFromLeap(client: Timberline): Promise<void> {
+    const world = this.#world;
+    const { oracle } = this.#network;
+    await this.clockLeap.resume(client, oracle, this.#names);
+    for (const name of this.#names) {
+      const stage = this.stages.find((one) => one.name === name);
+      for (const { log, seq } of openLetters(oracle, name).filter(isLateTimer)) {
+        world.coverage.count("handlers: a leap made a timer late");
+        const retry = () => client.handler(name).retryDeadLetters({ log, seq });
+        await (stage ? operate({ world }, stage, { kind: "retry", log, seq }, retry) : retry());
+      }
+    }
   }
 
   /** After the faults, the healthy logs must catch up while the bad and the stopped ones stay as they are. */

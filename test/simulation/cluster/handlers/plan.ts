@@ -12,6 +12,11 @@ const shares = {
   "bad logs": 0.25,
   deployments: 0.25,
   "replays of the bank": 0.3,
+  timers: 0.3,
+  erasures: 0.2,
+  forgetting: 0.2,
+  "clock leaps": 0.15,
+  "large values": 0.15,
 };
 
 export type Feature = keyof typeof shares;
@@ -32,6 +37,14 @@ const endings = [null, "abandon", "restore", null, "replay", null, "abandon", nu
 
 export const tinyPool = { connections: 2, waitsMax: 2, runnersMax: 2, jobsMax: 3, subrequestsMax: 6 };
 
+function drawFeatures(random: Random, ending: HandlerPlan["ending"]): readonly Feature[] {
+  const features = new Set((Object.keys(shares) as Feature[]).filter((one) => random.chance(shares[one])));
+  if (features.has("forgetting")) features.add("deletions");
+  // A leap would end the wait for new code at once. And a restored cluster would be days behind its records.
+  if (features.has("deployments") || ending === "restore") features.delete("clock leaps");
+  return [...features];
+}
+
 /**
  * One seed in 20 has hundreds of logs, and the limits of production. The others reach the same code with a
  * few logs and tiny limits, which costs far less.
@@ -50,15 +63,21 @@ export function drawHandlerPlan(seed: number): HandlerPlan {
         pool: random.pick([pools.paid, pools.paid, pools.free, tinyPool]),
       };
   const trailingEntries = !hasManyLogs && random.chance(0.15) ? 8 : 10_000;
+  const logs = hasManyLogs ? random.between(MANY_LOGS, 300) : random.between(2, 8);
+  const features = drawFeatures(random, ending);
+  const forgetting = features.includes("forgetting")
+    ? { afterMs: 0, everyMs: 1_000, pageRows: hasManyLogs ? 500 : random.pick([20, 500]) }
+    : plan.options.forgetting;
   return {
     ...plan,
-    logs: hasManyLogs ? random.between(MANY_LOGS, 300) : random.between(2, 8),
-    features: (Object.keys(shares) as Feature[]).filter((feature) => random.chance(shares[feature])),
+    logs,
+    features,
+    clock: { ...plan.clock, isExact: plan.clock.isExact && !features.includes("clock leaps") },
     ending,
     nodes,
     regions: regions.slice(0, nodes),
     splitEveryMs: splits ? random.pick([2_000, 5_000]) : 0,
-    options: { ...plan.options, ...limits, trailingEntries },
+    options: { ...plan.options, ...limits, trailingEntries, forgetting },
     // A backup only refers to archived records, and the restored cluster has a bucket of its own.
     archive: { ...plan.archive, isThere: plan.archive.isThere && !hasManyLogs && ending !== "restore" },
   };

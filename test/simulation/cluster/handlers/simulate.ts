@@ -17,6 +17,7 @@ import { runToEnd, startFaults } from "../simulate.ts";
 import { Backup } from "./backups.ts";
 import { Bank, statelessBank } from "./bank.ts";
 import { Customers, patterns } from "./customers.ts";
+import { Erasures } from "./erasures.ts";
 import { Pipeline } from "./pipeline.ts";
 import { drawHandlerPlan, type HandlerPlan, MANY_LOGS } from "./plan.ts";
 import { drawChain } from "./stage.ts";
@@ -42,6 +43,7 @@ class HandlerRun {
   readonly #bank: Bank;
   readonly #pipeline: Pipeline;
   readonly #customers: Customers;
+  readonly #erasures: Erasures;
   /** The callers and operators. Each stops once the faults are over. */
   readonly #actors: Promise<unknown>[] = [];
   #backup: Backup | null = null;
@@ -53,9 +55,15 @@ class HandlerRun {
     this.#network = network;
     this.#edge = edge;
     this.#client = new Timberline({ ...edge.clientOptions, WebSocket: null });
-    this.#bank = new Bank(world);
+    this.#bank = new Bank(world, plan.features.includes("large values"));
     this.#pipeline = new Pipeline(world, network, stages, [this.#bank.definition]);
-    this.#customers = new Customers(world, plan, network, stages[0]);
+    this.#customers = new Customers(world, plan, network, this.#pipeline);
+    this.#erasures = new Erasures(world, network.oracle, stages);
+    for (const stage of stages) {
+      if (plan.features.includes("timers")) stage.timerShare = 0.3;
+      if (plan.features.includes("large values")) stage.largeShare = 0.3;
+      stage.mayBeLate = plan.features.includes("clock leaps");
+    }
     // The Worker looks here for the handler of a call.
     declarations.splice(0, declarations.length, this.#bank.definition);
   }
@@ -69,7 +77,7 @@ class HandlerRun {
     this.#customers.start();
     world.repeat(400, () => this.#bank.readFromRivals(this.#network));
     for (let left = random.between(2, 4); left > 0; left -= 1)
-      this.#repeat(800, () => this.#bank.visit(client));
+      this.#repeat(800, () => this.#bank.transact(client));
     this.#actors.push(this.#startChanges());
     world.spawn(Promise.all(this.#actors));
     await world.runUntil(() => scheduler.events >= events);
@@ -90,6 +98,9 @@ class HandlerRun {
     this.#customers.startLosses();
     for (const operator of pipeline.drawWorkloads()) this.#repeat(4_000, () => operator({ world, client }));
     if (features.includes("replays of the bank")) this.#repeat(4_000, () => this.#bank.replay(client));
+    if (features.includes("erasures"))
+      this.#repeat(4_000, () => this.#customers.erase((log) => this.#erasures.erase(client, log)));
+    if (features.includes("clock leaps")) pipeline.clockLeap.start();
     const narrow = { ...pipeline.stages[0].definition, pattern: patterns.narrow };
     if (features.includes("deployments")) pipeline.deployments.start([narrow, statelessBank]);
     if (ending !== "restore") return;
@@ -113,25 +124,37 @@ class HandlerRun {
     const pipeline = this.#pipeline;
     const client = this.#client;
     const { ending, features } = this.#plan;
-    pipeline.deployments.end();
-    endFaults(this.#world, this.#network);
-    // A sleeping shard only meets new code with its next request.
-    if (features.includes("deployments")) await client.handler(pipeline.stages[0].name).deadLetters().next();
-    await Promise.all([...this.#actors, this.#bank.retryAll(client)]);
+    await this.#endFaults();
     await pipeline.awaitHealthyLogs(client);
     await this.#customers.checkIsolation();
+    if (features.includes("forgetting")) await this.#customers.reuseNames();
     await pipeline.settle(client);
     const { length } = pipeline.stages[0].sources;
     if (length >= MANY_LOGS) this.#world.coverage.count("handlers: hundreds of logs");
     if (ending === "replay") await pipeline.checkReplays(client);
     if (ending === "abandon") await pipeline.abandon(client, () => this.#lastRequests());
     await this.#bank.check(client);
+    this.#erasures.check();
     if (this.#backup !== null) await this.#restore(this.#backup);
+  }
+
+  async #endFaults(): Promise<void> {
+    const { deployments, clockLeap, stages } = this.#pipeline;
+    const client = this.#client;
+    const { features } = this.#plan;
+    const leaps = features.includes("clock leaps");
+    deployments.end();
+    if (leaps) clockLeap.end();
+    endFaults(this.#world, this.#network);
+    // A sleeping shard only meets new code with its next request.
+    if (features.includes("deployments")) await client.handler(stages[0].name).deadLetters().next();
+    if (leaps) await this.#pipeline.recoverFromLeap(client);
+    await Promise.all([...this.#actors, this.#bank.retryAll(client, leaps)]);
   }
 
   async #lastRequests(): Promise<void> {
     this.#customers.append(`log-in/0/late-${this.#world.random.below(100)}`);
-    await this.#bank.visit(this.#client);
+    await this.#bank.transact(this.#client);
   }
 
   /** Restores the backup into a new cluster, which must finish the work that was in flight. */

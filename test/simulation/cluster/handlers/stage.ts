@@ -13,6 +13,8 @@ import { type Attempt, Journal } from "./journal.ts";
 /** Outputs have higher numbers than the records of clients. */
 const firstOutput = 1_000_000;
 
+const headers = { padding: "-".repeat(5_000) };
+
 /** What can be wrong with every record of a log. */
 export const ailments = ["hangs", "hangs", "fails", "is garbage"] as const;
 
@@ -47,6 +49,12 @@ export class Stage {
   isRateLimited = false;
   /** How long each call waits for I/O, even without faults. */
   waitMs = 0;
+  /** The share of its outputs that have a delay. */
+  timerShare = 0;
+  /** The share of its outputs that are large enough to count towards the leader's memory limit. */
+  largeShare = 0;
+  /** Whether its timers may seem to be days late. */
+  mayBeLate = false;
   readonly #world: SplitWorld;
   readonly #chances: Readonly<Record<"transient" | "permanent" | "long" | "io", number>>;
 
@@ -117,10 +125,12 @@ export class Stage {
     const { random } = this.#world;
     const { origins } = this.journal;
     for (let left = random.pick([0, 1, 1, 1, 1, 2, 2, 4]); left > 0; left -= 1) {
-      const output = { log: random.pick(this.targets), record: firstOutput + origins.size };
+      const isTimer = random.chance(this.timerShare);
+      const output = { log: random.pick(this.targets), record: firstOutput + origins.size, isTimer };
       origins.set(output.record, attempt);
       attempt.outputs.push(output);
-      emit(output.log, { bytes: bytesOf(output.record) });
+      const record = { bytes: bytesOf(output.record), ...(random.chance(this.largeShare) && { headers }) };
+      emit(output.log, record, isTimer ? { delay: random.pick([1, 500, 3_000]) } : undefined);
     }
     this.#world.say(() => `${this.name} gets ${JSON.stringify(attempt)}`);
   }

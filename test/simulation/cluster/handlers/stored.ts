@@ -5,6 +5,7 @@ import {
   decodeValue,
   type HandlerProgress,
   keys,
+  type Outbox,
   type StoredCursor,
 } from "../../../../src/core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
@@ -28,6 +29,12 @@ export function valuesOf<T>(version: Version | null, prefix: string): T[] {
 
 export const valuesIn = <T>(ledger: Ledger, prefix: string): T[] =>
   valuesOf(ledger.version(HANDLERS_LOG), prefix);
+
+export function outboxesIn(ledger: Ledger, handler: string): readonly Outbox[] {
+  const listed = valuesIn<HandlerProgress>(ledger, keys.progress(handler))[0]?.cursors ?? [];
+  const stored = valuesIn<StoredCursor>(ledger, keys.cursor(handler, "")).map(({ cursor }) => cursor);
+  return [...stored, ...listed.map(([, cursor]) => cursor)].flatMap(({ outbox }) => outbox ?? []);
+}
 
 /** The logs in which a handler waits for an operator, each with its position. */
 export function stoppedLogs(oracle: Oracle, handler: string): ReadonlyMap<string, number> {
