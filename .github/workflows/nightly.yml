@@ -29,6 +29,10 @@ jobs:
             command: npm run sim -- --cluster --from "$FROM" --seeds 10000
           - name: handlers
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000
+          - name: bank
+            command: npm run chaos -- --bank --seed "$FROM" --minutes 30
+          - name: bad day
+            command: npm run chaos -- --bad-day
           - name: known faults
             command: npm run sim:mutants
     steps:

@@ -16,6 +16,8 @@ function appendsTaking(tookMs: (dueMs: number) => number | null): readonly Appen
     return {
       failure,
       retryAfterS: null,
+      seq: null,
+      price: 1,
       log: "orders/0",
       dueMs,
       sentMs: dueMs,

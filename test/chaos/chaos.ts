@@ -3,7 +3,6 @@
  * a seed fixes only the plan and not the timing. See test/README.md.
  */
 
-import { quantile } from "../../scripts/bench/statistics.ts";
 import {
   integerOption,
   parseCommandLine,
@@ -12,9 +11,10 @@ import {
   UsageError,
 } from "../../scripts/options.ts";
 import { Summary } from "../simulation/summary.ts";
+import { runBadDay } from "./bad-day/run-bad-day.ts";
 import { judgeFile } from "./history-file.ts";
 import { findMutants } from "./mutants/mutants.ts";
-import { BATCHES, reportOf } from "./report.ts";
+import { BATCHES, describeTimes, reportOf } from "./report.ts";
 import { runSeeds } from "./run-seeds.ts";
 
 const SEEDS = "1-50";
@@ -38,6 +38,8 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --batches N    The total number of batches to append per seed (default ${BATCHES})
   --shards N     The number of shards (default 1). Not with --mutants
   --splits       Splits shards, manually and by load, during a fault or a backup. Not with --mutants
+  --bank         Also runs a bank, with splits, at least two shards, deployments and a backup. Not with --mutants
+  --bad-day      Runs the reference application's bad day instead of seeds. Only takes --minutes (default 5)
   --auth         Requires a token on every request
   --archive      Moves old records to an archive
   --mutants      Puts known faults into a copy of the Worker, and prints after how many seeds each is found
@@ -57,6 +59,8 @@ await runProgram(USAGE, async () => {
       batches: { type: "string", default: String(BATCHES) },
       shards: { type: "string", default: "1" },
       splits: { type: "boolean", default: false },
+      bank: { type: "boolean", default: false },
+      "bad-day": { type: "boolean", default: false },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
@@ -71,8 +75,12 @@ await runProgram(USAGE, async () => {
     process.exitCode = findings.length > 0 ? 1 : 0;
     return;
   }
+  if (values["bad-day"]) {
+    process.exitCode = (await runBadDay(durationMsOf(values.minutes ?? "5"))) ? 0 : 1;
+    return;
+  }
   const batches = integerOption("batches", values.batches, 1, 100_000);
-  const shards = shardsOption(values.shards);
+  const shards = Math.max(shardsOption(values.shards), values.bank ? 2 : 1);
   if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
   if (values.mutants) {
@@ -85,7 +93,8 @@ await runProgram(USAGE, async () => {
     archives: values.archive,
     isClosed: values.auth,
     shards,
-    splits: values.splits,
+    splits: values.splits || values.bank,
+    hasBank: values.bank,
   })) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);
@@ -108,21 +117,15 @@ interface Choice {
 function chosenSeeds(choice: Choice): Iterable<number> {
   const seeds = seedsOf(choice);
   if (choice.minutes === undefined) return seeds;
-  return seedsUntil(
-    seeds[0] ?? 0,
-    performance.now() + integerOption("minutes", choice.minutes, 1, 10_000) * 60_000,
-  );
+  return seedsUntil(seeds[0] ?? 0, performance.now() + durationMsOf(choice.minutes));
+}
+
+function durationMsOf(minutes: string): number {
+  return integerOption("minutes", minutes, 1, 10_000) * 60_000;
 }
 
 function* seedsUntil(first: number, endsAt: number): Generator<number> {
   for (let seed = first; performance.now() < endsAt; seed += 1) yield seed;
-}
-
-function describeTimes(timesMs: readonly number[]): string {
-  if (timesMs.length === 0) return "nothing to tell";
-  const sorted = timesMs.toSorted((a, b) => a - b);
-  const [p50, p99, longest] = [0.5, 0.99, 1].map((share) => Math.round(quantile(sorted, share)));
-  return `p50 ${p50} ms, p99 ${p99} ms, longest ${longest} ms`;
 }
 
 function seedsOf({ seed, seeds }: Choice): readonly number[] {

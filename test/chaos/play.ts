@@ -1,3 +1,4 @@
+import { Bank } from "./clients/bank.ts";
 import { HandlerOperator } from "./clients/handler-operator.ts";
 import { HttpWriter } from "./clients/http-writer.ts";
 import { Keeper } from "./clients/keeper.ts";
@@ -9,7 +10,7 @@ import { LiveReader } from "./live-readers/live-reader.ts";
 import { runFaults } from "./world/faults.ts";
 import { closeLogs, createLogs, readLogs } from "./world/logs.ts";
 import type { WriterPlan } from "./world/plan.ts";
-import { LIVE_READER_TIMEOUT_MS, type Scene, WORK_TIMEOUT_MS } from "./world/scene.ts";
+import { LIVE_READER_TIMEOUT_MS, type Scene, workTimeoutMs } from "./world/scene.ts";
 import { until } from "./world/until.ts";
 
 /**
@@ -28,6 +29,11 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   scene.add(new Keeper(scene).run());
   const operator = new HandlerOperator(scene);
   scene.add(operator.run());
+  if (scene.cluster.hasBank) {
+    const bank = new Bank(scene);
+    scene.bank = bank;
+    scene.add(bank.run());
+  }
   await work(scene);
   scene.heal();
   await closeLogs(scene);
@@ -35,6 +41,7 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
   await until(() => liveReaders.every((reader) => reader.isAtEnd(logs)), LIVE_READER_TIMEOUT_MS);
   await scene.end();
   await operator.check(logs);
+  await scene.bank?.check(scene.cluster.url);
   return logs;
 }
 
@@ -46,7 +53,7 @@ async function workByPlan(scene: Scene): Promise<void> {
     isOver = true;
   });
   all.catch(() => undefined);
-  if (!(await until(() => isOver, WORK_TIMEOUT_MS)))
+  if (!(await until(() => isOver, workTimeoutMs(scene.plan))))
     throw new Error(`the writers are stuck: ${scene.settled} batches were answered`);
   await all;
 }

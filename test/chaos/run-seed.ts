@@ -12,12 +12,12 @@ import { judgeReplicas } from "./oracle/judge-replicas.ts";
 import { recoveries } from "./oracle/recoveries.ts";
 import { play } from "./play.ts";
 import type { ChaosCluster } from "./world/chaos-cluster.ts";
-import { drawPlan, withArchive, withHangs, withShards } from "./world/draw-plan.ts";
+import { drawPlan, withArchive, withBank, withHangs, withShards } from "./world/draw-plan.ts";
 import { withSplits } from "./world/draw-splits.ts";
 import { flawsLeft } from "./world/healing.ts";
 import { deleteLogs } from "./world/logs.ts";
 import { readPullers, readReplicas } from "./world/replicas.ts";
-import { Scene, WAIT_TIMEOUT_MS, WORK_TIMEOUT_MS } from "./world/scene.ts";
+import { Scene, WAIT_TIMEOUT_MS, workTimeoutMs } from "./world/scene.ts";
 import { shardQuery, shardsNow } from "./world/shards.ts";
 import { until } from "./world/until.ts";
 
@@ -33,6 +33,7 @@ export interface Run {
   readonly shards: number;
   /** Whether they split. */
   readonly splits: boolean;
+  readonly hasBank: boolean;
   /** The findings, or empty if nothing was wrong. */
   readonly findings: readonly string[];
   /** Null if the seed did not come to its end. */
@@ -46,12 +47,10 @@ export interface Run {
 
 type Outcome = Pick<Run, "history" | "findings">;
 
-/** Only a seed that hangs takes this long. */
-const seedMsMax = WORK_TIMEOUT_MS + 2 * WAIT_TIMEOUT_MS;
-
 /** Runs a seed on a cluster, and judges it. It is a finding too if the seed does not come to its end. */
 export async function runSeed(seed: number, batches: number, cluster: ChaosCluster): Promise<Run> {
-  const drawn = drawPlan(seed, batches);
+  const usual = drawPlan(seed, batches);
+  const drawn = cluster.hasBank ? withBank(usual, batches) : usual;
   const plan = cluster.isDistant ? withHangs(drawn, batches) : drawn;
   const whole = cluster.archives ? withArchive(plan, batches) : plan;
   const spread = cluster.shards > 1 ? withShards(whole, cluster.shards) : whole;
@@ -66,6 +65,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
     isClosed: cluster.isClosed,
     shards: cluster.shards,
     splits: cluster.splits,
+    hasBank: cluster.hasBank,
     findings,
     history,
     lines: scene.trace.lines ?? [],
@@ -77,6 +77,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
 /** A seed that hangs is a finding. It has the end of the trace, because a failed test shows no file. */
 async function outcomeInTime(scene: Scene): Promise<Outcome> {
   const isDone = new AbortController();
+  const seedMsMax = workTimeoutMs(scene.plan) + 2 * WAIT_TIMEOUT_MS;
   const hung = setTimeout(seedMsMax, null, { signal: isDone.signal }).then((): Outcome => {
     const last = scene.trace.lines?.slice(-30) ?? [];
     const stage = scene.over.aborted ? "after its clients were told to end" : "while its clients work";

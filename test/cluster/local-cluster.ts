@@ -6,7 +6,7 @@ import { type ClusterOptions, startCluster } from "../../src/tools/local/cluster
 import { Distance, Platform } from "../../src/tools/local/requests.ts";
 import type { Runtime } from "../../src/tools/local/runtime.ts";
 
-type Options = Pick<ClusterOptions, "vars" | "entryPoint" | "onLog" | "strict"> & {
+type Options = Pick<ClusterOptions, "vars" | "bindings" | "entryPoint" | "onLog" | "strict"> & {
   /** Three, if it is not given. */
   readonly nodes?: number;
 };

@@ -3,13 +3,13 @@ import { Random } from "../../../test/simulation/world/random.ts";
 import type { DistantCluster } from "../regions/cluster.ts";
 import type { Answer, Sender } from "./sender.ts";
 import type { Shop } from "./shop.ts";
-import { type Arrival, arrivals, cartLog, carts, type Producer } from "./workload.ts";
+import { type Arrival, arrivals, cartLog, carts, type Order, type Producer } from "./workload.ts";
 
 /** Raft's messages, and the invocations of runners. */
 const uncountedPaths = ["/messages", "/"];
 
 /** An append that has ended. All times are in ms since its run began. */
-export interface Append extends Answer {
+export interface Append extends Answer, Order {
   readonly log: string;
   /** When it was due. Its latency counts from here, so a generator that falls behind hides no delay. */
   readonly dueMs: number;
@@ -34,6 +34,7 @@ export class Run {
   #random = new Random(1);
   readonly #beganAt = performance.now();
   readonly #inFlight: Promise<unknown>[] = [];
+  readonly #stopped = new Set<string>();
   #lastCart = -1;
 
   constructor({ cluster, sender }: Shop, producers: readonly Producer[]) {
@@ -54,6 +55,7 @@ export class Run {
     for (const arrival of this.#arrivals(perSecond, seconds * 1_000)) {
       const dueMs = fromMs + arrival.atMs;
       await this.#until(dueMs);
+      if (this.#stopped.has(arrival.log)) continue;
       this.#inFlight.push(this.#append(arrival, dueMs), this.#openCartIfDue(arrival));
     }
     await this.#until(phase.toMs);
@@ -63,6 +65,11 @@ export class Run {
   /** Lets the next load have the same customers and producers as the first one, in the same order. */
   repeatOrders(): void {
     this.#random = new Random(1);
+  }
+
+  /** Leaves this customer's orders out of the load from now on. */
+  stopOrders(log: string): void {
+    this.#stopped.add(log);
   }
 
   /** Sends a single order, and waits for its answer. */
@@ -105,7 +112,7 @@ export class Run {
   async #append(arrival: Arrival, dueMs: number): Promise<void> {
     const sentMs = this.nowMs;
     const answer = await this.#sender.append(arrival);
-    this.appends.push({ ...answer, log: arrival.log, dueMs, sentMs, endedMs: this.nowMs });
+    this.appends.push({ ...answer, ...arrival.order, log: arrival.log, dueMs, sentMs, endedMs: this.nowMs });
   }
 
   async #openCartIfDue(arrival: Arrival): Promise<void> {

@@ -13,6 +13,8 @@ export interface Answer {
   /** The kind of problem, or why there was no response. Null for a success. */
   readonly failure: string | null;
   readonly retryAfterS: number | null;
+  /** The position of the record, if an append was acknowledged. */
+  readonly seq: number | null;
 }
 
 /**
@@ -53,7 +55,7 @@ export class Sender {
   #send({ id, region }: Producer, method: string, path: string, json: object): Promise<Answer> {
     const { promise, resolve } = Promise.withResolvers<Answer>();
     const fail = ({ code, message }: NodeJS.ErrnoException): void =>
-      resolve({ failure: code ?? message, retryAfterS: null });
+      resolve({ failure: code ?? message, retryAfterS: null, seq: null });
     const headers = { "Content-Type": "application/json", [REGION_HEADER]: region, [ISOLATE_HEADER]: id };
     const sent = request(this.#url + path, { method, headers, agent: this.#agent }, (response) => {
       let body = "";
@@ -73,5 +75,6 @@ export class Sender {
 
 function answerOf(status: number, body: string, retryAfter: string | undefined): Answer {
   const failure = status < 300 ? null : (/problems\/([\w-]+)/.exec(body)?.[1] ?? `status ${status}`);
-  return { failure, retryAfterS: retryAfter === undefined ? null : Number(retryAfter) };
+  const seq = failure === null ? (JSON.parse(body).start ?? null) : null;
+  return { failure, seq, retryAfterS: retryAfter === undefined ? null : Number(retryAfter) };
 }

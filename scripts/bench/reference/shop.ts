@@ -1,7 +1,7 @@
 import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
 import { withReceiver } from "../handlers/receiver.ts";
-import { type DistantCluster, setups, withDistantCluster } from "../regions/cluster.ts";
+import { type DistantCluster, type Setup, setups, withDistantCluster } from "../regions/cluster.ts";
 import { until } from "../regions/faults.ts";
 import { Sender } from "./sender.ts";
 import {
@@ -27,14 +27,17 @@ export interface ShopOptions {
   readonly client: boolean;
   readonly hasHandlers: boolean;
   readonly trace: boolean;
+  /** Replaces the usual receiver. The path of each call is the order's log and position. */
+  readonly listener?: RequestListener;
+  readonly worker?: Setup["worker"];
 }
 
 /** Runs a new shop while `use` runs: three distant nodes under the strict runtime, with default options. */
 export function withReferenceShop<T>(options: ShopOptions, use: (shop: Shop) => Promise<T>): Promise<T> {
-  return withReceiver(receive, (url) => withCustomers(url, options, use));
+  return withReceiver(options.listener ?? receive, (url) => withCustomers(url, options, use));
 }
 
-const receive: RequestListener = (_, response) => {
+export const receive: RequestListener = (_, response) => {
   response.statusCode = Math.random() < receiver.failureRate ? 500 : 204;
   setTimeout(() => response.end(), receiver.latencyMs);
 };
@@ -50,7 +53,7 @@ function withCustomers<T>(
     // This is the default, which the other benchmarks turn off.
     TIMBERLINE_FOLLOW_WRITERS: "on",
   };
-  const setup = { ...setups.three, regions, worker: { entryPoint, strict: {}, vars } };
+  const setup = { ...setups.three, regions, worker: { ...options.worker, entryPoint, strict: {}, vars } };
   return withDistantCluster(setup, options.trace, async (cluster) => {
     const sender = new Sender(cluster.url, options.client);
     try {

@@ -23,7 +23,9 @@ export interface Setup {
   readonly regions: readonly string[];
   readonly shards: number;
   /** By default: the plain Worker on new storage, without the strict runtime. */
-  readonly worker?: Partial<Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars">>;
+  readonly worker?: Partial<
+    Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars" | "bindings" | "onLog">
+  >;
 }
 
 /** A cluster whose nodes are as far apart as their regions. */
@@ -52,7 +54,8 @@ export function withDistantCluster<T>(
     TIMBERLINE_FOLLOW_WRITERS: "off",
     ...worker?.vars,
   };
-  const output = logs ? { vars: { ...vars, TIMBERLINE_TRACE: "on" } } : { vars, onLog: () => undefined };
+  const onLog = worker?.onLog ?? (() => undefined);
+  const output = logs ? { vars: { ...vars, TIMBERLINE_TRACE: "on" } } : { vars, onLog };
   return withDirectory(storageDirectory(false), (data) =>
     withCluster(
       { data, nodes: regions.length, port: 0, strict: false, ...worker, ...output },

@@ -16,8 +16,9 @@ if (HANDLERS === "true") {
     emit(invoicesLog(log), { json: { order: order.seq, total: order.json.price } });
   });
 
-  handle("shipping", orders, async (order, { signal }) => {
-    const response = await fetch(RECEIVER, { method: "POST", body: JSON.stringify(order.json), signal });
+  handle("shipping", orders, async (order, { log, signal }) => {
+    const url = `${RECEIVER}${log}/${order.seq}`;
+    const response = await fetch(url, { method: "POST", body: JSON.stringify(order.json), signal });
     if (!response.ok) throw new Error(`The receiver answered ${response.status}.`);
   });
 }

@@ -21,7 +21,7 @@ const LATE_MS = 10_000;
  */
 const nearTiming = { TIMBERLINE_ELECTION_TIMEOUT_MS: "1000", TIMBERLINE_HEARTBEAT_MS: "100" };
 
-export interface ClusterOptions extends Pick<RuntimeOptions, "inspect" | "onLog" | "strict"> {
+export interface ClusterOptions extends Pick<RuntimeOptions, "bindings" | "inspect" | "onLog" | "strict"> {
   /** The directory of its state, which survives restarts. */
   readonly data: string;
   /** The number of nodes, at most 5. */

@@ -6,9 +6,9 @@ import { chain, type Output, targetsOf } from "../worker/chain.ts";
 import { readLog } from "../world/logs.ts";
 import { type Scene, WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
+import { untilIdle } from "./until-idle.ts";
 
 const names = Object.keys(chain);
-const pollMs = 100;
 /** The longest pause between two operations. It lets a shard fall asleep now and then. */
 const thinkMsMax = 1_500;
 /** A replay repeats a whole log, so many of them would keep a handler from new records. */
@@ -87,11 +87,11 @@ export class HandlerOperator {
     for (const name of names) {
       // A needless resume would hide a retry that the cluster has forgotten.
       if (this.#paused.has(name)) await this.#client.handler(name).resume();
-      await this.#untilIdle(name);
+      await untilIdle(this.#client.handler(name));
       await this.#judge(name, inputs);
       const hasNoLetters = async (): Promise<boolean> => {
         const { count } = await this.#client.handler(name).retryDeadLetters();
-        await this.#untilIdle(name);
+        await untilIdle(this.#client.handler(name));
         return count === 0;
       };
       if (!(await until(hasNoLetters, WAIT_TIMEOUT_MS))) throw new Error(`the letters of ${name} stay open`);
@@ -99,16 +99,6 @@ export class HandlerOperator {
     }
     // This makes room for later seeds.
     for (const name of names) for (const log of this.#targetsOf(name)) await this.#client.log(log).delete();
-  }
-
-  async #untilIdle(name: string): Promise<void> {
-    const handler = this.#client.handler(name);
-    const isIdle = async (): Promise<boolean> => {
-      const { status, lag, logs, complete } = await handler.get();
-      return status === "active" && complete && lag === 0 && logs.length === 0;
-    };
-    if (!(await until(isIdle, WAIT_TIMEOUT_MS, pollMs)))
-      throw new Error(`a handler does not catch up: ${JSON.stringify(await handler.get())}`);
   }
 
   /** Returns the number of outputs in each target. */

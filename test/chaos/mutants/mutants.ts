@@ -24,6 +24,7 @@ export async function findMutants(seeds: readonly number[], batches: number, onl
     "package.json",
     "src",
     "dist/dashboard",
+    "test/bank",
     "test/chaos/worker",
     "test/simulation/world",
   ]);

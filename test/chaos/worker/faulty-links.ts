@@ -91,7 +91,7 @@ export function reachedFromObject(
 
 /** An object that an alarm wakes does not know its name, but has stored its identity. */
 function nameOf({ id, storage }: DurableObjectState): string {
-  const query = "SELECT (identity ->> 'cluster') || '/' || (identity ->> 'id') AS name FROM node";
+  const query = "SELECT (identity ->> 'shard') || '/' || (identity ->> 'id') AS name FROM node";
   return id.name ?? storage.sql.exec<{ name: string }>(query).one().name;
 }
 

@@ -1,5 +1,6 @@
-/** A chain of two handlers. No two calls emit the same, and each call may fail after it has emitted. */
+/** A chain of two handlers, and the bank. Each call may fail after it has done its work. */
 import { type HandlerContext, handle, NonRetryableError } from "../../../src/index.ts";
+import { applyCommand, bankOptions } from "../../bank/handler.ts";
 import { chain, isFragile, type Output, targetsOf } from "./chain.ts";
 
 export interface RunnerBindings {
@@ -19,8 +20,16 @@ export function declareHandlers(): void {
     handle<unknown, RunnerBindings>(name, { logs, ...options }, ({ seq }, context) =>
       run(name, seq, context),
     );
+  handle("bank", { logs: "accounts/*", ...options, ...bankOptions }, async (record, context) => {
+    const receipt = applyCommand(record, context);
+    // A pool only grows while calls wait.
+    if (Math.random() < 0.8) await scheduler.wait(below(100));
+    await failSometimes(context.env as RunnerBindings);
+    return receipt;
+  });
 }
 
+/** No two calls emit the same. */
 async function run(name: string, seq: number, context: HandlerContext<RunnerBindings>): Promise<void> {
   const { log, attempts, emit, env } = context;
   const targets = targetsOf(name, log);
@@ -32,6 +41,10 @@ async function run(name: string, seq: number, context: HandlerContext<RunnerBind
   }
   if (isFragile(seq) && Math.random() < chances.givesUp)
     throw new NonRetryableError("a letter was asked for");
+  await failSometimes(env);
+}
+
+async function failSometimes(env: RunnerBindings): Promise<void> {
   if (Math.random() < chances.throws) throw new Error("a failure was asked for");
   // It ignores the signal, so the late call races with its successor.
   if (Math.random() < chances.hangs) await scheduler.wait(2 * timeoutMs * Math.random());

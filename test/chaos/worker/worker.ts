@@ -37,6 +37,9 @@ export class TimberlineNode extends Node {
   }
 }
 
+/** The runners that were invoked since `abortRunners` last struck them. All objects share this module. */
+const usedRunners = new Set<string>();
+
 /** The production runner, which can be crashed as a node can. */
 export class TimberlineRunner extends Runner {
   constructor(ctx: DurableObjectState, env: Env) {
@@ -46,18 +49,28 @@ export class TimberlineRunner extends Runner {
 
   override fetch(request: Request): Promise<Response> {
     if (new URL(request.url).pathname === paths.abort) this.ctx.abort("a crash was asked for");
+    usedRunners.add(this.ctx.id.name ?? "");
     return super.fetch(request);
   }
 }
 
-/** The object that a query names: a node of a shard of `main`, or one of its runners. */
-function objectAt(query: URLSearchParams, { TIMBERLINE_NODES, TIMBERLINE_RUNNERS }: Env): DurableObjectStub {
-  const shard = shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
-  const node = `${shard}/${query.get("place")}`;
+const shardIn = (query: URLSearchParams): string =>
+  shardNameAt("main", firstSlotOf(`~${query.get("shard") ?? "0"}`));
+
+const nodeAt = (query: URLSearchParams, env: Env): DurableObjectStub =>
+  env.TIMBERLINE_NODES.getByName(`${shardIn(query)}/${query.get("place")}`);
+
+/** The object dies before it can answer. */
+async function abort(stub: DurableObjectStub, search = ""): Promise<void> {
+  await stub.fetch(`${originOf(stub.id)}${paths.abort}${search}`, { method: "POST" }).catch(() => undefined);
+}
+
+async function abortRunners(shard: string, { TIMBERLINE_RUNNERS }: Env): Promise<readonly string[]> {
   if (TIMBERLINE_RUNNERS === undefined) throw new Error("the runners are not bound");
-  return query.has("runner")
-    ? TIMBERLINE_RUNNERS.getByName(`${node}/${query.get("runner")}/0`)
-    : TIMBERLINE_NODES.getByName(node);
+  const names = [...usedRunners].filter((name) => name.startsWith(`${shard}/`));
+  for (const name of names) usedRunners.delete(name);
+  await Promise.all(names.map((name) => abort(TIMBERLINE_RUNNERS.getByName(name))));
+  return names;
 }
 
 /**
@@ -78,7 +91,7 @@ function placed(request: Request, env: Env & { readonly TIMBERLINE_DISTANT?: str
  * is cut off.
  *
  * - `POST /chaos/abort` crashes the node, and with `erase` deletes its database.
- *   With `runner=HANDLER`, it crashes that runner of the node instead.
+ * - `DELETE /chaos/runners` crashes all pools of the shard, and returns the names of their runners.
  * - `PUT /chaos/damage` damages a row, and `GET` tells whether that row is still there.
  */
 export default {
@@ -90,16 +103,13 @@ export default {
         setClock(network.aheadMs ?? 0);
         return Response.json(setNetwork(network));
       }
-      case "/chaos/abort": {
-        const stub = objectAt(searchParams, env);
-        // The object dies before it can answer.
-        await stub
-          .fetch(`${originOf(stub.id)}${paths.abort}${search}`, { method: "POST" })
-          .catch(() => undefined);
+      case "/chaos/abort":
+        await abort(nodeAt(searchParams, env), search);
         return new Response(null, { status: 204 });
-      }
+      case "/chaos/runners":
+        return Response.json(await abortRunners(shardIn(searchParams), env));
       case damagePath:
-        return objectAt(searchParams, env)
+        return nodeAt(searchParams, env)
           .fetch(request.url, { method: request.method, body: (await request.text()) || null })
           .catch((error: unknown) => Response.json(String(error), { status: 503 }));
       default:

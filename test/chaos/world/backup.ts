@@ -13,18 +13,22 @@ const tokenS = 600;
 
 /**
  * Backs up the cluster with the command line, and restores the file into a new cluster. Each log there must
- * be the beginning of its original, with all records that were acknowledged before the backup began.
+ * be the beginning of its original, with all records that were acknowledged before the backup began. The
+ * bank must be sound there too.
  */
 export async function backUp(scene: Scene): Promise<void> {
   const { archives, isClosed, shards } = scene.cluster;
   const copy = new ChaosCluster({ archives, isClosed, shards });
   const file = join(copy.directory, "copy.backup");
   const acknowledged = scene.appends.filter(({ acknowledgedMs }) => acknowledgedMs !== null);
+  const beganMs = scene.now();
   try {
     await run(scene, scene.cluster, "backup", file);
+    const bank = scene.bank?.backedUpAt(beganMs);
     await copy.start();
     await run(scene, copy, "restore", file);
     for (const { name } of scene.plan.logs) await compare(scene, copy, name, acknowledged);
+    await bank?.check(copy.url);
   } finally {
     await copy.stop();
     copy.remove();

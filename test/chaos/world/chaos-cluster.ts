@@ -27,6 +27,9 @@ const splitVars = {
   TIMBERLINE_SPLIT_WRITES_PER_SECOND: "8",
 };
 
+/** Without this binding, a deployment would restart the objects but not change their version. */
+export const versionBinding = { CF_VERSION_METADATA: { type: "version-metadata" } };
+
 /** The cluster on which seeds run, one after the other. The running seed receives its log lines. */
 export class ChaosCluster extends LocalCluster {
   /** Whether it has an archive. */
@@ -37,6 +40,8 @@ export class ChaosCluster extends LocalCluster {
   readonly shards: number;
   /** Whether its shards split. Then it serves only one seed. */
   readonly splits: boolean;
+  /** Whether the bank has customers. */
+  readonly hasBank: boolean;
   readonly #vars: Record<string, string>;
   #onLog: (message: string) => void = () => undefined;
 
@@ -50,6 +55,7 @@ export class ChaosCluster extends LocalCluster {
     isClosed = false,
     shards = 1,
     splits = false,
+    hasBank = false,
     ownVars = {},
   } = {}) {
     const closedVars = isClosed ? { TIMBERLINE_JWT_SECRET: SECRET } : {};
@@ -62,12 +68,13 @@ export class ChaosCluster extends LocalCluster {
       ...ownVars,
     };
     if (isClosed) useTokens();
-    super({ entryPoint, vars: all, onLog: ({ message }) => this.#onLog(message) });
+    super({ entryPoint, vars: all, bindings: versionBinding, onLog: ({ message }) => this.#onLog(message) });
     this.#vars = all;
     this.archives = archives;
     this.isClosed = isClosed;
     this.shards = shards;
     this.splits = splits;
+    this.hasBank = hasBank;
   }
 
   /** Whether it behaves as between distant regions, which can hang. */

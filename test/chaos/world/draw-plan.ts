@@ -36,7 +36,7 @@ const faultKinds: readonly FaultKind[] = [
   "crash follower",
   "crash two",
   "crash all",
-  "crash runner",
+  "crash runners",
   "move leadership",
   "cut all lines",
   "sleep",
@@ -90,6 +90,27 @@ export function withArchive(plan: Plan, batches: number): Plan {
   return {
     ...plan,
     faults: inOrder([...others, drawFault(new Random(~plan.seed), "lose the archive", batches)]),
+  };
+}
+
+/**
+ * The plan for a cluster with the bank. The other clients do little, to leave it the processor. Any three
+ * consecutive seeds have all of `faultKinds` and `rareFaults`.
+ */
+export function withBank(plan: Plan, batches: number): Plan {
+  const random = new Random(plan.seed ^ 0xba_2c);
+  const due = [...new Set([...faultKinds, ...rareFaults.map(([kind]) => kind)])]
+    .filter((_, at) => at % 3 === plan.seed % 3)
+    .filter((kind) => !plan.faults.some((fault) => fault.kind === kind));
+  const always: readonly FaultKind[] = ["deploy", "deploy", "crash runners", "back up"];
+  const added = [...due, ...always].map((kind) => drawFault(random, kind, batches));
+  return {
+    ...plan,
+    writers: plan.writers.map((writer) => ({ ...writer, recordsMax: 1 })),
+    readers: plan.readers.map((reader) => ({ ...reader, thinkMsMax: 500 })),
+    liveReaders: [],
+    consumers: [],
+    faults: inOrder([...plan.faults, ...added]),
   };
 }
 

@@ -8,7 +8,6 @@ import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader } from "../../../src/tools/local/requests.ts";
 import type { Conditions } from "../../../src/tools/strict/rules.ts";
 import { statusOf } from "../../cluster/requests.ts";
-import { chain } from "../worker/chain.ts";
 import { bothWays, type CallFaultCounts, type Network, OTHER_SHARDS, WORKER } from "../worker/network.ts";
 import { ask } from "./ask.ts";
 import { backUp } from "./backup.ts";
@@ -21,7 +20,9 @@ import { besideSplit } from "./splits.ts";
 import { until } from "./until.ts";
 
 /** How often the runners of a shard are aborted in a row, each time in the middle of something else. */
-const runnersLost = 5;
+const runnersLost = { times: 5, apartMs: 100 };
+/** A deployment reaches the objects all at once, or this far apart, or twice as far. */
+const updatesApartMs = 100;
 /** How long the network is disturbed: some election timeouts. */
 const disturbedMs = 2_000;
 /** How far the clock may jump, before it jumps back. */
@@ -39,6 +40,7 @@ export async function runFaults(scene: Scene): Promise<void> {
   for (const [nth, fault] of faults.entries()) {
     if (!(await until(() => scene.settled >= fault.at || scene.over.aborted, WAIT_TIMEOUT_MS))) return;
     if (scene.over.aborted) return;
+    await scene.bank?.untilServing();
     const shard = fault.slot === undefined ? null : await shardWith(scene.cluster.url, fault.slot);
     const release = (): void => holdFrom(nth + 1);
     const act = (into?: string) => strike(scene, { ...fault, ...(shard && { shard: shard.id }) }, into);
@@ -77,12 +79,10 @@ async function cause(
       return crash(scene, shard, others);
     case "crash all":
       return crash(scene, shard, nodes);
-    case "crash runner":
-      for (let instance = 0; instance < runnersLost; instance += 1)
-        for (const node of nodes)
-          for (const handler of Object.keys(chain))
-            await ask(scene, "POST", `/chaos/abort?runner=${handler}&shard=${shard}&place=${node}`);
-      return;
+    case "crash runners":
+      return crashRunners(scene, shard);
+    case "deploy":
+      return scene.cluster.platform.update(place * updatesApartMs);
     case "move leadership":
       await ask(scene, "POST", `/v1/cluster/leader${shardQuery(shard)}`, { node });
       return;
@@ -139,6 +139,15 @@ async function cause(
       return;
     case "back up":
       return backUp(scene);
+  }
+}
+
+async function crashRunners(scene: Scene, shard: string): Promise<void> {
+  for (let time = 0; time < runnersLost.times; time += 1) {
+    const names = (await ask(scene, "DELETE", `/chaos/runners?shard=${shard}`)) as readonly string[] | null;
+    for (const name of names ?? [])
+      scene.coverage.count(`crashed runner ${name.split("/").at(-1)} of a pool`);
+    await setTimeout(runnersLost.apartMs);
   }
 }
 

@@ -80,7 +80,10 @@ export type FaultKind =
   | "crash follower"
   | "crash two"
   | "crash all"
-  | "crash runner"
+  /** All runners of a shard crash, several times in a row. */
+  | "crash runners"
+  /** The Worker gets a new version at once, and the objects one after the other. */
+  | "deploy"
   | "move leadership"
   | "cut all lines"
   | "sleep"

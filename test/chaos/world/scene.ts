@@ -26,10 +26,20 @@ export const WAIT_TIMEOUT_MS = 90_000;
  * How long all writers and faults together may take. On a busy machine, to start the process again takes
  * half a minute.
  */
-export const WORK_TIMEOUT_MS = 240_000;
+export const workTimeoutMs = ({ faults }: Plan): number => Math.max(240_000, 20_000 * faults.length);
 
 /** How long live readers may take to come to the end, once the faults are over. */
 export const LIVE_READER_TIMEOUT_MS = 30_000;
+
+/** What the faults need from the bank. */
+export interface RunningBank {
+  /** Waits until it decides new commands. Otherwise a fault could strike before any work has resumed. */
+  untilServing(): Promise<void>;
+  /** The bank in a backup that began at this time of the scene, and has just ended. */
+  backedUpAt(time: number): RunningBank;
+  /** Repeats every call in a cluster without faults, and then checks the final states. */
+  check(url: string): Promise<void>;
+}
 
 /** The run of one seed: its cluster, its clients' lines, and their observations. */
 export class Scene {
@@ -45,6 +55,8 @@ export class Scene {
   readonly struckMs: number[] = [];
   /** Impossible answers that clients got, and rules of the platform that were broken. */
   readonly faults: string[] = [];
+  /** Null unless the cluster runs the bank. */
+  bank: RunningBank | null = null;
   /** Batches that were answered or abandoned. */
   settled = 0;
   /** Whether writers pause. */
