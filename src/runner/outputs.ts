@@ -31,7 +31,7 @@ export const TIMER_MS_MAX = 366 * 86_400_000;
  * A job ends once its outputs reach one of these. They are only checked between calls of the function, so the
  * leader needs room for all that one more call may emit.
  */
-const enough = { bytes: 262_144, logs: 300, timers: 200 };
+const enough = { bytes: 262_144, batches: 300, timers: 200 };
 
 /** An upper bound on the encoded fields of an `Output`, apart from its log's name and its records. */
 const OUTPUT_FRAMING_BYTES = 96;
@@ -53,7 +53,10 @@ interface OpenBatch {
   readonly envelope: Envelope;
   readonly records: RawRecord[];
   bytes: number;
+  isJson: boolean;
 }
+
+const keyOf = ({ log, due }: Envelope): string => (due === null ? log : `${log} ${JSON.stringify(due)}`);
 
 /** Emitted records, by log and due time, in as few batches as the limits of an append allow. */
 export class Outputs {
@@ -79,10 +82,21 @@ export class Outputs {
     this.#push(envelope, record);
   }
 
-  /** Adds the outputs of a successful call. */
+  /**
+   * Adds the outputs of a successful call. Suppose that it has emitted text to a log that only accepts JSON.
+   * That output must not share a batch with valid ones of other records, or they would all be refused.
+   */
   addAll(other: Outputs): void {
-    for (const { envelope, records } of other.#batches)
+    for (const { envelope, records, isJson } of other.#batches) {
+      const key = keyOf(envelope);
+      const newest = this.#newest(envelope);
+      if (newest.get(key)?.isJson !== isJson) newest.delete(key);
       for (const record of records) this.#push(envelope, record);
+    }
+  }
+
+  #newest({ due }: Envelope): Map<string, OpenBatch> {
+    return due === null ? this.#logs : this.#timers;
   }
 
   #push(envelope: Envelope, record: RawRecord): void {
@@ -90,6 +104,7 @@ export class Outputs {
     const batch = this.#batchWithRoom(envelope, bytes);
     batch.records.push(record);
     batch.bytes += bytes;
+    batch.isJson &&= record.format === "json";
     this.#count += 1;
     this.#bytes += bytes;
     // MessagePack adds at most 9 bytes to a record, and 5 each to the name and the value of a header.
@@ -97,15 +112,14 @@ export class Outputs {
   }
 
   #batchWithRoom(envelope: Envelope, bytes: number): OpenBatch {
-    const { log, due } = envelope;
-    const newest = due === null ? this.#logs : this.#timers;
-    const key = due === null ? log : `${log} ${JSON.stringify(due)}`;
+    const key = keyOf(envelope);
+    const newest = this.#newest(envelope);
     const last = newest.get(key);
     if (last && last.records.length < BATCH_RECORDS_MAX && last.bytes + bytes <= BATCH_BYTES_MAX) return last;
-    const batch = { envelope, records: [], bytes: 0 };
+    const batch = { envelope, records: [], bytes: 0, isJson: true };
     newest.set(key, batch);
     this.#batches.push(batch);
-    this.#framingBytes += OUTPUT_FRAMING_BYTES + log.length;
+    this.#framingBytes += OUTPUT_FRAMING_BYTES + envelope.log.length;
     return batch;
   }
 
@@ -115,7 +129,11 @@ export class Outputs {
   }
 
   get isEnough(): boolean {
-    return this.bytes >= enough.bytes || this.#logs.size >= enough.logs || this.#timers.size >= enough.timers;
+    return (
+      this.bytes >= enough.bytes ||
+      this.#batches.length >= enough.batches ||
+      this.#timers.size >= enough.timers
+    );
   }
 
   toBatches(): Output[] {
@@ -130,12 +148,12 @@ export class Outputs {
   }
 }
 
-const toOutput = ({ envelope: { log, seq }, records }: OpenBatch): Output => ({
+const toOutput = ({ envelope: { log, seq }, records, isJson }: OpenBatch): Output => ({
   log,
   seq,
   count: records.length,
   records: encodeRecords(records),
-  isJson: records.every(({ format }) => format === "json"),
+  isJson,
 });
 
 const timerRules = { delay: aDuration, at: either(aDate, anAmount) };

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { CALL_HEADER, STATE_BYTES_MAX } from "../../src/core/handlers/app-state.ts";
 import { encodeValue } from "../../src/core/handlers/state.ts";
 import { BATCH_BYTES_MAX, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../src/core/log/limits.ts";
-import { encodeRecords } from "../../src/core/log/records.ts";
+import { encodeRecords, sliceBatch } from "../../src/core/log/records.ts";
 import type { HandlerContext, HandlerOptions } from "../../src/runner/definition.ts";
 import { batchOfTexts, range, textsIn, valuesIn } from "../core/handlers/records.ts";
 import { eachRecord, jobOf, runner } from "./invoking.ts";
@@ -46,7 +46,10 @@ describe("a record that is passed on whole", () => {
       { format: "json", headers: [], value: encode("[1e999, -0, 1.0]") },
     ]);
     const { outputs } = await runner().run(copying(), jobOf({ count: 5, records }));
-    expect(outputs).toEqual([{ log: "out", seq: 10, count: 5, records, isJson: false }]);
+    expect(outputs).toEqual([
+      { log: "out", seq: 10, ...sliceBatch(records, 0, 3), isJson: false },
+      { log: "out", seq: 13, ...sliceBatch(records, 3, 5), isJson: true },
+    ]);
   });
 });
 

@@ -50,6 +50,11 @@ export function verdictOn(answer: Outcome | string): Verdict {
     case "overtaken":
     case "log-incomplete":
       return { kind: "delayed", why };
+    case "log-not-found":
+      return {
+        kind: "refused",
+        why: `${why}. It was deleted or has expired. Create it again before a retry`,
+      };
     default:
       return { kind: "refused", why };
   }

@@ -69,7 +69,8 @@ export class LoadedCursor {
   }
 
   get lane(): Lane {
-    return blockingRetry(this.cursor) === null ? "backlog" : "retries";
+    if (blockingRetry(this.cursor) !== null) return "retries";
+    return this.cursor.outbox === null ? "backlog" : "outputs";
   }
 
   /** The cursor as the progress would list it, and its size there. */

@@ -106,19 +106,22 @@ export class Scheduler implements HandlerParts {
   get dueAt(): number {
     if (this.lacksState) return Infinity;
     if (this.cursors.fillsTransaction) return 0;
-    if (this.discovery.hasNext || (this.#nextLog !== null && !this.pool.isFull)) return 0;
+    if (this.discovery.hasNext || this.cursors.queue.next(this.pool.shares, !this.pool.isFull) !== null)
+      return 0;
     let first = Math.min(this.cursors.queue.dueAt, this.discovery.dueAt);
     for (const { dueAt } of this.#turns.keys()) first = Math.min(first, dueAt);
     return first < PARKED.until ? first : Infinity;
   }
 
   get #nextLog(): string | null {
-    return this.cursors.queue.next(this.pool.shares);
+    return this.term.subrequestsLeft > 0
+      ? this.cursors.queue.next(this.pool.shares, this.pool.hasRoom)
+      : null;
   }
 
   get #mayBegin(): boolean {
     const mustSave = this.finished.size >= TURNS_MAX || this.cursors.fillsTransaction;
-    return !mustSave && this.#heldBytes < HELD_BYTES_MAX && this.#nextLog !== null && this.pool.hasRoom;
+    return !mustSave && this.#heldBytes < HELD_BYTES_MAX && this.#nextLog !== null;
   }
 
   /** Releases the retries that are due. */
@@ -157,7 +160,8 @@ export class Scheduler implements HandlerParts {
         begun += 1;
       }
     }
-    const hasCaughtUp = !discovery.hasNext && !this.#isLoadingDue && this.#nextLog === null;
+    const isEmpty = cursors.queue.next(this.pool.shares) === null;
+    const hasCaughtUp = !discovery.hasNext && !this.#isLoadingDue && isEmpty;
     if (hasCaughtUp || this.#suspected?.size === IN_DOUBT_MAX) this.#suspected = null;
   }
 

@@ -1,6 +1,6 @@
 /**
  * Decides which log a handler works on next, like the work queue of a Kubernetes controller. Ready logs are
- * in one of three lanes, which are served round-robin: fresh records, backlogs and retries. Within a lane,
+ * in lanes, which are served round-robin: fresh records, backlogs, retries and new outboxes. Within a lane,
  * tenants take turns. So a new record waits neither behind all backlogs, nor behind another tenant's logs.
  *
  * Invariants:
@@ -14,7 +14,7 @@ import type { Delay } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import { FairQueue } from "./fair-queue.ts";
 
-export type Lane = "fresh" | "backlog" | "retries";
+export type Lane = "fresh" | "backlog" | "retries" | "outputs";
 
 /** What a log needs after its turn: nothing, another turn, or a delay. */
 export type TurnEnd = "idle" | "again" | Delay;
@@ -76,9 +76,13 @@ export class WorkQueue {
     this.#lanes.set(place.lane, logs);
   }
 
-  /** The log whose turn is next, or null if none may begin. */
-  next(shares: Shares): string | null {
+  /**
+   * The log whose turn is next, or null if none may begin. A new outbox needs no runner. It must not wait for
+   * other logs' jobs, which may take minutes.
+   */
+  next(shares: Shares, hasRunner = true): string | null {
     for (const [lane, logs] of this.#lanes) {
+      if (lane !== "outputs" && !hasRunner) continue;
       if (lane === "retries" && this.#activeRetries >= shares.retries) continue;
       for (const [tenant, log] of logs.heads())
         if ((this.#activeByTenant.get(tenant) ?? 0) < shares.tenant) return log;

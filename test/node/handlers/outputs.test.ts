@@ -73,6 +73,24 @@ describe.each([
     expect([app.read(name), app.letters(), app.seqs]).toEqual([["ann"], [], [0, 1, 2, 3]]);
   });
 
+  it("that only accepts JSON refuses one record's text, and takes the outputs around it", async () => {
+    const app = await twoShards(name);
+    await app.deploy({}, ({ json }, { emit }) => emit(name, json === 1 ? { data: "text" } : { json }), null);
+    app.do(createCommand(name, { settings: { ...plainSettings, contentType: "application/json" } }));
+    app.append(source, 0, 1, 2);
+    await app.untilIdle();
+    expect([app.read(name), app.letters()]).toMatchObject([[0, 2], [{ seq: 1, output: { count: 1 } }]]);
+  });
+
+  it("gets its output while another log's long job fills the pool", async () => {
+    const app = await twoShards(name);
+    await app.deploy({ maxConcurrency: 1 }, ({ json }) => app.io(Number(json)), name);
+    app.append(source, 500);
+    app.append(`${source}~slow`, 20_000);
+    await app.pass(2_000);
+    expect(app.read(name)).toEqual([500]);
+  });
+
   it("that refuses again gets each retried output once, and the letters keep their ids", async () => {
     const app = await twoShards(name);
     app.do(createCommand(name, { closed: true }));
