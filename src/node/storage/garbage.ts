@@ -14,7 +14,7 @@
  * Invariants:
  * - Only rows up to the snapshot index are removed, and only because of entries up to that index. Those are
  *   committed, so no truncation can make a removed row necessary again.
- * - A row can safely be visited twice, so the work can stop when its budget runs out and resume later.
+ * - A row can safely be scanned twice, so the work can stop when its budget runs out and resume later.
  */
 
 import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
@@ -22,7 +22,7 @@ import { isManifestKey } from "../../core/log/manifest.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import { type Index, type SnapshotMetadata, toIndex } from "../../core/raft/types.ts";
-import type { CompactedRows, StateChange, VisitedRow } from "./sqlite-garbage.ts";
+import type { CompactedRows, ScannedRow, StateChange } from "./sqlite-garbage.ts";
 
 /** The state of one call of `removeObsoleteRows`. */
 interface Pass {
@@ -38,7 +38,7 @@ interface Pass {
 }
 
 /**
- * Visits the rows after `collectedIndex` in order, and removes what each of them made obsolete. Stops after
+ * Scans the rows after `collectedIndex` in order, and removes what each of them made obsolete. Stops after
  * reading or removing about `rowsMax` rows, and returns the index up to which the work is complete. `view`
  * must be as of the snapshot index.
  */
@@ -50,24 +50,24 @@ export function removeObsoleteRows(
   rowsMax: number,
 ): Index {
   let budget = rowsMax;
-  let visited = collectedIndex;
+  let scanned = collectedIndex;
   const pass: Pass = { rows, view, readableIndex, needed: new Map(), held: new Map() };
   while (budget > 0) {
-    const row = rows.next(visited, upTo);
+    const row = rows.next(scanned, upTo);
     // Look for orphans only when the pass reaches the end of a received snapshot. Before that, a log may seem
     // to have no state just because the chunk with that state has not arrived yet.
-    if (visited < readableIndex && (row?.index ?? upTo) >= readableIndex) {
+    if (scanned < readableIndex && (row?.index ?? upTo) >= readableIndex) {
       budget -= removeOrphans(rows, budget);
-      if (budget === 0) return visited;
+      if (budget === 0) return scanned;
     }
     if (row === null) return upTo;
     const removed = removeObsoleteBy(pass, row, budget);
-    // The row may have made more rows obsolete, so the next call visits it again.
-    if (removed >= budget) return visited;
-    visited = row.index;
+    // The row may have made more rows obsolete, so the next call scans it again.
+    if (removed >= budget) return scanned;
+    scanned = row.index;
     budget -= removed + 1;
   }
-  return visited;
+  return scanned;
 }
 
 /**
@@ -83,7 +83,7 @@ function removeOrphans(rows: CompactedRows, rowsMax: number): number {
 }
 
 /** Removes the rows that `row` made obsolete, up to `rowsMax` of them. */
-function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number {
+function removeObsoleteBy(pass: Pass, row: ScannedRow, rowsMax: number): number {
   const { rows } = pass;
   switch (row.kind) {
     case "append":
@@ -108,9 +108,9 @@ function removeObsoleteBy(pass: Pass, row: VisitedRow, rowsMax: number): number 
 
 /**
  * Removes the tombstones that a page of the manifest drops, and its earlier versions. Its later versions stay
- * until they are visited, because each drops other tombstones.
+ * until they are scanned, because each drops other tombstones.
  */
-function removeBeforePage(pass: Pass, page: VisitedRow & { kind: "metadata" }, rowsMax: number): number {
+function removeBeforePage(pass: Pass, page: ScannedRow & { kind: "metadata" }, rowsMax: number): number {
   const { rows } = pass;
   const tombstones = rows.headersAt(rows.droppedBy(page.index)).slice(0, rowsMax);
   const ofKeys = tombstones.filter(({ key }) => key !== null);

@@ -57,7 +57,7 @@ export interface StateChange {
 }
 
 /** A compacted row, with what garbage collection needs to know about it. */
-export type VisitedRow =
+export type ScannedRow =
   | StateChange
   | { readonly kind: typeof PLAIN | "noop" | "configuration"; readonly index: Index }
   | { readonly kind: "metadata"; readonly index: Index; readonly log: LogId; readonly key: string };
@@ -111,12 +111,12 @@ export class CompactedRows {
    * and scanning them all would block the node. So after `SKIPPED_ROWS_MAX` of them, it returns a plain
    * append.
    */
-  next(after: Index, upTo: Index): VisitedRow | null {
+  next(after: Index, upTo: Index): ScannedRow | null {
     const first = `
       WHERE idx > ?1 AND idx <= ?2 AND (kind <> '${PLAIN}' OR +idx > ?1 + ${SKIPPED_ROWS_MAX})
       ORDER BY idx LIMIT 1`;
     const header = readHeader(this.#sql, first, after, upTo);
-    return header && ({ ...header, index: header.idx } as VisitedRow);
+    return header && ({ ...header, index: header.idx } as ScannedRow);
   }
 
   configurationBefore(index: Index): Index | null {

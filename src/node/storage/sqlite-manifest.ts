@@ -54,13 +54,14 @@ export function reconcile(sql: Sql, page: ManifestPage, index: Index): void {
   if (index > node.readable_index) return;
   const rows = new CompactedRows(sql, node.snapshot_index);
   // The entries after the snapshot index lack no tombstone, and must stay without gaps.
-  const obsolete = unlistedIn(page, indexedRows(sql, page.after, Math.min(page.upTo, node.snapshot_index)));
+  const upTo = toIndex(Math.min(page.upTo, node.snapshot_index));
+  const obsolete = unlistedIn(page, rowsIn(sql, page.after, upTo));
   let collected: number = node.collected_index;
   while (obsolete.length > 0) {
     const headers = readHeadersAt(sql, obsolete.splice(-SLICE_ROWS));
     for (const header of headers) {
       if (header.idx > node.collected_index) obsolete.push(...replacedBy(header, rows));
-      // Only a fork's state leads to the records that it held, so its source has to be visited again.
+      // Only a fork's state leads to the records that it held, so its source has to be scanned again.
       if (header.source !== null) collected = Math.min(collected, header.source - 1);
     }
     rows.discard(headers);
@@ -69,7 +70,7 @@ export function reconcile(sql: Sql, page: ManifestPage, index: Index): void {
 }
 
 /**
- * What garbage collection would have removed on visiting a row. Suppose that this node has a value and its
+ * What garbage collection would have removed on scanning a row. Suppose that this node has a value and its
  * tombstone, and only the tombstone's page is in the snapshot. Removing just that row would revive the value.
  */
 function replacedBy(header: Header, rows: CompactedRows): readonly Index[] {
@@ -78,7 +79,22 @@ function replacedBy(header: Header, rows: CompactedRows): readonly Index[] {
   return earlier === null ? dropped : [earlier, ...dropped];
 }
 
-/** The rows in (after, upTo] with a state or metadata, in order. Millions of batches may lie between them. */
+const FIRST_SCAN_ROWS = 1_024;
+
+/**
+ * The rows in (after, upTo] with a state or metadata, in order. A scan of the range may have to pass millions
+ * of batches. The index of metadata is ordered by log, so each page would read all of it. This scans in
+ * growing steps, and changes to the index once that turns out to be the smaller of the two.
+ */
+function rowsIn(sql: Sql, after: Index, upTo: Index, limit = FIRST_SCAN_ROWS): Index[] {
+  const { rows, upTo: reached } = scanRows(sql, after, upTo, limit);
+  if (reached === upTo) return rows;
+  const beyondLimit = `
+    SELECT 1 FROM entries INDEXED BY entries_by_metadata WHERE run >= 0 AND key IS NOT NULL LIMIT 1 OFFSET ?`;
+  const isIndexSmall = firstValue(sql, beyondLimit, limit) === null;
+  return rows.concat(isIndexSmall ? indexedRows(sql, reached, upTo) : rowsIn(sql, reached, upTo, 2 * limit));
+}
+
 function indexedRows(sql: Sql, after: number, upTo: number): Index[] {
   const query = `
     SELECT idx FROM entries INDEXED BY entries_with_states WHERE name IS NOT NULL AND idx > ?1 AND idx <= ?2

@@ -174,10 +174,10 @@ export class SqliteStorage extends SqliteReads implements Storage {
         collected_index: before,
       } = readNode(this.sql);
       const rows = new CompactedRows(this.sql, index);
-      const visited = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
+      const scanned = removeObsoleteRows(rows, this.view(index), before, { index, readableIndex }, rowsMax);
       if (before < index) this.#writer.forget();
-      if (visited > before) updateNode(this.sql, { collected_index: visited });
-      return visited === index;
+      if (scanned > before) updateNode(this.sql, { collected_index: scanned });
+      return scanned === index;
     });
   }
 

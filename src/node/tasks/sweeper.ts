@@ -136,22 +136,22 @@ export class Sweeper implements BackgroundTask {
     if (commitIndex < Math.max(snapshot.readableIndex, this.#watermark, this.#proposed)) return;
     this.#saveWatermark();
     const due = this.#passes.next(STEP_SIZE, (range) => storage.sweeps().due(range, STEP_SIZE, commitIndex));
-    for (const log of due) this.#visit(log);
-    if (this.#watermark < this.#target) this.#visitChanged();
+    for (const log of due) this.#sweepOrMove(log);
+    if (this.#watermark < this.#target) this.#scanChanged();
     this.#saveWatermark();
     if (this.isBusy && !this.#isPausing) this.#pause();
   }
 
-  #visitChanged(): void {
+  #scanChanged(): void {
     const { raft, storage } = this.#deps;
     const until = storage.sweeps().pageEnd(this.#watermark, STEP_SIZE, this.#target);
     for (const log of storage.sweeps().changed(this.#watermark, until, raft.state.commitIndex))
-      this.#visit(log);
+      this.#sweepOrMove(log);
     this.#watermark = until;
   }
 
   /** Sweeps a log if it is due. Otherwise moves it, if its time in the index is too late or has passed. */
-  #visit({ incarnation, at }: ScheduledLog): void {
+  #sweepOrMove({ incarnation, at }: ScheduledLog): void {
     const { raft, storage, host } = this.#deps;
     const view = storage.view(raft.state.commitIndex);
     const now = host.now();

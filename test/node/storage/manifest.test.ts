@@ -53,7 +53,7 @@ it("applies a page that completes a snapshot as an ordinary entry, and leaves no
   expect(indexes()).toEqual([6, 7]);
 });
 
-it("removes what a page drops, if a snapshot removes that page before it was visited", () => {
+it("removes what a page drops, if a snapshot removes that page before it was scanned", () => {
   const { install, indexes } = stored(set, removal, page(3, 4, 4));
   install(9, 9, command(9, page(4, 5)));
   expect(indexes()).toEqual([9]);
