@@ -121,6 +121,28 @@ it("makes no pass while nothing was compacted and no tombstone is due, even afte
   expect(inventory).toHaveBeenCalled();
 });
 
+it("drops each tombstone on time, but reads the pages of old logs only once a week", () => {
+  const forgetting = { ...defaultForgetting, pageRows: 50 };
+  const cluster = new ScriptedCluster({ options: { ...options, forgetting } });
+  const pass = (ms: number): void => {
+    for (const jump of [ms, 0, 0, 0]) age(cluster, jump);
+  };
+  const churn = (name: string) => run(cluster, filling(name), deletion(name));
+  const commands = Array.from({ length: 400 }, (_, at) => createCommand(`old-${at}`));
+  cluster.ask(1, { kind: "commands", commands });
+  churn("a");
+  pass(forgetting.everyMs);
+  const inventory = vi.spyOn(cluster.machine(1).storage, "inventory");
+  churn("b");
+  pass(forgetting.everyMs);
+  expect(inventory.mock.calls.length).toBe(0);
+  pass(A_WEEK_MS - 2 * forgetting.everyMs);
+  expect(tombstonesAt(cluster, 1)).toEqual(["b"]);
+  expect(inventory.mock.calls.flatMap(([rows]) => rows).length).toBeLessThanOrEqual(forgetting.pageRows);
+  pass(forgetting.everyMs);
+  expect(tombstonesAt(cluster, 1)).toEqual([]);
+});
+
 describe("after a split", () => {
   it("the new shard knows the forgotten names", () => {
     const cluster = after(filling(high), deletion(high));

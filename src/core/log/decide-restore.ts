@@ -22,7 +22,7 @@ import {
   type Subject,
   trimmed,
 } from "./decision.ts";
-import { decodeNames, endOfName, nameWrites, slotOfDigest } from "./forgotten.ts";
+import { decodeNames, endOfName, forgottenEnd, nameWrites, slotOfDigest } from "./forgotten.ts";
 import { FORGOTTEN_LOG } from "./limits.ts";
 import { APP_SNAPSHOT_KEY, consumerKey, encodeAppSnapshot, encodeConsumer } from "./metadata.ts";
 import type { Refusal } from "./outcome.ts";
@@ -52,6 +52,9 @@ export function decideRestore(command: RestoreCommand, view: LogView, now: numbe
   const { name, from, step } = command;
   if (step.kind === "forgotten") return restoreForgotten(step, view, now, scope);
   const incarnation = view.incarnation(name);
+  // A log that was restored and then deleted stays deleted, even after its tombstone is gone.
+  const end = incarnation === null ? forgottenEnd(name, view, from) : null;
+  if (end !== null) return progress(end, true);
   const isOurs = incarnation?.state.restored?.from === from;
   // If the log was deleted while it was incomplete, its restore starts over.
   const hasBegun = isOurs && !(incarnation.deleted && isIncomplete(incarnation));

@@ -35,8 +35,10 @@ export const NAMES_PREFIX = "n#";
 
 const TIME_KEY = "#time";
 
-export function digestOf(name: string): Uint8Array {
-  const digest = sha256(new TextEncoder().encode(name)).slice(0, DIGEST_BYTES);
+/** With `from`, the digest stands for the log that was restored under this name from that file. */
+export function digestOf(name: string, from?: string): Uint8Array {
+  const text = from === undefined ? name : `${name} ${from}`;
+  const digest = sha256(new TextEncoder().encode(text)).slice(0, DIGEST_BYTES);
   viewOf(digest).setUint16(HASH_BYTES, slotOf(name));
   return digest;
 }
@@ -76,10 +78,10 @@ function pageAt(key: string, view: LogView): ForgottenName[] {
 const indexIn = (page: readonly ForgottenName[], wanted: Uint8Array): number =>
   page.findIndex(({ digest }) => digest.every((byte, at) => byte === wanted[at]));
 
-/** Where a name ended when it was last forgotten, or null if it never was. */
-export function forgottenEnd(name: string, view: LogView): Seq | null {
+/** Where a name ended when it was last forgotten, or null if it never was. For `from`, see `digestOf`. */
+export function forgottenEnd(name: string, view: LogView, from?: string): Seq | null {
   if (view.incarnation(FORGOTTEN_LOG) === null) return null;
-  const digest = digestOf(name);
+  const digest = digestOf(name, from);
   for (let key = NAMES_PREFIX; ; key = childOf(key, digest)) {
     const page = pageAt(key, view);
     const found = page[indexIn(page, digest)];

@@ -5,6 +5,7 @@ import { decodeValue, type HandlerProgress, keys } from "../../core/handlers/sta
 import { digestOf, endOfName, type ForgottenName } from "../../core/log/forgotten.ts";
 import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "../../core/log/limits.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
+import { isIncomplete } from "../../core/log/state.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
 import type { Index } from "../../core/raft/types.ts";
@@ -16,7 +17,7 @@ export interface Drop {
   readonly log: LogId;
   /** Commands that began before this time could undo the removal. It is 0 if no command can. */
   readonly time: number;
-  readonly name?: ForgottenName;
+  readonly names?: readonly ForgottenName[];
 }
 
 /** Judges tombstones as of the leader's last entry. */
@@ -55,7 +56,9 @@ export class Forgettable {
     const isLocal = holds(this.#slots, incarnation) && hasSlot(this.#slots, slotOf(name));
     if (!isLocal || !this.#isOld(time) || view.incarnation(name)?.index !== index) return null;
     if (isHeld(log, view, this.#held) || this.#isHandled(name)) return null;
-    return { index, log, time, name: { digest: digestOf(name), end: endOfName(name, view) } };
+    const digests = [digestOf(name)];
+    if (state.restored && !isIncomplete(incarnation)) digests.push(digestOf(name, state.restored.from));
+    return { index, log, time, names: digests.map((digest) => ({ digest, end: endOfName(name, view) })) };
   }
 
   #isOld(time: number): boolean {

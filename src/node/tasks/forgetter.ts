@@ -2,8 +2,9 @@
 // a time. It never wakes a shard for that.
 //
 // Invariant: when a page drops a tombstone, no page lists what that tombstone removed. This holds because a
-// pass goes through the pages in order, and only covers rows that garbage collection had visited before the
-// first of them was written.
+// pass goes through the pages in order, and only covers rows that garbage collection had scanned before the
+// first of them was written. A partial pass skips the first pages, so it only covers rows that a full pass
+// has covered before.
 
 import { decide } from "../../core/log/decide.ts";
 import { metadataChange } from "../../core/log/decide-metadata.ts";
@@ -36,18 +37,37 @@ const SCANNED_PER_ROW = 4;
 /** The most names that one step forgets. Each may rewrite a page of digests. */
 const NAMES_MAX = 128;
 
-/** The rows in (after, upTo] are left to do. */
+/** A full pass is worth its reads once there is a new entry for this many listed rows. */
+const ROWS_PER_ENTRY = 8;
+
+/** The rows in (after, upTo] are left to do. Times are on the wall clock. */
 interface Pass {
-  /** On the wall clock. */
   readonly beganAt: number;
-  /** The time of the oldest tombstone so far that was too recent to go. */
-  readonly oldestWaiting: number;
   readonly after: Index;
   readonly upTo: Index;
+  /** The pass waits until garbage collection has reached this index. */
+  readonly collectedTo: Index;
+  /** Of the tombstones that were too recent to go: the oldest time, and where the first page begins. */
+  readonly waiting: { readonly time: number; readonly after: Index } | null;
+  /** When the last full pass began, which may be this one, and how many rows it has listed. */
+  readonly full: { readonly beganAt: number; readonly rows: number };
 }
 
-/** Hints are JSON, which has no infinity. */
-const NONE_WAITING = Number.MAX_SAFE_INTEGER;
+function fullPass(beganAt: number, upTo: Index): Pass {
+  return { beganAt, after: toIndex(0), upTo, collectedTo: upTo, waiting: null, full: { beganAt, rows: 0 } };
+}
+
+/** What is left of a pass after a page, whose tombstones with these `times` were too recent to go. */
+function afterPage(pass: Pass, page: ManifestPage, times: readonly number[]): Pass {
+  const { waiting, full } = pass;
+  const time = Math.min(waiting?.time ?? Infinity, ...times);
+  return {
+    ...pass,
+    after: page.upTo,
+    waiting: time === Infinity ? null : { time, after: waiting?.after ?? page.after },
+    full: full.beganAt === pass.beganAt ? { ...full, rows: full.rows + page.rows.length } : full,
+  };
+}
 
 interface Hints {
   readonly forgetter?: Pass | null;
@@ -85,28 +105,41 @@ export class Forgetter implements BackgroundTask {
     if (role.name !== "leader" || sleepState !== null) return;
     const pass = this.#currentPass();
     this.#pass = pass;
-    const isCollected = this.#compaction.isClean && snapshot.index >= pass.upTo;
+    const isCollected = this.#compaction.isClean && snapshot.index >= pass.collectedTo;
     if (pass.after < pass.upTo && isCollected && commitIndex >= this.#proposed) this.#pass = this.#step(pass);
   }
 
   #currentPass(): Pass {
-    const { raft, storage, host, options } = this.#deps;
-    const { currentTerm, snapshot, lastIndex } = raft.state;
+    const { raft, host, options } = this.#deps;
+    const { currentTerm } = raft.state;
     if (currentTerm !== this.#term) {
       // Another leader may have discarded the pages that this pass has written so far.
       this.#pass = null;
       this.#proposed = 0;
       this.#term = currentTerm;
     }
-    const blank = { after: toIndex(0), upTo: toIndex(0), oldestWaiting: NONE_WAITING };
-    const last = this.#pass ?? { ...blank, beganAt: this.#lastWorkAt() };
+    const last = this.#pass ?? fullPass(this.#lastWorkAt(), toIndex(0));
     const now = host.now();
     if (last.after < last.upTo || Math.abs(now - last.beganAt) < options.forgetting.everyMs) return last;
+    return this.#nextPass(last, now);
+  }
+
+  /**
+   * Suppose that one of a million logs is trimmed each hour. A full pass each time would read them all for
+   * nothing. So it waits for enough new entries, or until a tombstone among them may have come of age.
+   */
+  #nextPass(last: Pass, now: number): Pass {
+    const { raft, storage, options } = this.#deps;
+    const { snapshot, lastIndex } = raft.state;
+    const { afterMs, pageRows } = options.forgetting;
+    const { full, waiting } = last;
     // Pages count as freeing. So this node applies all of them before it lists any row again.
     const freeing = storage.lastFreeing(snapshot.index, lastIndex) ?? snapshot.index;
     const upTo = toIndex(Math.max(freeing, snapshot.readableIndex));
-    const mayHaveWork = upTo > last.upTo || last.oldestWaiting < now - options.forgetting.afterMs;
-    return mayHaveWork ? { ...blank, beganAt: now, upTo } : { ...last, beganAt: now };
+    const isCheap = full.rows <= pageRows + ROWS_PER_ENTRY * (upTo - last.upTo);
+    if (upTo > last.upTo && (isCheap || Math.abs(now - full.beganAt) >= afterMs)) return fullPass(now, upTo);
+    if (waiting === null || waiting.time >= now - afterMs) return { ...last, beganAt: now };
+    return { ...last, beganAt: now, after: waiting.after, collectedTo: upTo, waiting: null };
   }
 
   /**
@@ -125,9 +158,9 @@ export class Forgetter implements BackgroundTask {
   #step(pass: Pass): Pass {
     const candidates = this.#candidates(pass);
     const { page, drops, waiting } = this.#nextPage(pass.after, candidates);
-    const rest = { ...pass, after: page.upTo, oldestWaiting: Math.min(pass.oldestWaiting, ...waiting) };
+    const rest = afterPage(pass, page, waiting);
     if (!this.#isWorthWriting(pass, candidates, page, drops)) return rest;
-    const names = drops.flatMap(({ name }) => name ?? []);
+    const names = drops.flatMap((drop) => drop.names ?? []);
     const merged = candidates.pages.filter(({ upTo }) => upTo < page.upTo);
     // A follower can serve a read from the middle of a transaction, so the digests come before the page.
     const isWritten = this.#write([
@@ -180,8 +213,8 @@ export class Forgetter implements BackgroundTask {
       const drop = tombstone.index <= upTo ? forgettable.dropOf(tombstone) : null;
       if (drop === null) continue;
       drops.push(drop);
-      if (drop.name !== undefined) names += 1;
-      if (names === NAMES_MAX) upTo = drop.index;
+      names += drop.names?.length ?? 0;
+      if (names >= NAMES_MAX) upTo = drop.index;
     }
     const dropped = new Set(drops.map(({ index }) => index));
     const rows = inventory.rows.filter((row) => row <= upTo && !dropped.has(row));

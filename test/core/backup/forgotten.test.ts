@@ -7,7 +7,7 @@ import { toSeq } from "../../../src/core/log/types.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { age, tombstonesAt } from "../../node/forgetting.ts";
 import { problem } from "../../worker/api/harness.ts";
-import { backedUp, clusterWith, dataOf, done, nameIn, restore } from "./files.ts";
+import { backedUp, clusterWith, dataOf, done, nameIn, restore, stepsIn } from "./files.ts";
 
 test("an incremental backup brings nothing back, although it has missed the tombstones", async () => {
   const api = clusterWith(1);
@@ -32,6 +32,25 @@ test("an incremental backup brings nothing back, although it has missed the tomb
   await done(copy.send("GET", "/v1/logs/kept/consumers/kept"));
   for (const name of gone)
     expect((await copy.send("PUT", `/v1/logs/${name}`)).json).toMatchObject({ tail: 1 });
+});
+
+test("a repeated restore does not bring back a forgotten log, but another file does", async () => {
+  const api = clusterWith(1);
+  await done(api.appendRecords("a", { data: "a" }));
+  const steps = await Array.fromAsync(await stepsIn([await backedUp(api)]));
+  const copy = clusterWith(1);
+  const restoreAs = (from: string) => {
+    const body = new Uint8Array(pack(steps.map((step) => ({ ...step, from }))));
+    return done(copy.send("POST", "/v1/cluster/restore", { body }));
+  };
+  await restoreAs("monday");
+  await done(copy.send("DELETE", "/v1/logs/a"));
+  age(copy.cluster);
+  expect(tombstonesAt(copy.cluster, 1)).toEqual([]);
+  await restoreAs("monday");
+  expect(await copy.send("GET", "/v1/logs/a")).toMatchObject(problem(404, "log-not-found"));
+  await restoreAs("tuesday");
+  expect(await dataOf(copy, "a")).toEqual(["a"]);
 });
 
 const name = { digest: digestOf("a"), end: toSeq(1) };
