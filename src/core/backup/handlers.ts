@@ -71,7 +71,7 @@ export function handlersIn(metadata: FoundMetadata, slots: Slots): FoundHandlers
     else if (kind === "cursor") of(handler, log).cursor = decodeValue<StoredCursor>(value).cursor;
     else if (kind === "letters") of(handler, log).letters.push(decodeValue(value));
     else if (kind === "timer") of(handler, log).timers.push(decodeValue(value));
-    else if (key !== keys.due && key !== keys.version) throw unknownKey(key);
+    else if (key !== keys.due && key !== keys.version && key !== keys.fences) throw unknownKey(key);
   }
   for (const [handler, { isDeleted }] of found.controls) if (isDeleted) found.controls.delete(handler);
   for (const [handler, { cursors }] of found.progress)

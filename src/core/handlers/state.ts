@@ -245,6 +245,8 @@ export const keys = {
   version: "version",
   /** Never has a value. An erasure removes it at its end, which makes each node collect its garbage. */
   erased: "erased",
+  /** A `ShardIndex` for each shard: see `fences.ts`. A restore skips it, because its indexes start again. */
+  fences: "fences",
 } as const;
 
 /** The prefixes of a handler's keys for the logs whose names begin with `prefix`, in order. */

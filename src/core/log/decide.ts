@@ -8,6 +8,7 @@
  * refusal, may therefore only reach the client once those entries are committed (decision 1).
  */
 
+import { isFenced } from "../handlers/fences.ts";
 import { toIndex } from "../raft/types.ts";
 import {
   decideAppend,
@@ -90,6 +91,7 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
  * append could end up in a new log that reuses the name of a deleted one.
  */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
+  if (command.kind === "append" && command.sender && isFenced(command.sender, view)) return true;
   // It is never too late to delete an expired log.
   if (beganAt >= now || command.kind === "renew") return false;
   const incarnation = view.incarnation(command.name);

@@ -70,7 +70,9 @@ export function isIncomplete({ state: { restored } }: Pick<Incarnation, "state">
 }
 
 type CreateOptions = Partial<Omit<CreateCommand, "kind" | "name">>;
-type AppendOptions = Partial<Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | keyof Batch>>;
+type AppendOptions = Partial<
+  Omit<AppendCommand, "kind" | "name" | "followsFirstBatch" | "sender" | keyof Batch>
+>;
 
 /** A command that creates a log unless it exists. Omitted options get their defaults. */
 export function createCommand(name: string, options: CreateOptions = {}): CreateCommand {

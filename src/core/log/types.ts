@@ -211,6 +211,14 @@ export interface AppendCommand extends Batch {
    * before the producer started over (see `predatesProducer`). Clients can't set this.
    */
   readonly followsFirstBatch?: true;
+  /** For a handler's output from another shard: that shard's commit index. See `core/handlers/fences.ts`. */
+  readonly sender?: ShardIndex;
+}
+
+/** An index in the Raft log of the shard whose first slot is `slot`. */
+export interface ShardIndex {
+  readonly slot: number;
+  readonly index: number;
 }
 
 /** Drops the records before `before`. */

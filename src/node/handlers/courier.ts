@@ -33,7 +33,7 @@ export const rangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS
 /** See `TermContext`. */
 interface Term {
   readonly deps: HandlerDeps;
-  readonly store: { readonly versions: Versions };
+  readonly store: HandlerMetadata & { readonly versions: Versions };
   subrequestsLeft: number;
   readonly resume: () => void;
 }
@@ -52,7 +52,7 @@ export class Courier {
     return this.#term.subrequestsLeft > 0 && count < IN_FLIGHT_MAX && bytes < IN_FLIGHT_BYTES_MAX;
   }
 
-  /** `done` is called outside of a cycle, within `DELIVERY_MS`. */
+  /** The output must still be stored. `done` is called outside of a cycle, within `DELIVERY_MS`. */
   send(command: AppendCommand, done: (verdict: Verdict) => void): void {
     const term = this.#term;
     const range = rangeOf(command.name);
@@ -62,7 +62,8 @@ export class Courier {
     inFlight.bytes += command.records.length;
     term.subrequestsLeft -= 1;
     const { version } = term.store.versions.newest;
-    term.deps.host.handlers.append(command, version, (answer) => {
+    const sender = { slot: term.store.slots.from, index: term.deps.raft.state.commitIndex };
+    term.deps.host.handlers.append({ ...command, sender }, version, (answer) => {
       inFlight.count -= 1;
       inFlight.bytes -= command.records.length;
       done(verdictOn(answer));

@@ -55,21 +55,23 @@ export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbo
   });
 }
 
-function* sendFirsts(
-  turn: TurnContext,
-  { producer: id, outputs }: Outbox,
-): Coroutine<Map<Numbered, Verdict>> {
+function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered, Verdict>> {
   const { deps, store, courier } = turn.term;
+  const { producer: id, outputs } = outbox;
+  // An erasure can remove outputs whenever this turn waits. The next turn then sends the remaining ones.
+  const isStale = (): boolean => turn.item.cursor.outbox !== outbox;
   const firsts = [...new Map(outputs.toReversed().map((output) => [output.log, output])).values()].reverse();
   const verdicts = new Map<Numbered, Verdict>();
   const giveUpAt = deps.now() + ROOM_WAIT_MS;
   let localIndex = 0;
+  if (isStale()) return verdicts;
   for (const output of firsts) {
     const command = appendOf(output, { id, epoch: output.epoch });
     const range = rangeOf(output.log);
     const verdict = appendHere(store, command);
     if (verdict?.kind === "stored") localIndex = deps.raft.state.lastIndex;
     while (verdict === null && !courier.hasRoom(range) && deps.now() < giveUpAt) yield;
+    if (isStale()) return verdicts;
     if (verdict === null && courier.hasRoom(range)) courier.send(command, (one) => verdicts.set(output, one));
     else verdicts.set(output, verdict ?? verdictOn("too many outputs are in flight"));
   }

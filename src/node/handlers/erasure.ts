@@ -6,6 +6,7 @@
  * outputs to erased logs go, and outputs from them to other logs stay.
  */
 
+import { raisedFences } from "../../core/handlers/fences.ts";
 import { type Letter, letterId } from "../../core/handlers/letters.ts";
 import {
   decodeValue,
@@ -18,10 +19,11 @@ import {
 import { deletion } from "../../core/log/decision.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { holds } from "../../core/log/slot.ts";
-import type { LogId } from "../../core/log/types.ts";
+import type { LogId, ShardIndex } from "../../core/log/types.ts";
 import { presentIncarnation } from "../../core/log/view.ts";
 import type { EraseAnswer, EraseRequest, ErasureStep } from "../../protocol/transport/erasure.ts";
 import type { Cursors } from "./cursors.ts";
+import type { Hold } from "./hold.ts";
 import { changeLetters } from "./letters.ts";
 import { proposeWithHandlers } from "./lifecycle.ts";
 import type { HandlerStore } from "./store.ts";
@@ -46,22 +48,41 @@ const nothing = { logs: 0, keptOutputs: 0, forks: [] };
  */
 export class Erasures {
   readonly #store: HandlerStore;
+  readonly #hold: Hold;
   readonly #nonces = new Map<string, number>();
   #issued = 0;
 
-  constructor(store: HandlerStore) {
+  constructor(store: HandlerStore, hold: Hold) {
     this.#store = store;
+    this.#hold = hold;
   }
 
   /** Returns null if the leader did not accept all entries. The request can then be sent again. */
   serve(request: EraseRequest): EraseAnswer | null {
+    const { name, fences } = request;
+    const step = fences === undefined || this.#raise(fences) ? this.#step(request) : null;
+    if (step === null) return null;
+    const end = { slot: this.#store.slots.from, index: this.#store.deps.raft.state.lastIndex };
+    return { ...step, kind: "erase", end, next: step.next && { ...step.next, nonce: this.#nonceOf(name) } };
+  }
+
+  #raise(fences: readonly ShardIndex[]): boolean {
+    const store = this.#store;
+    store.createLog();
+    return store.write(keys.fences, raisedFences(fences, store.deps.logs));
+  }
+
+  #step(request: EraseRequest): ErasureStep | null {
     const { name, position } = request;
-    const isCurrent = position.nonce === this.#nonces.get(name);
-    const step = isCurrent ? new Step(this.#store, request).run() : { ...nothing, next: position };
-    if (isCurrent) this.#nonces.delete(name);
-    return (
-      step && { ...step, kind: "erase", next: step.next && { ...step.next, nonce: this.#nonceOf(name) } }
-    );
+    const step = new Step(this.#store, request);
+    // A check erases nothing, so it needs no nonce.
+    if (position.pass === "check") return step.check();
+    if (position.nonce !== this.#nonces.get(name)) return { ...nothing, next: position };
+    this.#nonces.delete(name);
+    if (position.pass === "logs") return step.deleteLogs();
+    // Suppose that a backup has read a log just before its deletion, and reads this shard next. It must find
+    // the outputs to that log here, or a restore would bring the log back without them.
+    return this.#hold.maySend() ? step.removeCopies() : { ...nothing, obstacle: "hold", next: position };
   }
 
   #nonceOf(name: string): number {
@@ -84,39 +105,40 @@ class Step {
     this.#request = request;
   }
 
-  run(): ErasureStep | null {
-    return this.#request.position.part === "logs" ? this.#deleteLogs() : this.#removeCopies();
-  }
-
   #isErased(log: string): boolean {
     const { name, isPrefix } = this.#request;
     return isPrefix ? log.startsWith(name) : log === name;
   }
 
-  /** This also scans logs that are deleted already, because they may have forks. */
-  #deleteLogs(): ErasureStep | null {
+  /** The next logs. `own` includes those that are deleted already, because they may have forks. */
+  #nextLogs() {
     const store = this.#store;
-    const { storage, raft, logs: view, host } = store.deps;
+    const { storage, raft } = store.deps;
     const { name: prefix, isPrefix, position } = this.#request;
     const range = { prefix, after: position.after, limit: LOGS_MAX, upTo: raft.state.lastIndex };
     const page = isPrefix ? storage.usages(range) : storage.heads([prefix], range.upTo);
     const own = page.filter(({ incarnation }) => holds(store.slots, incarnation));
     const living = own.filter(({ incarnation }) => !incarnation.deleted);
+    const after = page[LOGS_MAX - 1]?.incarnation.name;
+    return { own, living, next: after === undefined ? null : { ...position, after } };
+  }
+
+  check(): ErasureStep {
+    const { living, next } = this.#nextLogs();
+    return { ...nothing, next, ...(living.length > 0 && { obstacle: "log" }) };
+  }
+
+  deleteLogs(): ErasureStep | null {
+    const store = this.#store;
+    const { logs: view, host } = store.deps;
+    const { own, living, next } = this.#nextLogs();
     for (const { incarnation, tail } of living) {
       const entry = deletion({ incarnation, tail, view, now: host.now() });
       if (typeof proposeWithHandlers(store, { by: "request", name: entry.name, entry }) === "string")
         return null;
     }
     const forks = own.flatMap(({ incarnation }) => [...this.#otherForks(incarnation.id)]);
-    const after = page[LOGS_MAX - 1]?.incarnation.name ?? "";
-    const needsCopies = position.needsCopies || living.length > 0;
-    const part = after === "" ? "copies" : "logs";
-    return {
-      ...nothing,
-      logs: living.length,
-      forks: forks.slice(0, FORKS_MAX),
-      next: part === "logs" || needsCopies ? { ...position, part, after, needsCopies } : null,
-    };
+    return { ...nothing, logs: living.length, forks: forks.slice(0, FORKS_MAX), next };
   }
 
   /** The living forks of a log, direct or indirect, that this erasure does not cover. */
@@ -129,7 +151,7 @@ class Step {
     }
   }
 
-  #removeCopies(): ErasureStep | null {
+  removeCopies(): ErasureStep | null {
     const store = this.#store;
     const { position } = this.#request;
     let after = null as string | null;

@@ -55,7 +55,7 @@ export class HandlerTerm implements TermContext {
     this.store = new HandlerStore(deps, hints?.store);
     this.hold = new Hold(this.store);
     this.reporter = new Reporter(this.store);
-    this.erasures = new Erasures(this.store);
+    this.erasures = new Erasures(this.store, this.hold);
     this.cleanup = new Cleanup(this.store);
     this.calls = new Calls(this.store);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;

@@ -1,3 +1,5 @@
+import type { ShardIndex } from "../../core/log/types.ts";
+
 /** One step of an erasure, at the leader of one shard. */
 export interface EraseRequest {
   readonly kind: "erase";
@@ -5,15 +7,18 @@ export interface EraseRequest {
   readonly name: string;
   readonly isPrefix: boolean;
   readonly position: ErasurePosition;
+  /** To be stored before the step: see `core/handlers/fences.ts`. */
+  readonly fences?: readonly ShardIndex[];
 }
 
-/** How far an erasure has come in a shard. It deletes the logs, and then removes the handlers' copies. */
+/** An erasure deletes the logs, removes the handlers' copies, and checks that no log has appeared since. */
+export const erasurePasses = ["logs", "copies", "check"] as const;
+
+/** How far an erasure has come in a shard. */
 export interface ErasurePosition {
-  readonly part: "logs" | "copies";
+  readonly pass: (typeof erasurePasses)[number];
   /** The last name or key that was scanned, or empty. */
   readonly after: string;
-  /** If this is false, the copies are only searched once a log was deleted. */
-  readonly needsCopies: boolean;
   /** From the leader's last answer. With any other, the step does nothing but return the right one. */
   readonly nonce: number | null;
 }
@@ -25,10 +30,14 @@ export interface ErasureStep {
   readonly keptOutputs: number;
   /** Some of the other logs that still read erased records. */
   readonly forks: readonly string[];
-  /** Null once the shard is done. */
+  /** Set if a backup holds the shard, or if a check has found a log. */
+  readonly obstacle?: "hold" | "log";
+  /** Null once the shard is done with this pass. */
   readonly next: ErasurePosition | null;
 }
 
 export interface EraseAnswer extends ErasureStep {
   readonly kind: "erase";
+  /** The end of the Raft log after the step. It is committed. */
+  readonly end: ShardIndex;
 }

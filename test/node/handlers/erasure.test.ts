@@ -1,8 +1,14 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
+import { runErasure } from "../../../src/client/erasure.ts";
+import { holdCommand } from "../../../src/core/backup/hold.ts";
+import { BACKUPS_LOG } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { EraseRequest, ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
+import { connectionTo } from "../../core/backup/files.ts";
 import { range } from "../../core/handlers/records.ts";
-import { doing, newNodes } from "../splitting.ts";
+import { newIsolate } from "../../routing/running-nodes.ts";
+import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
+import { doing, newNodes, stepOf } from "../splitting.ts";
 import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
 
 const SECRET = "anna@example.com";
@@ -35,16 +41,18 @@ function deploy(app: HandlerApp, onFailure?: "stop"): Promise<HandlerApp> {
 
 function erase(app: HandlerApp, name = "in/anna/", between = () => {}) {
   const all = { logs: 0, keptOutputs: 0, requests: [] as EraseRequest[] };
-  let position: ErasurePosition | null = { part: "logs", after: "", needsCopies: true, nonce: null };
-  while (position !== null) {
-    const request: EraseRequest = { kind: "erase", name, isPrefix: name.endsWith("/"), position };
-    const answer = app.ask(request);
-    if (answer.kind !== "erase") throw new Error(JSON.stringify(answer));
-    all.logs += answer.logs;
-    all.keptOutputs += answer.keptOutputs;
-    all.requests.push(request);
-    position = answer.next;
-    between();
+  for (const pass of ["logs", "copies"] as const) {
+    let position: ErasurePosition | null = { pass, after: "", nonce: null };
+    while (position !== null) {
+      const request: EraseRequest = { kind: "erase", name, isPrefix: name.endsWith("/"), position };
+      const answer = app.ask(request);
+      if (answer.kind !== "erase") throw new Error(JSON.stringify(answer));
+      all.logs += answer.logs;
+      all.keptOutputs += answer.keptOutputs;
+      all.requests.push(request);
+      position = answer.next;
+      between();
+    }
   }
   return all;
 }
@@ -126,4 +134,102 @@ it("a late step erases nothing of a customer who has come back", async () => {
   await app.untilIdle();
   for (const request of requests) app.ask(request);
   expect([app.read(anna).length, app.letters().length]).toEqual([1, 1]);
+});
+
+describe("with several shards", () => {
+  const eraseAll = (nodes: ScriptedNodes) =>
+    runErasure(connectionTo(newIsolate(nodes)), { prefix: "in/anna/" });
+
+  /** The outputs of `main` stay in flight until the test calls their entry in `sends`. */
+  async function withSlowLink() {
+    const app = await deploy(new HandlerApp());
+    app.split();
+    await app.untilIdle();
+    const { handlers } = app.cluster.machine("main/1");
+    const { append } = handlers;
+    const sends: (() => void)[] = [];
+    handlers.append = (...args) => void sends.push(() => append(...args));
+    const deliver = async (): Promise<void> => {
+      handlers.append = append;
+      for (const send of sends) send();
+      await app.pass(15_000);
+    };
+    return { app, nodes: new ScriptedNodes(app.cluster), sends, deliver };
+  }
+
+  it.each([
+    ["an output", []],
+    ["a timer", [100]],
+  ])("%s in flight creates no erased log, and still reaches any other", async (_, delay) => {
+    const { app, nodes, sends, deliver } = await withSlowLink();
+    app.append(bob, [farAnna, null, ...delay], [farBob, 1, ...delay]);
+    await app.until(() => sends.length === 2);
+    await eraseAll(nodes);
+    await deliver();
+    expect([copies(app), app.read(farBob)]).toEqual([0, [1]]);
+    app.append(bob, [farAnna, 2, ...delay]);
+    await app.pass(2_000);
+    expect(app.read(farAnna)).toEqual([2]);
+  });
+
+  it("an output that waits for the courier is not sent", async () => {
+    const { app, nodes, sends, deliver } = await withSlowLink();
+    for (const at of range(0, 33)) app.append(nameIn("main", `in/${at}/`), [farAnna]);
+    await app.until(() => sends.length === 32);
+    await app.pass(200);
+    await eraseAll(nodes);
+    await deliver();
+    expect(copies(app)).toBe(0);
+  });
+
+  it.each(range(1, 7))("an output that arrives before step %d leaves no dead letter", async (step) => {
+    const { app, nodes, sends } = await withSlowLink();
+    app.append(nameIn("main", "in/anna/source"), [farAnna, { fail: SECRET }]);
+    await app.until(() => sends.length === 1);
+    let steps = 0;
+    nodes.events.push({
+      when: "before",
+      matches: ({ kind }, shard) => kind === "erase" && shard === "main~8" && ++steps === step,
+      happen: () => {
+        sends[0]?.();
+        return app.pass(200);
+      },
+    });
+    await eraseAll(nodes);
+    await app.pass(15_000);
+    expect([nodes.events, copies(app)]).toEqual([[], 0]);
+  });
+
+  it("a timer stays while a backup holds its shard", async () => {
+    const { app, nodes } = await withSlowLink();
+    app.append(bob, [farAnna, null, "7d"]);
+    await app.pass(1_000);
+    for (const command of [createCommand(BACKUPS_LOG), holdCommand(app.now, 20_000)]) app.ask(doing(command));
+    const timers: unknown[] = [];
+    app.cluster.world.after(19_000, () => timers.push(app.status()?.timers));
+    await eraseAll(nodes);
+    expect([...timers, app.status()?.timers]).toEqual([1, 0]);
+    expect(nodes.asked.length).toBeLessThan(60);
+  });
+
+  it.each(range(1, 6))("a split before step %d leaves no copy in either shard", async (step) => {
+    const app = await deploy(new HandlerApp());
+    for (const log of [anna, farAnna]) app.append(log, { keep: SECRET }, { fail: SECRET });
+    for (const log of [bob, farBob])
+      app.append(log, [anna, null, "7d"], [farAnna, null, "7d"], [log, 1, "7d"]);
+    await app.pass(2_000);
+    const nodes = new ScriptedNodes(app.cluster);
+    let steps = 0;
+    nodes.events.push({
+      when: "before",
+      matches: ({ kind }) => kind === "erase" && ++steps === step,
+      happen: () => {
+        app.ask({ kind: "split" });
+        app.cluster.until(() => stepOf(app.cluster) === "bootstrapping");
+      },
+    });
+    await eraseAll(nodes);
+    await app.pass(30_000);
+    expect([copies(app), app.status()?.timers, app.status("main~8")?.timers]).toEqual([0, 1, 1]);
+  });
 });

@@ -1,10 +1,13 @@
 // Erases a log or a prefix in all shards. `node/handlers/erasure.ts` has the steps.
+//
+// All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
+// and the check comes after the last of those is gone. If it finds a new log, another round follows.
 
 import { logName, logPrefix } from "../../../protocol/http/parameters.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { EraseRequest, ErasureStep } from "../../../protocol/transport/erasure.ts";
-import { leftMs, type RequestContext } from "../../../routing/context.ts";
+import { type EraseRequest, type ErasureStep, erasurePasses } from "../../../protocol/transport/erasure.ts";
+import { inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { json, route } from "../../http/api-route.ts";
 import { purgeCachedPages } from "../../reading/page-cache.ts";
 import { cursorAt, isFinished, type Positions, positionsCursor, stepInEachShard } from "../handlers/steps.ts";
@@ -12,23 +15,24 @@ import { cursorAt, isFinished, type Positions, positionsCursor, stepInEachShard 
 /** The most steps that one request takes in each shard. */
 const STEPS_MAX = 8;
 
+const ROUNDS_MAX = 5;
+
+/** How soon a step is tried again while a backup holds its shard. */
+const HELD_MS = 1_000;
+
 const positionSchema = z.object({
-  part: z.enum(["logs", "copies"]),
+  round: z.int(),
+  pass: z.enum(erasurePasses),
   after: z.string(),
-  needsCopies: z.boolean(),
   nonce: z.number().nullable(),
-  isSecondPass: z.boolean(),
 });
 
-type Progress = Positions<z.infer<typeof positionSchema>>;
+type Position = z.infer<typeof positionSchema>;
+type Progress = Positions<Position>;
 type Selection = Pick<EraseRequest, "name" | "isPrefix">;
 
-/**
- * There are two passes. Suppose that shard A is done, and a timer in shard B fires before B has removed it.
- * That can create a log with the prefix in A. So once all shards are done, each looks for logs again.
- */
-const startOfPass = (isSecondPass: boolean): Progress => [
-  [0, { part: "logs", after: "", needsCopies: !isSecondPass, nonce: null, isSecondPass }],
+const startOf = (round: number, pass: Position["pass"]): Progress => [
+  [0, { round, pass, after: "", nonce: null }],
 ];
 
 const erasureInput = z
@@ -69,7 +73,7 @@ export const eraseLogs = route({
   // A cursor has a key for each shard.
   bodyBytesMax: 16_384,
   responses: { 200: json("The erasure is complete if `cursor` is null.", erasedOutput) },
-  async handle({ c, body: { log, prefix = "", cursor = startOfPass(false) }, context }) {
+  async handle({ c, body: { log, prefix = "", cursor = startOf(1, "logs") }, context }) {
     const selection = { name: log ?? prefix, isPrefix: log === undefined };
     const { steps, progress } = await takeSteps(await context(), selection, cursor);
     if (log !== undefined && isFinished(progress)) purgeCachedPages(c, log);
@@ -87,22 +91,46 @@ async function takeSteps(ctx: RequestContext, selection: Selection, start: Progr
   const spareMs = leftMs(ctx) / 2;
   const steps: ErasureStep[] = [];
   let progress = start;
-  for (let taken = 0; taken < STEPS_MAX && !isFinished(progress); taken += 1) {
-    const isSecondPass = progress.some(([, position]) => position?.isSecondPass);
-    const { results, positions } = await stepInEachShard(
-      ctx,
-      progress,
-      async ({ api, call, shard }, position) => {
-        const step = await api.router.toLeader(call, shard, { kind: "erase", ...selection, position });
-        return { ...step, next: step.next && { ...step.next, isSecondPass } };
-      },
-    ).catch((cause) => {
+  for (let taken = 0; taken < STEPS_MAX; taken += 1) {
+    const [current] = progress.flatMap(([, position]) => position ?? []);
+    if (current === undefined) break;
+    const { results, positions } = await takeStep(ctx, selection, progress, current).catch((cause) => {
       if (taken === 0 || !(cause instanceof ProblemError)) throw cause;
       throw new ProblemError("outcome-unknown", `The erasure is incomplete (${cause.kind}).`, { cause });
     });
     steps.push(...results);
-    progress = isFinished(positions) && !isSecondPass ? startOfPass(true) : positions;
+    progress = progressAfter(current, results, positions);
+    if (results.some(({ obstacle }) => obstacle === "hold")) await ctx.api.world.sleep(HELD_MS);
     if (leftMs(ctx) < spareMs) break;
   }
   return { steps, progress };
+}
+
+/** A check begins by telling each shard where all Raft logs end: see `core/handlers/fences.ts`. */
+async function takeStep(ctx: RequestContext, selection: Selection, progress: Progress, current: Position) {
+  const ask = ({ api, call, shard }: RequestContext, step: Pick<EraseRequest, "position" | "fences">) =>
+    api.router.toLeader(call, shard, { kind: "erase", ...selection, ...step });
+  const beginsCheck = current.pass === "check" && current.after === "";
+  const answers = beginsCheck ? await inEachShard(ctx, (shard) => ask(shard, { position: current })) : [];
+  const fences = answers.map(({ end }) => end);
+  return stepInEachShard(ctx, progress, async (shard, position) => {
+    const step = await ask(shard, { position, ...(fences.length > 1 && { fences }) });
+    return { ...step, next: step.next && { ...step.next, round: current.round } };
+  });
+}
+
+function progressAfter(
+  { round, pass }: Position,
+  steps: readonly ErasureStep[],
+  reached: Progress,
+): Progress {
+  if (steps.some(({ obstacle }) => obstacle === "log")) {
+    if (round < ROUNDS_MAX) return startOf(round + 1, "logs");
+    throw new ProblemError(
+      "outcome-unknown",
+      "New logs keep appearing. Stop their writers, and erase again.",
+    );
+  }
+  const next = erasurePasses[erasurePasses.indexOf(pass) + 1];
+  return next !== undefined && isFinished(reached) ? startOf(round, next) : reached;
 }
