@@ -42,7 +42,7 @@ const isolatedFiles = [
   // They look at what a module remembers.
   "test/worker/http/provider-tokens.test.ts",
   "test/routing/account-limit.test.ts",
-  "test/runner/registry.test.ts",
+  "test/runner/{registry,without-node}.test.ts",
   "test/core/soft-invariant.test.ts",
   // It measures processor time.
   "test/worker/api/costs.test.ts",

@@ -61,7 +61,7 @@ groups:
           runbook: docs/guides/incidents.md#appends-are-slow-or-refused
 
       - alert: TimberlineOverloaded
-        expr: sum by (cluster, shard, reason) (rate(timberline_node_failures_total{reason=~"overloaded|busy|too-many-requests|too-many-readers"}[5m])) > 0.1
+        expr: sum by (cluster, shard, reason) (rate(timberline_node_failures_total{reason=~"overloaded|busy|too-many-requests|too-many-readers|too-many-calls"}[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -7,13 +7,13 @@ import { register } from "./runner/registry.ts";
 import { client } from "./worker/own-client.ts";
 
 /**
- * Calls a function with each new record of the given logs, in order within each log. Records that the
+ * Runs a function with each new record of the given logs, in order within each log. Records that the
  * function emits are stored exactly once. Its other side effects happen at least once. Call `handle` at the
  * top level of the Worker that exports Timberline's Durable Objects. Throws a `TypeError` for an invalid
  * option, a duplicate name, or a call after the Worker has started, as in a lazily imported module.
  *
- * The types of the state and the result are inferred, unless you pass type arguments. So with `state`, let a
- * schema give the records their type.
+ * All types are inferred. Without a schema, annotate the record as `HandlerRecord<Order>`, or name the types
+ * yourself: `handle<Order, Env, State, Result>`.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @param run if a caller waits for the record, this returns its result: up to 64 KiB of JSON, or nothing
  * @returns an object that calls the handler, and reads its state
@@ -28,9 +28,9 @@ import { client } from "./worker/own-client.ts";
 export function handle<
   Json = unknown,
   Bindings = Cloudflare.Env,
-  Param extends string = string,
   State extends object | undefined = undefined,
   Result = unknown,
+  Param extends string = string,
   In = Json,
 >(
   name: string,
@@ -54,9 +54,9 @@ export function handle<
 export function handleBatch<
   Json = unknown,
   Bindings = Cloudflare.Env,
-  Param extends string = string,
   State extends object | undefined = undefined,
   Result = unknown,
+  Param extends string = string,
   In = Json,
 >(
   name: string,

@@ -13,6 +13,7 @@ import {
   RECORD_BYTES_MAX,
   TOKEN_LENGTH_MAX,
 } from "../../src/core/log/limits.ts";
+import { CALL_BYTES_MIN } from "../../src/node/requests/load.ts";
 import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.ts";
 import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
 import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
@@ -39,7 +40,7 @@ const disconnected = ["the connection is closed"] as const;
 const recordFails = ["the record fails without retries"] as const;
 const emitThrows = ["[`emit`](handlers.md#emit) throws a `NonRetryableError`"] as const;
 
-const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax } = optionsFrom({
+const { storageBytesMax, uncommittedBytesMax, requestsMax, readersMax, callBytesMax } = optionsFrom({
   TIMBERLINE_PLAN: "paid",
 });
 
@@ -84,9 +85,9 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ],
   ],
   "A handler": [
-    ["records that one call emits", count(BATCH_RECORDS_MAX), emitThrows],
+    ["records that one run of the function emits", count(BATCH_RECORDS_MAX), emitThrows],
     ["total size of those records", mebibytes(BATCH_BYTES_MAX), emitThrows],
-    ["logs that one call emits to", count(EMIT_LOGS_MAX), emitThrows],
+    ["logs that one run of the function emits to", count(EMIT_LOGS_MAX), emitThrows],
     ["delay of [a timer](state.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
     ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
     ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
@@ -124,6 +125,12 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       count(readersMax),
       "too-many-requests",
     ],
+    [
+      `calls that wait for results, each counted as at least ${CALL_BYTES_MIN / 1_024} KiB`,
+      mebibytes(callBytesMax),
+      "too-many-requests",
+    ],
+    ["the same, for one log", mebibytes(callBytesMax / 2), "too-many-requests"],
     ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-requests"],
     ["live readers of all sessions", count(LIVE_READERS_MAX), "too-many-requests"],
     [

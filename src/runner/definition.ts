@@ -69,7 +69,11 @@ export interface HandlerOptions<
    * @default grows while logs are waiting
    */
   readonly maxConcurrency?: number;
-  /** How many times a failed record is retried. `Infinity` is allowed. @default 20, about 15 minutes */
+  /**
+   * How many times a failed record is retried. `Infinity` is allowed.
+   * @default 20, about 15 minutes. A call is only retried until it is five seconds old, and so is an append
+   * if `expose` has `"call"`. That limit does not apply with `onFailure: "stop"`
+   */
   readonly maxRetries?: number;
   /**
    * The delay before the first retry. It doubles with each retry, with jitter, up to about 60 times this
@@ -77,7 +81,7 @@ export interface HandlerOptions<
    * @default "1s"
    */
   readonly retryDelay?: Duration;
-  /** How long one call may take before it counts as failed, up to ten minutes. @default "1m" */
+  /** How long one run may take before it counts as failed, up to ten minutes. @default "1m" */
   readonly timeout?: Duration;
   /**
    * What happens after the last retry. Either the record becomes a dead letter, or the handler stops at that
@@ -100,6 +104,12 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
    * and clients can't predict it.
    */
   readonly id: string;
+  /**
+   * The name of the handler that emitted this record, at once or by a timer. It is null for a record that was
+   * appended or came with a call. No client can set it.
+   * @example if (json === "expire" && emittedBy === "checkout") state.status = "cancelled";
+   */
+  readonly emittedBy: string | null;
 }
 
 /** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
@@ -120,7 +130,7 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   /**
    * Appends a record to any log, exactly once and in order, if the function succeeds. The log is created if
    * its name is new. A log from `defineLog` only accepts values that fit its schema. Throws
-   * `NonRetryableError` for an invalid record, or if one call of the function exceeds 1,000 records, 1 MiB or
+   * `NonRetryableError` for an invalid record, or if one run of the function exceeds 1,000 records, 1 MiB or
    * 100 logs.
    *
    * With `options` it sets a timer: the record is appended once, and never early. A timer can't be cancelled,
@@ -136,7 +146,7 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   ) => void;
   /**
    * This log's state, if the handler has the option `state`. Change it in place. It is committed together
-   * with the position and the outputs, so a call that throws or times out changes nothing. The record fails
+   * with the position and the outputs, so a run that throws or times out changes nothing. The record fails
    * without retries if the state exceeds 128 KiB of JSON, or has a value that JSON would change, such as a
    * `Map`, a `Date` or `NaN`. Setting a field to `undefined` deletes it.
    */
@@ -148,7 +158,7 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
   /** The number of this attempt. It starts at 1, and increases each time the record fails. */
   readonly attempts: number;
   /**
-   * Aborted when the call times out. Pass it to `fetch`, or the request may overlap with the next attempt.
+   * Aborted when the run times out. Pass it to `fetch`, or the request may overlap with the next attempt.
    */
   readonly signal: AbortSignal;
   /** The Worker's bindings. */
@@ -158,6 +168,8 @@ export interface HandlerContext<Bindings = unknown, Param extends string = strin
 /** A handler with its function. */
 export interface Definition extends WorkerDeclaration {
   readonly allowLoops: boolean;
+  /** Whether `Job.overdueBefore` applies. */
+  readonly failsFast: boolean;
   /** Extracts the parameters from the name of a log. */
   paramsOf(log: string): HandlerContext["params"];
   /** The user's function. Depending on `form`, `input` is one record or an array of records. */
@@ -236,6 +248,7 @@ export function define(
     schema,
     allowLoops,
     expose,
+    failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
     initialState: state === undefined ? null : { json: stateJson(state), fields: Object.keys(state) },
     paramsOf: (log) =>

@@ -1,10 +1,10 @@
 /**
- * Calls a handler's function with the next records of one log.
+ * Runs a handler's function with the next records of one log.
  *
  * Invariants:
  * - Records are handled in order. Each one before the reported `next` has succeeded, is omitted, or is in
  *   `skipped`.
- * - A call's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
+ * - A run's outputs, timers, state and result count together, and only if it succeeded in time. Otherwise
  *   its retry would apply them twice.
  */
 
@@ -38,11 +38,11 @@ export interface RunnerHost {
 /** What all jobs of a runner have used of the platform's limits. */
 export interface RunnerUsage {
   /**
-   * How many calls have waited for I/O since the newest invocation arrived. The platform charges all of the
+   * How many runs have waited for I/O since the newest invocation arrived. The platform charges all of the
    * object's subrequests to its newest request.
    */
   waits: number;
-  /** How many calls have timed out and still not returned. */
+  /** How many runs have timed out and still not returned. */
   abandoned: number;
 }
 
@@ -51,17 +51,17 @@ interface Deps {
   readonly usage: RunnerUsage;
   /** The end of the invocation's time slice. */
   readonly endsAt: number;
-  /** Tells the runner that a call waits for I/O. */
+  /** Tells the runner that a run waits for I/O. */
   onWait(): void;
 }
 
-/** A call that is still running after this many microtasks is assumed to be waiting for I/O. */
+/** A run that goes on after this many microtasks is assumed to be waiting for I/O. */
 const MICROTASKS_MAX = 256;
 
 /** A job ends once its results have this size, so that they stay within 256 KiB. */
 const ENOUGH_RESULT_BYTES = 262_144 - RESULT_BYTES_MAX;
 
-/** What a call threw. The value is wrapped because a handler can throw null too. */
+/** What a run threw. The value is wrapped because a handler can throw null too. */
 interface Thrown {
   readonly anything: unknown;
   readonly wasOutage: boolean;
@@ -73,7 +73,7 @@ export class RunningJob {
   readonly #deps: Deps;
   readonly #params: HandlerContext["params"];
   readonly #controller = new AbortController();
-  readonly #outputs = new Outputs();
+  readonly #outputs: Outputs;
   readonly #state: JobState | null;
   readonly #results: Handled["results"][number][] = [];
   readonly #skipped: Handled["skipped"][number][] = [];
@@ -87,6 +87,7 @@ export class RunningJob {
     this.#handler = handler;
     this.#job = job;
     this.#deps = deps;
+    this.#outputs = new Outputs(handler.name);
     this.#running = { handler: handler.name, log: job.log, isOver: false };
     this.#params = handler.paramsOf(job.log);
     this.#state = handler.initialState === null ? null : new JobState(handler.initialState, job.state);
@@ -148,30 +149,32 @@ export class RunningJob {
   async #collect(record: HandlerRecord, batch: HandlerRecord[]): Promise<boolean> {
     const { schema } = this.#handler;
     const thrown = schema && (await this.#attempt(() => this.#withTimeout(validate(record, schema))));
-    if (thrown) return batch.length === 0 && this.#fail(thrown, 1);
+    if (thrown) return batch.length === 0 && this.#fail(thrown, 1, this.#isOverdue(record, false));
     batch.push(record);
     return this.#hasRoom;
   }
 
   #handleBatch(batch: readonly HandlerRecord[]): Promise<boolean> {
-    return this.#handle(batch.length, false, async (run) => run(batch));
+    return this.#handle(batch, false, async (run) => run(batch));
   }
 
   #handleOne(record: HandlerRecord, wantsResult: boolean): Promise<boolean> {
     const { schema, form } = this.#handler;
-    return this.#handle(1, wantsResult, async (run) => {
+    return this.#handle([record], wantsResult, async (run) => {
       if (schema !== undefined) await validate(record, schema);
       return run(form === "batch" ? [record] : record);
     });
   }
 
-  /** Makes one call for the next `count` records, and returns whether the job goes on. */
+  /** Runs the function once for the next records, and returns whether the job goes on. */
   async #handle(
-    count: number,
+    records: readonly HandlerRecord[],
     wantsResult: boolean,
     body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
-    const call = { emitted: new Outputs(), isOver: false };
+    const count = records.length;
+    const isOverdue = records.some((record) => this.#isOverdue(record, wantsResult));
+    const call = { emitted: new Outputs(this.#handler.name), isOver: false };
     const context = this.#contextOf(call);
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
@@ -184,10 +187,20 @@ export class RunningJob {
       this.#resultBytes += byteLength(json ?? "");
     });
     call.isOver = true;
-    if (thrown !== null) return this.#fail(thrown, count);
+    if (thrown !== null) return this.#fail(thrown, count, isOverdue);
     if (this.#job.emits) this.#outputs.addAll(call.emitted);
     this.#next += count;
     return this.#hasRoom;
+  }
+
+  /**
+   * Whether a record gets no further retry. A user who may call the handler may also append to its log, and
+   * could otherwise hold up all other callers that way.
+   */
+  #isOverdue({ timestamp, emittedBy }: HandlerRecord, isCall: boolean): boolean {
+    const { failsFast, expose } = this.#handler;
+    const isFromCaller = isCall || (emittedBy === null && expose.includes("call"));
+    return failsFast && isFromCaller && timestamp < (this.#job.overdueBefore ?? 0);
   }
 
   #contextOf(call: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {
@@ -234,7 +247,7 @@ export class RunningJob {
   }
 
   /**
-   * Awaits a call until its timeout. A promise can't be cancelled, so a late call is signalled and abandoned.
+   * Awaits a run until its timeout. A promise can't be cancelled, so a late run is signalled and abandoned.
    */
   async #withTimeout(call: Promise<unknown>): Promise<unknown> {
     const { host, usage, onWait } = this.#deps;
@@ -261,16 +274,18 @@ export class RunningJob {
   }
 
   /** Notes the failure of the next `count` records, and returns whether the job goes on. */
-  #fail(thrown: Thrown, count: number): boolean {
+  #fail(thrown: Thrown, count: number, isOverdue: boolean): boolean {
     const seq = this.#next;
     const records = count === 1 ? `record ${seq}` : `records ${seq} to ${seq + count - 1}`;
     const line = `The handler ${this.#handler.name} failed at ${records} of ${this.#job.log}:`;
     this.#deps.host.logError(line, thrown.anything);
-    const failure = classify(thrown, count);
+    const failure = classify(thrown, count, isOverdue);
     // Earlier records have used up the subrequests. Leave this one to the next job, without counting a
     // failed attempt.
     if (seq > this.#first && /Too many (subrequests|API requests)/.test(failure.error)) return false;
-    if (failure.cause !== "permanent" || this.#skipped.length >= this.#job.skipsMax) {
+    // After a timeout, the next record would get a signal that is already aborted.
+    const maySkip = this.#skipped.length < this.#job.skipsMax && !this.#controller.signal.aborted;
+    if (failure.cause !== "permanent" || !maySkip) {
       this.#failure = failure;
       return false;
     }
@@ -280,10 +295,10 @@ export class RunningJob {
   }
 }
 
-function classify({ anything, wasOutage }: Thrown, count: number): RecordFailure {
+function classify({ anything, wasOutage }: Thrown, count: number, isOverdue: boolean): RecordFailure {
   const failure = failureOf(anything);
-  if (failure.cause === "permanent")
-    return count === 1 ? failure : { ...failure, cause: "batch", delayMs: 0 };
+  if (failure.cause === "permanent" || (isOverdue && !wasOutage))
+    return count === 1 ? { ...failure, cause: "permanent" } : { ...failure, cause: "batch", delayMs: 0 };
   if (wasOutage) return { ...failure, cause: "cluster" };
   return count === 1 ? failure : { ...failure, cause: "batch" };
 }

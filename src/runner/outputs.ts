@@ -21,15 +21,15 @@ import { isLogName } from "../protocol/http/log-name.ts";
 import type { EmitOptions } from "./definition.ts";
 import { NonRetryableError } from "./errors.ts";
 
-/** The most logs that one call of a handler's function may emit to. */
+/** The most logs that one run of a handler's function may emit to. */
 export const EMIT_LOGS_MAX = 100;
 
 /** How far ahead a timer may be: a leap year. */
 export const TIMER_MS_MAX = 366 * 86_400_000;
 
 /**
- * A job ends once its outputs reach one of these. They are only checked between calls of the function, so the
- * leader needs room for all that one more call may emit.
+ * A job ends once its outputs reach one of these. They are only checked between runs of the function, so the
+ * leader needs room for all that one more run may emit.
  */
 const enough = { bytes: 262_144, batches: 300, timers: 200 };
 
@@ -60,6 +60,7 @@ const keyOf = ({ log, due }: Envelope): string => (due === null ? log : `${log} 
 
 /** Emitted records, by log and due time, in as few batches as the limits of an append allow. */
 export class Outputs {
+  readonly #handler: string;
   readonly #batches: OpenBatch[] = [];
   /** The newest batch for each log, and for each pair of a log and a due time. */
   readonly #logs = new Map<string, OpenBatch>();
@@ -68,6 +69,10 @@ export class Outputs {
   #bytes = 0;
   /** An upper bound on the bytes that encoding adds to the records. */
   #framingBytes = 0;
+
+  constructor(handler: string) {
+    this.#handler = handler;
+  }
 
   /** Adds a copy of a record. Throws `NonRetryableError` if it is invalid or exceeds a limit. */
   add(envelope: Envelope, input: RecordInput, schema?: StandardSchemaV1): void {
@@ -79,11 +84,11 @@ export class Outputs {
     if (this.#bytes + recordBytes(record) > BATCH_BYTES_MAX) throw tooMuch(`${BATCH_BYTES_MAX} bytes`);
     if (due === null && this.#logs.size === EMIT_LOGS_MAX && !this.#logs.has(log))
       throw tooMuch(`records for ${EMIT_LOGS_MAX} logs`);
-    this.#push(envelope, record);
+    this.#push(envelope, { ...record, emittedBy: this.#handler });
   }
 
   /**
-   * Adds the outputs of a successful call. Suppose that it has emitted text to a log that only accepts JSON.
+   * Adds the outputs of a successful run. Suppose that it has emitted text to a log that only accepts JSON.
    * That output must not share a batch with valid ones of other records, or they would all be refused.
    */
   addAll(other: Outputs): void {
@@ -107,8 +112,8 @@ export class Outputs {
     batch.isJson &&= record.format === "json";
     this.#count += 1;
     this.#bytes += bytes;
-    // MessagePack adds at most 9 bytes to a record, and 5 each to the name and the value of a header.
-    this.#framingBytes += 9 + 10 * record.headers.length;
+    // MessagePack adds at most 11 bytes to a record and its emitter, and 10 to a header.
+    this.#framingBytes += 11 + this.#handler.length + 10 * record.headers.length;
   }
 
   #batchWithRoom(envelope: Envelope, bytes: number): OpenBatch {
@@ -243,4 +248,4 @@ function jsonOf(input: Partial<ClientRecord>): string | undefined {
 
 export const invalid = (rule: string): NonRetryableError => new NonRetryableError(`Can't emit: ${rule}.`);
 
-const tooMuch = (limit: string) => invalid(`one call of a handler may emit at most ${limit}`);
+const tooMuch = (limit: string) => invalid(`one run of a handler may emit at most ${limit}`);

@@ -32,7 +32,7 @@ export function* jobRecords(job: Job, handler: string): Generator<JobRecord> {
 }
 
 function recordOf({ log, secret }: Job, raw: RawRecord, seq: number, timestamp: number): HandlerRecord {
-  const { format, headers, value } = raw;
+  const { format, headers, value, emittedBy = null } = raw;
   const record = {
     // This is a getter because many handlers never use the id, which costs more than the rest of the record.
     get id() {
@@ -40,6 +40,7 @@ function recordOf({ log, secret }: Job, raw: RawRecord, seq: number, timestamp: 
     },
     seq,
     timestamp,
+    emittedBy,
     headers: Object.fromEntries(headers.filter(([name]) => name !== CALL_HEADER)),
     json: undefined as unknown,
   };

@@ -9,12 +9,12 @@ import { JSON_DEPTH_MAX } from "../protocol/http/json-scanner.ts";
 import { NonRetryableError } from "./errors.ts";
 
 /**
- * A log's state during a job. It is kept as text, and each call gets its own copy. So a call that fails, or
+ * A log's state during a job. It is kept as text, and each run gets its own copy. So a run that fails, or
  * goes on after its timeout, can only change an object that nobody reads.
  */
 export class JobState {
   readonly #initial: InitialState;
-  /** The state that the first call saw. A new default field alone is no reason for a write. */
+  /** The state that the first run saw. A new default field alone is no reason for a write. */
   #before: string | null = null;
   #json: string;
 

@@ -45,6 +45,7 @@ test("each customer has a running total", async () => {
 test("after a day, only the unpaid order is cancelled, and can't be paid any more", async () => {
   const checkout = client().handler("checkout");
   await atOnce(2, (i) => checkout.call(`orders/${i}`, { json: "place" }));
+  expect(await checkout.call("orders/0", { json: "expire" })).toBe("unpaid");
   const pay = (i: number) => checkout.call(`orders/${i}`, { json: "pay" });
   await pay(0);
   expect(await checkout.fireTimers({ within: "23h" })).toEqual({ count: 0 });

@@ -143,7 +143,7 @@ test("a local rehearsal takes every step", async () => {
     "wake from sleep",
     "new leader after a reset",
     "slow handlers",
-    "a long call",
+    "a long run",
     "a deployment under load",
     "public suite",
     "removal",

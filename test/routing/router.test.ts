@@ -282,6 +282,7 @@ describe("a read goes", () => {
     "busy",
     "too-many-requests",
     "too-many-readers",
+    "too-many-calls",
   ])("on to another node after %s", async (fault) => {
     fail(1, fault);
     expect(await api.read("a")).toMatchObject({ status: 200 });

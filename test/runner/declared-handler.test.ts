@@ -3,6 +3,7 @@ import * as z from "zod";
 import { type DeclaredHandler, defineLog, type Handler, Timberline } from "../../src/client/index.ts";
 import { runAs } from "../../src/isolate/running-handler.ts";
 import { declaredHandler } from "../../src/runner/declared-handler.ts";
+import type { HandlerRecord } from "../../src/runner/definition.ts";
 import { handle, handleBatch } from "./declaring.ts";
 
 const accounts = defineLog("accounts/:id", z.object({ amount: z.string().transform(Number) }));
@@ -28,6 +29,21 @@ it("infers the types of the record, the state, the result and the parameters", (
   expectTypeOf(counter).returns.toEqualTypeOf<DeclaredHandler<number, undefined, number>>();
   const untyped = () => handle<string>("notes", { logs: "notes" }, () => {});
   expectTypeOf(untyped).returns.toEqualTypeOf<DeclaredHandler<string, undefined>>();
+});
+
+it("types a handler with state and no schema, by an annotation or by type arguments", () => {
+  const options = { logs: "sales", state: { sum: 0 } };
+  type Totals = DeclaredHandler<number, { sum: number }, number>;
+  const annotated = () =>
+    handle("totals", options, ({ json }: HandlerRecord<number>, { state }) => state.sum + json);
+  expectTypeOf(annotated).returns.toEqualTypeOf<Totals>();
+  const explicit = () =>
+    handle<number, { RATE: number }, { sum: number }, number>(
+      "totals",
+      options,
+      ({ json }, { state, env }) => state.sum + env.RATE * json,
+    );
+  expectTypeOf(explicit).returns.toEqualTypeOf<Totals>();
 });
 
 it("refuses a call from the function that handles the same log, until that has returned", async () => {

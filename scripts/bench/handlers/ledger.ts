@@ -6,7 +6,6 @@ import { steadily } from "../../../src/tools/cli/measure.ts";
 import { moveLeadership } from "../../../src/tools/local/requests.ts";
 import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { untilAsleep } from "../cluster.ts";
-import { Sender } from "../reference/sender.ts";
 import { Client } from "../regions/client.ts";
 import { clientRegions, type DistantCluster, LEADER } from "../regions/cluster.ts";
 import type { Row } from "../regions/row.ts";
@@ -54,14 +53,11 @@ async function withdrawals(client: Client): Promise<Row> {
 
 const DECISIONS = 1_500;
 
-/** The first round warms up the code. Plain HTTP leaves more of the machine to the nodes. */
-async function decisions(client: Client, { url }: DistantCluster): Promise<Row> {
-  const sender = new Sender(url, false);
-  const round = () =>
-    inParallel(DECISIONS, () => sender.call({ id: 0, region: LEADER }, "ledger", "accounts/busy", 1));
+/** The first round warms up the code. */
+async function decisions(client: Client): Promise<Row> {
+  const round = () => inParallel(DECISIONS, () => book(client, "busy", 1));
   await round();
   const tookMs = await timed(round);
-  sender.close();
   equal(await book(client, "busy", 0), 2 * DECISIONS);
   return atLeast("calls a second to one account, 64 callers", (1_000 * DECISIONS) / tookMs, 250);
 }

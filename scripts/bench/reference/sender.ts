@@ -38,12 +38,6 @@ export class Sender {
     return this.#send(producer, "POST", recordsPath(name), { records: [{ json: order }] });
   }
 
-  call(producer: Producer, handler: string, log: string, json: unknown): Promise<Answer> {
-    return this.#send(producer, "POST", `/v1/handlers/${handler}/logs/${encodeURIComponent(log)}/calls`, {
-      json,
-    });
-  }
-
   create(producer: Producer, log: string, settings: object): Promise<Answer> {
     return this.#send(producer, "PUT", `/v1/logs/${encodeURIComponent(log)}`, settings);
   }

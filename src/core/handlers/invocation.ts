@@ -57,6 +57,11 @@ export interface Job {
   readonly omitted: readonly number[];
   /** How often the first record has failed so far. */
   readonly attempts: number;
+  /**
+   * By default, a call with an earlier timestamp gets no further retry. Absent in a replay or the retry of a
+   * dead letter, where all records are old.
+   */
+  readonly overdueBefore?: number;
   /** False if the records are being replayed and their outputs are to be dropped. */
   readonly emits: boolean;
   /** How many permanently failing records the runner may skip before it has to stop. */

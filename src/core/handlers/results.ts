@@ -204,7 +204,7 @@ export function afterReplay(before: Cursor, { hasState }: Control): JobEffects {
 const LOST_CALLS_SUSPECT = 3;
 /** After this many lost calls in a row, each counts as a failed attempt of the record that it carried. */
 export const LOST_CALLS_MAX = 5;
-export const CRASHED = "The handler was reset during each call. It may have run out of memory or CPU time.";
+export const CRASHED = "The handler was reset during each run. It may have run out of memory or CPU time.";
 
 /**
  * Suppose that a record of another log crashes the isolate. This log's call is lost too, and that repeats for

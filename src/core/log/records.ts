@@ -15,6 +15,8 @@ export interface RawRecord {
   readonly headers: RecordHeaders;
   /** UTF-8 text, a JSON value in UTF-8 exactly as it was written, or the bytes of a binary record. */
   readonly value: Uint8Array;
+  /** The handler that emitted the record. This is not a header, so no append has a way to set it. */
+  readonly emittedBy?: string;
 }
 
 /** The form in which a record was sent, and in which it is returned. */
@@ -34,7 +36,8 @@ export function encodeRecords(records: readonly RawRecord[]): Uint8Array {
     records.length,
     records.reduce((sum, { value }) => sum + value.length, 0),
   );
-  for (const { format, headers, value } of records) batch.add(format, headers, value);
+  for (const { format, headers, value, emittedBy } of records)
+    batch.add(format, headers, value, 0, value.length, emittedBy);
   return batch.finish().records;
 }
 
@@ -43,7 +46,10 @@ export function decodeRecords(bytes: Uint8Array): RawRecord[] {
   const records: RawRecord[] = [];
   const batch = new BatchReader(bytes);
   while (batch.next()) {
-    records.push({ format: batch.format, headers: batch.headers(), value: batch.value() });
+    const { format } = batch;
+    const emittedBy = batch.emittedBy();
+    const record = { format, headers: batch.headers(), value: batch.value() };
+    records.push(emittedBy === null ? record : { ...record, emittedBy });
   }
   return records;
 }
@@ -97,8 +103,9 @@ const HEAD_BYTES = 6;
 const FRAMING_BYTES = 7;
 
 /**
- * Writes a batch, with each record as the list `[format, value, header name, header value, …]`. The output is
- * identical to that of `pack`, but takes a fraction of the time.
+ * Writes a batch, with each record as the list `[format, value, header name, header value, …]`. An emitted
+ * record ends with its handler's name. The output is identical to that of `pack`, but takes a fraction of the
+ * time.
  */
 export class BatchWriter {
   readonly #out: ByteWriter;
@@ -121,13 +128,15 @@ export class BatchWriter {
     source: Uint8Array,
     start = 0,
     end = source.length,
+    emittedBy?: string,
   ): void {
     this.#count += 1;
-    writeArray(this.#out, 2 + 2 * headers.length);
+    writeArray(this.#out, 2 + 2 * headers.length + (emittedBy === undefined ? 0 : 1));
     this.#out.number(recordFormats.indexOf(format), 1);
     writeBinary(this.#out, end - start);
     this.#out.bytes(source, start, end);
     for (const pair of headers) for (const text of pair) this.#out.bytes(packText(text));
+    if (emittedBy !== undefined) this.#out.bytes(packText(emittedBy));
   }
 
   /** Adds all records of another batch, without looking at them. */
@@ -190,7 +199,7 @@ export class BatchReader {
   end = 0;
   #at = 0;
   #left: number;
-  /** How many strings follow the value: a name and a value for each header. */
+  /** How many strings follow the value: a name and a value for each header, and maybe an emitter. */
   #texts = 0;
 
   constructor(bytes: Uint8Array) {
@@ -226,22 +235,37 @@ export class BatchReader {
     this.start = this.#skip(length);
     this.end = this.#at;
     this.#texts = fields - 2;
-    if (this.#texts % 2 !== 0) throw new CodecError("a header has no value");
+    if (this.#texts < 0) throw new CodecError("a record has no value");
     for (let text = 0; text < this.#texts; text += 1) this.#skipText();
     return true;
   }
 
   /** Decodes the current record's headers on demand, because a reader may skip most of a batch. */
   headers(): RecordHeaders {
-    if (this.#texts === 0) return none;
+    if (this.#texts < 2) return none;
+    const next = this.#at;
     this.#at = this.end;
-    const text = (): string => textDecoder.decode(this.bytes.subarray(this.#skipText(), this.#at));
-    return Array.from({ length: this.#texts / 2 }, () => [text(), text()] as const);
+    const length = Math.floor(this.#texts / 2);
+    const headers = Array.from({ length }, () => [this.#text(), this.#text()] as const);
+    this.#at = next;
+    return headers;
+  }
+
+  /** The handler that emitted the current record, if any. */
+  emittedBy(): string | null {
+    if (this.#texts % 2 === 0) return null;
+    this.#at = this.end;
+    for (let text = 1; text < this.#texts; text += 1) this.#skipText();
+    return this.#text();
   }
 
   /** The value of the current record, a view on `bytes`. */
   value(): Uint8Array {
     return this.bytes.subarray(this.start, this.end);
+  }
+
+  #text(): string {
+    return textDecoder.decode(this.bytes.subarray(this.#skipText(), this.#at));
   }
 
   /** Skips a string, and returns where its bytes begin. */

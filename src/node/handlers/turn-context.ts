@@ -47,6 +47,8 @@ export class TurnContext {
   readonly item: LoadedCursor;
   /** About how much memory its job and its effects take, once the pool no longer counts them. */
   heldBytes = 0;
+  /** The log's committed end when the turn began. `item.tail` moves on while a job runs. */
+  tailAtStart = 0;
   readonly #parts: HandlerParts;
   readonly #generation: number;
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
@@ -95,7 +97,7 @@ export class TurnContext {
     }
     // Suppose that a call arrives just after another. Waiting for this commit would cost it a third round
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
-    const mayGoOn = effects.results.length > 0 && this.#hasCaughtUp(effects);
+    const mayGoOn = effects.results.length > 0 && this.#hasCaughtUp(effects, this.tailAtStart);
     const step = { item, decide: () => rule(item.cursor) };
     this.heldBytes += weightOf(effects);
     this.#parts.finished.add(step);
@@ -104,11 +106,11 @@ export class TurnContext {
   }
 
   /**
-   * Whether the log's next job needs a newly committed record, which proves that this node still leads. A
-   * changed count of lost calls must be committed first, because the next call may crash this node.
+   * Whether the log's next job needs a record after `tail`, whose commit proves that this node still led. A
+   * changed count of lost calls must be committed first, because the next job may crash this node.
    */
-  #hasCaughtUp({ cursor }: JobEffects): boolean {
-    return cursor.position >= this.item.tail && cursor.lostCalls === this.item.cursor.lostCalls;
+  #hasCaughtUp({ cursor }: JobEffects, tail: number): boolean {
+    return cursor.position >= tail && cursor.lostCalls === this.item.cursor.lostCalls;
   }
 
   /** A log that has caught up, or has only failed, needs no write of its own. */
@@ -117,7 +119,7 @@ export class TurnContext {
     const { position, lostCalls } = effects.cursor;
     if (!isOnlyCursor(effects) || isLarge(effects.cursor) || lostCalls !== before.lostCalls) return false;
     const areFew = unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
-    return (areFew && this.#hasCaughtUp(effects)) || position === before.position;
+    return (areFew && this.#hasCaughtUp(effects, this.item.tail)) || position === before.position;
   }
 
   *committed(index: number): Coroutine<void> {

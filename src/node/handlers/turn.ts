@@ -45,6 +45,12 @@ const JOB_BYTES_MAX = 262_144;
 /** The most dead letters from one job. */
 const SKIPS_MAX = 64;
 
+/**
+ * For how long after its append a call is retried by default. A number of retries would not do, because a
+ * hundred bad calls would then hold up their log a hundred times as long as one.
+ */
+const CALL_RETRY_MS = 5_000;
+
 /** The delay before retrying a failure that is not recorded in the cursor. */
 const UNAVAILABLE_MS = 5_000;
 
@@ -60,6 +66,7 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
   const { item, deps } = turn;
   item.readAt = deps.raft.state.commitIndex;
   item.tail = source === null ? 0 : committedTail(turn, source);
+  turn.tailAtStart = item.tail;
   if (source === null) return "idle";
   try {
     const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
@@ -165,13 +172,14 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
 }
 
 function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly StoredBatch[]): Job {
-  const { handler, item } = turn;
+  const { handler, item, deps } = turn;
   const { position, replay, retry } = resumed(item.cursor, source);
   return {
     log: item.log,
     batches,
     omitted: replay === null ? [] : omittedIn(turn, source, position, batches),
     attempts: retry?.attempts ?? 0,
+    ...(replay === null && { overdueBefore: deps.host.now() - CALL_RETRY_MS }),
     emits: replay?.emits ?? true,
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
     secret: secretOf(source.control, source.incarnation),

@@ -11,23 +11,35 @@ import type { FailureReason, Request } from "../../protocol/transport/requests.t
 /** The memory that a queued command is assumed to need in addition to its payload. */
 const OVERHEAD_BYTES = 256;
 
-type Limits = Pick<NodeOptions, "requestsMax" | "readersMax" | "uncommittedBytesMax">;
+/** The least that a call is charged for while it waits, which also bounds the number of calls. */
+export const CALL_BYTES_MIN = 4_096;
 
-/** An admitted request. Each method is called once. */
+type Limits = Pick<NodeOptions, "callBytesMax" | "requestsMax" | "readersMax" | "uncommittedBytesMax">;
+
+/** An admitted request. Each method is called at most once. */
 interface Admitted {
   /** Called when a cycle takes the request from the queue. */
   served(): void;
+  /** Called when a handler's call has been committed or forwarded, and only waits for its result. */
+  awaitsResult(): void;
   /** Called when the request is answered. After a timeout, this can come before `served`. */
   answered(): void;
 }
 
 export class Load {
-  /** Requests without an answer yet. */
+  /** Requests without an answer yet, except for calls that only wait for their results. */
   readonly requests: PermitPool;
   /** The reads among these requests. */
   readonly readers: PermitPool;
   /** Bytes of the commands that wait for their turn or have no answer yet. */
   readonly bytes: PermitPool;
+  /**
+   * Bytes of the handlers' calls without an answer yet, whose records stay in memory. Suppose that a function
+   * hangs in one log. If its callers held the other permits, they would soon lock out all appends and reads.
+   */
+  readonly #callBytes: PermitPool;
+  /** The same bytes, by log instead of by tenant. */
+  readonly #callBytesByLog: PermitPool;
   readonly #limits: Limits;
 
   constructor(limits: Limits) {
@@ -37,6 +49,8 @@ export class Load {
     // Stay below Raft's own limit. Raft doesn't tell tenants apart, so if one tenant could reach that
     // limit, all the others would be refused too.
     this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
+    this.#callBytes = new PermitPool(limits.callBytesMax);
+    this.#callBytesByLog = new PermitPool(limits.callBytesMax);
   }
 
   /** What one tenant has in flight. */
@@ -60,6 +74,13 @@ export class Load {
     if (abandoned >= requestsMax || !this.requests.hasRoom(tenant, 1)) return "too-many-requests";
     if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(tenant, 1)))
       return "too-many-readers";
+    const call = callIn(request);
+    // A log never takes more than it leaves to the other logs of its tenant.
+    if (
+      call !== null &&
+      !this.#callBytes.hasRoom(tenant, this.#callBytesByLog.heldBy(call.log) + 2 * call.bytes)
+    )
+      return "too-many-calls";
     const bytes = bytesOf(request);
     // An empty pool admits any request. Otherwise one that is larger than the pool could never get in.
     return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
@@ -79,23 +100,51 @@ export class Load {
       if (isServedOrAnswered) this.bytes.giveBack(tenant, bytes);
       isServedOrAnswered = true;
     };
+    let isInFlight = true;
+    const leave = (): void => {
+      if (!isInFlight) return;
+      isInFlight = false;
+      this.requests.giveBack(tenant, 1);
+      this.readers.giveBack(tenant, readers);
+      release();
+    };
+    const call = callIn(request);
+    const endCall = call && this.#holdCall(tenant, call);
     return {
       served: release,
+      awaitsResult: leave,
       answered: () => {
-        this.requests.giveBack(tenant, 1);
-        this.readers.giveBack(tenant, readers);
-        release();
+        leave();
+        endCall?.();
       },
+    };
+  }
+
+  #holdCall(tenant: string, { log, bytes }: HeldCall): () => void {
+    this.#callBytes.take(tenant, bytes);
+    this.#callBytesByLog.take(log, bytes);
+    return () => {
+      this.#callBytes.giveBack(tenant, bytes);
+      this.#callBytesByLog.giveBack(log, bytes);
     };
   }
 }
 
+interface HeldCall {
+  readonly log: string;
+  readonly bytes: number;
+}
+
+function callIn(request: Request): HeldCall | null {
+  if (request.kind !== "command" || request.call === undefined) return null;
+  return { log: request.command.name, bytes: Math.max(CALL_BYTES_MIN, bytesOf(request)) };
+}
+
 /**
- * Whether a request counts as a reader: it may wait for a commit, a record or a result. A follower confirms
+ * Whether a request counts as a reader: it may wait for a commit or a record. A follower confirms
  * all of its reads with one request at a time.
  */
-const isReader = (request: Request): boolean =>
-  ["query", "idle", "state"].includes(request.kind) || "call" in request;
+const isReader = (request: Request): boolean => ["query", "idle", "state"].includes(request.kind);
 
 /** Estimates how much of the leader's time a request takes. */
 export function requestCostMs(request: Request): number {

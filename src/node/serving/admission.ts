@@ -56,8 +56,10 @@ export function admit(
     measured.isForwarded = request.kind !== "query" && role.name !== "leader";
     admitted.served();
     const { length } = coalescing;
+    const { awaitsResult } = admitted;
+    const leftMs = Math.max(0, timeoutMs - waitedMs);
     if (!pending.isAnswered)
-      serve(deps, request, { pending, timeoutMs: Math.max(0, timeoutMs - waitedMs), mayForward, seenIndex });
+      serve(deps, request, { pending, timeoutMs: leftMs, mayForward, seenIndex, awaitsResult });
     // Skip the write if the request is waiting to be coalesced. If it woke the shard, the end of the sleep is
     // then written together with its entry, and the two cost one row.
     if (coalescing.length <= length) deps.write();

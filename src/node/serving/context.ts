@@ -31,6 +31,8 @@ export interface ServeContext {
    * Whether this node may forward the request to the leader. A request from a peer is not forwarded again.
    */
   readonly mayForward: boolean;
+  /** Releases the permits that a handler's call does not need while it waits for its result. */
+  readonly awaitsResult: () => void;
 }
 
 /** The answer to a request that failed at this node. */
@@ -118,6 +120,7 @@ export function forward(
   };
   context.pending.ifLate = lost;
   context.pending.atEnd(endWatch);
+  if ("call" in request) context.awaitsResult();
   const isWrite = request.kind === "command" || request.kind === "commands";
   const forwarded = isWrite ? { ...request, near: request.near ?? id, asker: { id, term } } : request;
   deps.counters.calls += 1;

@@ -7,7 +7,7 @@ import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts
 import { readState } from "../handlers/calls.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
-import { confirmLeadership, failure } from "./context.ts";
+import { confirmLeadership, failure, type ServeContext } from "./context.ts";
 import type { CommandDeps } from "./serve-command.ts";
 
 type Deps = CommandDeps & Pick<MemberDeps, "limiter">;
@@ -21,14 +21,14 @@ interface Call extends CallTerms {
 export function serveCall(
   deps: Deps,
   call: Call,
-  pending: PendingRequest,
+  { pending, awaitsResult }: ServeContext,
   append: (appending: PendingRequest) => void,
 ): void {
   let incarnation = 0;
-  const appending = new PendingRequest(
-    (answer) => awaitResult(deps, { ...call, incarnation }, answer, pending),
-    pending.ifLate,
-  );
+  const appending = new PendingRequest((answer) => {
+    awaitsResult();
+    awaitResult(deps, { ...call, incarnation }, answer, pending);
+  }, pending.ifLate);
   pending.ifLate = () => appending.ifLate();
   pending.atEnd((answer) => appending.answer(answer));
   append(appending);

@@ -161,7 +161,7 @@ function serveWrite(
     if (isInOrder(deps, request, pending)) serveCommands(deps, request, quotas, pending);
   } else if (request.call !== undefined) {
     const { command, call, tenant = "" } = request;
-    serveCall(deps, { ...call, log: command.name, tenant }, pending, (appending) =>
+    serveCall(deps, { ...call, log: command.name, tenant }, context, (appending) =>
       serveCommand(deps, command, request, quotas, appending),
     );
   } else if (isFirstCopy(deps, request, pending))

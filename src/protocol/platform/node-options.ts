@@ -64,6 +64,8 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly requestsMax: number;
   /** The maximum number of reads among these requests. */
   readonly readersMax: number;
+  /** How many bytes of calls such a tenant may have waiting for results. One log gets half of that. */
+  readonly callBytesMax: number;
   /**
    * The fraction of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`.
    */
@@ -166,6 +168,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     ),
     requestsMax: 4_096,
     readersMax: 2_048,
+    callBytesMax: 8_388_608,
     tenantQuota: tenantQuotaOf(vars),
     leaderRegions: listOf(vars.TIMBERLINE_LEADER_REGIONS),
     followWriters: oneOf("TIMBERLINE_FOLLOW_WRITERS", vars.TIMBERLINE_FOLLOW_WRITERS, "on", "off") === "on",

@@ -636,6 +636,8 @@ export const failureReasons = [
   "too-many-requests",
   /** Too many reads wait (see `PermitPool`), at this node or at the leader that this node asked. */
   "too-many-readers",
+  /** Too many calls of this log or tenant wait for their results. */
+  "too-many-calls",
   /** A read was not confirmed in time. */
   "timeout",
   /** This node can't find the records in its rows. Another node may. */

@@ -30,7 +30,7 @@ export const slowHandler = {
   outputs: "slow-outputs",
 } as const;
 
-/** The logs of the step "a long call". A record says how many milliseconds its call takes. */
+/** The logs of the step "a long run". A record says how many milliseconds its call takes. */
 export const longHandler = { log: "long", begun: "long-begun", outputs: "long-outputs" } as const;
 
 /** The logs of the step "a deployment under load". */

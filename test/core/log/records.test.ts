@@ -70,7 +70,7 @@ describe("records", () => {
     ["no record", [1]],
     ["an unknown format", [[9, new Uint8Array()]]],
     ["a value of text", [[0, "text"]]],
-    ["half a header", [[0, new Uint8Array(), "name"]]],
+    ["an emitter that is no string", [[0, new Uint8Array(), 7]]],
   ])("of the wrong shape are refused: %s", (_what, fields) => {
     expect(() => decodeRecords(pack(fields))).toThrow(CodecError);
   });

@@ -1,10 +1,12 @@
-import { expect, it, vi } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { RESULT_MEMORY_MS } from "../../../src/core/handlers/app-state.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import type { HandlerOptions } from "../../../src/runner/definition.ts";
 import { range } from "../../core/handlers/records.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
+import { doing } from "../splitting.ts";
 import { everything } from "../storage/fixture.ts";
-import { deployed } from "./handler-app.ts";
+import { appending, deployed, HandlerApp, Service } from "./handler-app.ts";
 import { calling, Ledger, returned } from "./ledger.ts";
 
 it.each([
@@ -25,6 +27,18 @@ it("a call does not wait for the commit of the result before it", async () => {
   app.cluster.network.latencyMs = 32;
   app.cluster.send(1, calling("in/a", 1, "x"));
   await app.pass(10);
+  const sentAt = app.now;
+  expect(await app.call(1, "y")).toMatchObject(returned(3));
+  expect(Math.round((app.now - sentAt) / 64)).toBe(2);
+});
+
+it("nor does a call that commits while the function runs for the one before it", async () => {
+  const app = await new Ledger().open();
+  await app.add(1);
+  app.cluster.network.latencyMs = 32;
+  app.ioMs = 10;
+  app.cluster.send(1, calling("in/a", 1, "x"));
+  await app.pass(5);
   const sentAt = app.now;
   expect(await app.call(1, "y")).toMatchObject(returned(3));
   expect(Math.round((app.now - sentAt) / 64)).toBe(2);
@@ -82,6 +96,102 @@ it.each<[string, (app: Ledger) => unknown]>([
   change(app);
   await app.pass(100);
   expect(answers).toMatchObject([{ call: { status: "gone" } }]);
+});
+
+describe.each([
+  ["the leader", 1],
+  ["a follower", 2],
+])("the calls that wait at %s", (_, node) => {
+  const options = { requestsMax: 8, readersMax: 8, uncommittedBytesMax: 160_000, callBytesMax: 100_000 };
+
+  /** Sends twelve calls of 10 kB, and returns how many of them wait. */
+  async function flood(app: Ledger, logOf: (at: number) => string, tenant = ""): Promise<number> {
+    let admitted = 0;
+    for (const at of range(0, 12)) {
+      const answers = app.cluster.send(node, { ...calling(logOf(at), "1".padEnd(9_700), `${at}`), tenant });
+      await app.pass(10);
+      if (answers.length === 0) admitted += 1;
+      else expect(answers).toMatchObject([{ reason: "too-many-calls" }]);
+    }
+    return admitted;
+  }
+
+  async function paused(): Promise<Ledger> {
+    const app = await new Ledger({ options }).open();
+    app.operate({ kind: "pause", at: app.now });
+    return app;
+  }
+
+  it("leave room for appends, reads and the calls of other tenants", async () => {
+    const app = await paused();
+    expect(await flood(app, (at) => `in/${at}`)).toBe(9);
+    expect(app.cluster.ask(node, doing(appending("other", ["x".repeat(70_000)]))).kind).toBe("outcome");
+    expect(app.cluster.ask(node, { kind: "state", handler: "bill", name: "in/0" }).kind).toBe("state");
+    expect(await flood(app, () => "in/b", "in/b")).toBeGreaterThan(0);
+  });
+
+  it("for one log leave room for other logs, and free their own at the end", async () => {
+    const app = await paused();
+    expect(await flood(app, () => "in/a")).toBe(5);
+    expect(app.read("in/a")).toHaveLength(5);
+    expect(await flood(app, () => "in/b")).toBe(2);
+    await app.pass(11_000);
+    expect(await flood(app, () => "in/a")).toBe(5);
+  });
+});
+
+describe("if the function keeps throwing", () => {
+  const failing = (options: Partial<HandlerOptions> = {}) =>
+    new HandlerApp().deploy(options, new Service().failing(13));
+
+  it("any number of calls fail within ten seconds, and their log goes on", async () => {
+    const app = await failing();
+    const bad = range(0, 20).map((at) => app.cluster.send(1, calling("in/a", 13, `${at}`)));
+    const good = app.cluster.send(1, calling("in/a", 1, "x"));
+    await app.pass(10_000);
+    expect(bad.flat()).toMatchObject(bad.map(() => ({ call: { status: "failed" } })));
+    expect(good).toMatchObject([{ call: { status: "returned" } }]);
+    expect(app.seqs.filter((seq) => seq === 0)).toHaveLength(4);
+  });
+
+  it("a user who may call can't hold up the log with an append either", async () => {
+    const app = await failing({ expose: ["call"] });
+    app.append("in/a", 13, 1);
+    await app.pass(10_000);
+    expect([app.read(), app.letters().length]).toEqual([[1], 1]);
+  });
+
+  it.each([{ maxRetries: 20 }, { onFailure: "stop" }] as const)(
+    "%j keeps a call's retries",
+    async (options) => {
+      const app = await failing(options);
+      app.cluster.send(1, calling("in/a", 13, "x"));
+      await app.pass(20_000);
+      expect(app.calls).toHaveLength(5);
+    },
+  );
+
+  it("a replay keeps them too", async () => {
+    const service = new Service();
+    service.isDown = false;
+    const app = await new HandlerApp().deploy({}, service.failing());
+    app.cluster.send(1, calling("in/a", 1, "x"));
+    await app.pass(10_000);
+    service.isDown = true;
+    app.operate({ kind: "replay", log: "in/a", from: { seq: 0 }, emits: false, at: app.now });
+    await app.pass(20_000);
+    expect([app.calls.length, app.letters()]).toEqual([1 + 5, []]);
+  });
+
+  it("a call after one that has timed out gets a new signal", async () => {
+    const app = new HandlerApp();
+    await app.deploy({ timeout: "6s" }, ({ json }, { signal }) =>
+      json === 13 ? app.io(7_000) : signal.throwIfAborted(),
+    );
+    for (const amount of [13, 1]) app.cluster.send(1, calling("in/a", amount, `${amount}`));
+    await app.pass(15_000);
+    expect([app.seqs, app.read()]).toEqual([[0, 0, 1], [1]]);
+  });
 });
 
 it("a waiting call reads nothing in the cycles of other logs", async () => {

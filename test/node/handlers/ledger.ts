@@ -10,7 +10,7 @@ import {
 } from "../../../src/runner/definition.ts";
 import { HandlerApp } from "./handler-app.ts";
 
-export function calling(log: string, amount: number, id: string, waitMs = 10_000): Request {
+export function calling(log: string, amount: number | string, id: string, waitMs = 10_000): Request {
   const value = Buffer.from(`${amount}`);
   const records = encodeRecords([{ format: "json", headers: [[CALL_HEADER, "bill"]], value }]);
   const options = { creates: "untyped", producer: { id, epoch: 0, seq: 0 } } as const;

@@ -12,6 +12,7 @@ import { define, type HandlerContext, type HandlerRecord } from "../../../src/ru
 import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
 import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
+import { Ledger } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
 
 test("a handler goes on where it was, whether a log has a stored cursor or not", async () => {
@@ -76,6 +77,26 @@ test("timers fire once and not early, even from a backup that is weeks old", asy
   expect([copy.read(target), copy.keys("timer ").length]).toEqual([[0, 1], 1]);
   await copy.pass(11 * 1_440 * minuteMs);
   expect(copy.read(target)).toEqual([0, 1, 30]);
+});
+
+test("outputs and timers name their emitter, also in another shard and after a restore", async () => {
+  const [source, target] = [nameIn("main", "in/"), nameIn("main~8", "in/")];
+  const run = ({ json, emittedBy }: HandlerRecord, { emit, log }: HandlerContext): void => {
+    emit("out", { json: `${json} by ${emittedBy}` });
+    if (log === target) return;
+    emit(target, { json: "output" });
+    emit(target, { json: "timer" }, { delay: "1h" });
+  };
+  const original = await new HandlerApp().deploy({ allowLoops: true }, run, null);
+  original.append(source, "append");
+  await original.pass(minuteMs);
+
+  const copy = await (await laterApp()).deploy({ allowLoops: true }, run, null);
+  copy.split();
+  await restore(copy, await fileOf(original), { shards: ["main", "main~8"] });
+  copy.operate({ kind: "replay", log: target, at: 9, from: { seq: 0 }, emits: true }, "main~8");
+  await copy.pass(60 * minuteMs);
+  expect(copy.read()).toEqual(["append by null", "output by bill", "output by bill", "timer by bill"]);
 });
 
 test("a retried letter emits although its log has the same Raft index as before the restore", async () => {
@@ -156,6 +177,19 @@ describe("state", () => {
     await copy.untilIdle();
     expect(copy.read()).toEqual([1, 3, 11]);
     expect(copy.keys("h:bill results", "in/a")).toHaveLength(2);
+  });
+
+  test("matches its position while it is being rebuilt", async () => {
+    const { original, until } = await lived();
+    const copy = new Ledger();
+    await copy.pass(5 * minuteMs);
+    await copy.open({ maxRetries: 99 });
+    copy.broken.add(2);
+    await restore(copy, await fileOf(original), { until });
+    expect(copy.state()).toEqual([1, 1]);
+    copy.broken.clear();
+    await copy.untilIdle();
+    expect(copy.state()).toEqual([3, 2]);
   });
 
   test("that can't be rebuilt only allows a name that its handler does not read", async () => {

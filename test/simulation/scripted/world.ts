@@ -22,6 +22,7 @@ export const testOptions: NodeOptions = {
   uncommittedBytesMax: 8_000,
   requestsMax: 8,
   readersMax: 4,
+  callBytesMax: 8_388_608,
   tenantQuota: 0.25,
   trailingEntries: 1_000,
   trailingBytes: 1_000_000,

@@ -230,6 +230,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     requestsMax: random.pick([1, 3, 1_000, 1_000, 1_000]),
     tenantQuota: 0.25,
     readersMax: random.pick([1, 1_000, 1_000]),
+    callBytesMax: 8_388_608,
     discovery: defaultDiscovery,
     pool: pools.paid,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },

@@ -11,7 +11,7 @@ import {
 import { askTrial, leaderOf, medianMs, POLL_MS, probe } from "./timings.ts";
 import { checked, type Deployment, type Finding, type Trial } from "./trial.ts";
 
-/** How long to wait for the handler calls to start, and to finish once they are released. */
+/** How long to wait for the handler's runs to start, and to finish once they are released. */
 const HANDLER_TIMEOUT_MS = 30_000;
 
 /**
@@ -36,7 +36,7 @@ export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
   const emitted = await recordsIn(trial, outputs, calls);
 
   const result = [
-    `${open} of ${calls} calls open, ${failingLogs} failed, ${emitted} outputs`,
+    `${open} of ${calls} runs open, ${failingLogs} failed, ${emitted} outputs`,
     `append from ${region} ${rounded(duringMs)} ms, before them ${rounded(beforeMs)} ms`,
   ].join("; ");
   return [checked("slow handlers", open === calls && failingLogs === 0 && emitted === calls, result)];
@@ -45,7 +45,7 @@ export async function slowHandlers(trial: Trial): Promise<readonly Finding[]> {
 /** Cloudflare evicts an object after at most 140 seconds without an event. */
 const LONG_CALL_MS = 170_000;
 
-/** Sends no request during one long call. If the leader or the runner were evicted, it would be repeated. */
+/** Sends no request during one long run. If the leader or the runner were evicted, it would be repeated. */
 export async function longCall(trial: Trial): Promise<readonly Finding[]> {
   const { client, time, signal } = trial;
   const { log, begun, outputs } = longHandler;
@@ -55,8 +55,8 @@ export async function longCall(trial: Trial): Promise<readonly Finding[]> {
   await pause(ms, signal);
   const emitted = await recordsIn(trial, outputs, 1);
   const calls = await recordsIn(trial, begun, 1);
-  const result = `${count(calls, "call")} of ${span(ms)}, ${count(emitted, "output")}`;
-  return [checked("a long call", calls === 1 && emitted === 1, result)];
+  const result = `${count(calls, "run")} of ${span(ms)}, ${count(emitted, "output")}`;
+  return [checked("a long run", calls === 1 && emitted === 1, result)];
 }
 
 /** The load outlasts the 30 seconds for which the trial's objects may keep their old code. */

@@ -84,7 +84,7 @@ function stepsOf({ deployment, directory }: Context): Readonly<Record<string, St
     "wake from sleep": measureWake,
     "new leader after a reset": failover,
     "slow handlers": slowHandlers,
-    "a long call": longCall,
+    "a long run": longCall,
     pauses,
     "pause: a split": splitPause,
     "public suite": (trial) => publicSuite(trial, directory),

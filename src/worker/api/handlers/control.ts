@@ -45,7 +45,7 @@ const switchRoute = (kind: "pause" | "resume", summary: string, description: str
 export const pauseHandler = switchRoute(
   "pause",
   "Pause a handler",
-  "The handler gets no more records. Calls in flight finish, and their outputs are delivered.",
+  "The handler gets no more records. Runs in flight finish, and their outputs are delivered.",
 );
 
 /** `POST /v1/handlers/{handler}/resume`. */

@@ -1,14 +1,17 @@
 /** Calls and reads of state, from the client through the Worker to real nodes and runners. */
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test, vi } from "vitest";
 import * as z from "zod";
 import { defineLog, OutcomeUnknownError, Timberline } from "../../../../src/client/index.ts";
 import { CALL_HEADER } from "../../../../src/core/handlers/app-state.ts";
 import { declarations } from "../../../../src/isolate/declarations.ts";
+import { ObjectCounters } from "../../../../src/node/measures.ts";
 import type { Action } from "../../../../src/protocol/auth/grant.ts";
+import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { declaredHandler } from "../../../../src/runner/declared-handler.ts";
 import {
   type Definition,
   define,
+  type HandlerContext,
   type HandlerOptions,
   type HandlerRecord,
 } from "../../../../src/runner/definition.ts";
@@ -121,6 +124,50 @@ test("an append can't pass for a call", async () => {
   await app.pass(100);
   expect((await api.read("in/a")).json.records[0].headers).toEqual({ kept: "yes" });
   expect(app.letters()).toHaveLength(1);
+});
+
+test("a copy of an output can't pass for one", async () => {
+  const emitters: (string | null)[] = [];
+  const remind = ({ seq, emittedBy }: HandlerRecord, { emit, log }: HandlerContext): void => {
+    emitters.push(emittedBy);
+    if (seq === 0) emit(log, { json: 2, headers: { kept: "yes" } }, { delay: 0 });
+  };
+  const { app, api, client } = await setUp({}, other(remind));
+  await app.add(1);
+  await app.untilIdle();
+  const { json, headers } = (await api.read("in/a")).json.records[1];
+  expect(headers).toEqual({ kept: "yes" });
+  await api.appendRecords("in/a", { json, headers });
+  await client.handler("other").call("in/a", { json, headers });
+  expect(emitters).toEqual([null, "other", null, null]);
+});
+
+test("the metrics count and time each answer to a call, but not as an append", async () => {
+  const { app, api, call } = await setUp();
+  app.ioMs = 200;
+  app.broken.add(13);
+  for (const amount of [1, 1, 13]) await call(amount, `${amount}`);
+  await api.sendJson("POST", `${path}/calls?wait=0`, { json: 2 });
+  // In a deployment, the node's Durable Object adds the measures to the status.
+  vi.spyOn(api.nodes, "status").mockImplementation(async ({ id }) => {
+    const node = app.cluster.node(id);
+    return {
+      ...node.status(),
+      measures: { ...node.measures, ...new ObjectCounters(() => 0).measures },
+    } as Status;
+  });
+  const { text } = await api.send("GET", "/metrics");
+  const total = (pattern: string): number =>
+    [...text.matchAll(new RegExp(`^timberline_node_${pattern}.* (\\S+)$`, "gm"))].reduce(
+      (sum, [, value]) => sum + Number(value),
+      0,
+    );
+  const outcomes = ["returned", "failed", "pending", "gone"];
+  expect(outcomes.map((outcome) => total(`handler_calls_total.*"${outcome}"`))).toEqual([2, 1, 1, 0]);
+  expect(total("handler_call_duration_seconds_count")).toBe(4);
+  expect(total("handler_call_duration_seconds_sum")).toBeCloseTo(0.4, 1);
+  expect(total("(?:append|handler_call)_duration_seconds_count")).toBe(4);
+  expect(total("appended_records_total")).toBe(3);
 });
 
 describe("tokens", () => {
