@@ -171,4 +171,32 @@ export const handlerMutants: readonly HandlerMutant[] = [
     fault: "return null;",
     needs: ending("restore"),
   },
+  {
+ name: "handlers: an erasure leaves the letters of refused outputs",
+ file: "src/node/handlers/erasure.ts",
+ original: "output?.log ?? log",
+ fault: "log",
+ needs: feature("erasures"),
+ },
+  {
+ name: "handlers: a forgotten name begins at 0 again",
+ file: "src/core/log/forgotten.ts",
+ original: "forgottenEnd(name, view) ?? toSeq(0)",
+ fault: "toSeq(0)",
+ needs: feature("forgetting"),
+ },
+  {
+ name: "handlers: old code gets new records",
+ file: "src/runner/rollout.ts",
+ original: "version < expected.version",
+ fault: "false",
+ needs: feature("deployments"),
+ },
+  {
+ name: "handlers: a late timer is retried with a new producer",
+ file: "src/node/handlers/commit.ts",
+ original: "oldId ?? ",
+ fault: "",
+ needs: feature("clock leaps"),
+ },
 ];
