@@ -8,6 +8,7 @@ import {
   type HandlerRecord,
 } from "../../../../src/runner/definition.ts";
 import { type BankCall, type BankHistory, checkBank, historyBefore } from "../../../bank/checker.ts";
+import { drawCommand } from "../../../bank/commands.ts";
 import {
   type Account,
   applyCommand,
@@ -128,23 +129,9 @@ export class Bank {
   }
 
   #drawCommand(account: string): Command {
-    const { random } = this.#world;
-    const common = {
-      id: `c${++this.#lastId}`,
-      amount: random.between(1, 9),
-      failsUntil: random.chance(0.15) ? Date.now() + 1_000 : 0,
-    };
-    const deposit = { ...common, kind: "deposit", amount: random.between(10, 20) } as const;
-    if (!this.#history.calls.some((call) => call.account === account)) return deposit;
-    const to = random.pick(this.#accounts.filter((other) => other !== account));
-    const delayMs = random.pick([1, 300, 300, 1_500, 1_500, 6_000]);
-    return random.pick<Command>([
-      deposit,
-      { ...common, kind: "withdrawal", amount: random.between(1, 30) },
-      { ...common, kind: "hold", delayMs },
-      { ...common, kind: "transfer", to, delayMs: 0 },
-      { ...common, kind: "transfer", to, delayMs },
-    ]);
+    const others = this.#accounts.filter((other) => other !== account);
+    const isFirst = !this.#history.calls.some((call) => call.account === account);
+    return drawCommand(this.#world.random, `c${++this.#lastId}`, others, isFirst);
   }
 
   async #call(client: Timberline, { account, command }: Pick<BankCall, "account" | "command">) {
