@@ -168,7 +168,8 @@ export class Pipeline {
     const { random } = world;
     const { oracle, machines } = this.#network;
     for (const stage of this.stages.toReversed()) await this.#retryAll(stage, client);
-    for (const stage of this.stages) stage.isRateLimited = random.chance(0.4);
+    // The delays in one log add up, and their sum must stay below the timeout.
+    for (const stage of this.stages) stage.rateLimitsLeft = random.chance(0.4) ? 8 : 0;
     await world.sleep(random.pick([0, 10_000]));
     await append();
     await world.sleep(random.float() * random.pick([0, 300, 10_000]));

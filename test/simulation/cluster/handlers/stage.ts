@@ -45,8 +45,8 @@ export class Stage {
   readonly targets: readonly string[];
   /** These logs stay bad even when the other faults are over. */
   readonly badLogs = new Map<string, (typeof ailments)[number]>();
-  /** Whether a new record may fail once, with a delay that lets its shard fall asleep. */
-  isRateLimited = false;
+  /** How many more new records may fail once, with a delay that lets their shard fall asleep. */
+  rateLimitsLeft = 0;
   /** How long each call waits for I/O, even without faults. */
   waitMs = 0;
   /** The share of its outputs that have a delay. */
@@ -117,7 +117,10 @@ export class Stage {
     if (world.strikes(transient, "a handler fails")) throw new Error("A service is down.");
     const isNew =
       context.attempts === 1 && attempts.every(({ seq }) => this.journal.attempts(log, seq).length === 1);
-    if (this.isRateLimited && isNew && random.chance(0.5)) throw new RetryAfterError("Not now.", "20s");
+    if (this.rateLimitsLeft > 0 && isNew && random.chance(0.5)) {
+      this.rateLimitsLeft -= 1;
+      throw new RetryAfterError("Not now.", "20s");
+    }
     for (const attempt of attempts) attempt.hasSucceeded = !signal.aborted;
   }
 
