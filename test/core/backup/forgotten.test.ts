@@ -37,7 +37,8 @@ test("an incremental backup brings nothing back, although it has missed the tomb
 test("a repeated restore does not bring back a forgotten log, but another file does", async () => {
   const api = clusterWith(1);
   await done(api.appendRecords("a", { data: "a" }));
-  const steps = await Array.fromAsync(await stepsIn([await backedUp(api)]));
+  const steps: object[] = [];
+  for await (const step of await stepsIn([await backedUp(api)])) steps.push(step);
   const copy = clusterWith(1);
   const restoreAs = (from: string) => {
     const body = new Uint8Array(pack(steps.map((step) => ({ ...step, from }))));
