@@ -22,6 +22,8 @@ export interface Finished {
   readonly item: LoadedCursor;
   /** Returns the effects as of the transaction, or null if they no longer apply. */
   readonly decide: () => JobEffects | null;
+  /** Whether a caller waits for this step. */
+  readonly hasResults: boolean;
 }
 
 interface Decided {

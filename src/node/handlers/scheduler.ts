@@ -28,8 +28,9 @@ const TURNS_MAX = 128;
  */
 const HELD_BYTES_MAX = 16_777_216;
 
-/** The most transactions in flight. Further results wait, and then share one. */
+/** The most transactions in flight. Further steps wait and share one, which saves rows but delays callers. */
 const TRANSACTIONS_MAX = 4;
+const CALL_TRANSACTIONS_MAX = 8;
 
 /** How long a change without effects may wait for a transaction, so that more can share it. */
 const LINGER_MS = 500;
@@ -210,7 +211,9 @@ export class Scheduler implements HandlerParts {
     const rows = frontier - (progress.watermarks.at(-1)?.index ?? 0) - 2 * this.term.store.handlers.length;
     if (this.finished.size === 0 && !hasLingered && rows < options.discovery.checkpointRows) return;
     this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
-    if (this.#inFlight.length < TRANSACTIONS_MAX && commitSome(this.cursors, this.finished))
+    const hasCallers = [...this.finished].some(({ hasResults }) => hasResults);
+    const inFlightMax = hasCallers ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
+    if (this.#inFlight.length < inFlightMax && commitSome(this.cursors, this.finished))
       this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
   }
 

@@ -95,10 +95,11 @@ export class TurnContext {
       cursors.set(item, effects.cursor);
       return;
     }
+    const hasResults = effects.results.length > 0;
     // Suppose that a call arrives just after another. Waiting for this commit would cost it a third round
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
-    const mayGoOn = effects.results.length > 0 && this.#hasCaughtUp(effects, this.tailAtStart);
-    const step = { item, decide: () => rule(item.cursor) };
+    const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
+    const step = { item, decide: () => rule(item.cursor), hasResults };
     this.heldBytes += weightOf(effects);
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
