@@ -1,6 +1,6 @@
 /**
  * Stores what a handler had in a log that is being restored. `core/backup/handler-steps.ts` makes the steps.
- * Each can be repeated, and then writes nothing.
+ * Each can be repeated. A timer that has fired in between is set again, and its target recognizes the repeat.
  */
 import { type AppState, appKeys, type CallResult } from "../../core/handlers/app-state.ts";
 import { type Letter, opening } from "../../core/handlers/letters.ts";

@@ -20,7 +20,7 @@ const BYTES_MAX = 524_288;
 const FULL_WAIT_MS = 60_000;
 const FULL_RETRY_MS = 500;
 
-/** A cluster with several shards may apply only the first `done` steps of a request. */
+/** A cluster that is busy, or has several shards, may apply only the first `done` steps of a request. */
 interface PartlyDone {
   readonly done: number;
 }

@@ -6,6 +6,7 @@ import { FORGOTTEN_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
 import type { RestoreCommand } from "../../../core/log/types.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { execute, inEachShard, leftMs, type RequestContext } from "../../../routing/context.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
@@ -15,9 +16,8 @@ const ROUNDS_MAX = 32;
 const CALLS_MAX = 16;
 
 /**
- * Carries out the steps of a restore. Returns how many are done, counted from the start. That is all of them
- * if there is one shard, and otherwise at least one. Some later steps may be done too. Throws the problems of
- * `Router.toLeader`, and those of refusals.
+ * Carries out the steps of a restore. Returns how many are done, counted from the start. That is at least
+ * one. Some later steps may be done too. Throws the problems of `Router.toLeader`, and those of refusals.
  */
 export async function takeSteps(ctx: RequestContext, steps: readonly RestoreCommand[]): Promise<number> {
   const hasSeveralShards = (): boolean => (ctx.api.membership.shards(ctx.shard)?.length ?? 1) > 1;
@@ -26,7 +26,8 @@ export async function takeSteps(ctx: RequestContext, steps: readonly RestoreComm
   // We believe that there is one shard, but the answer may reveal more: this isolate may be new, or the
   // cluster may just have split. Then we start over in rounds.
   try {
-    if ((await sendToShard(ctx, steps)).length === 0) return steps.length;
+    const done = steps.length - (await sendToShard(ctx, steps)).length;
+    if (done === steps.length || (done > 0 && !hasSeveralShards())) return done;
   } catch (error) {
     if (!hasSeveralShards()) throw error;
   }
@@ -47,7 +48,13 @@ async function inRounds(ctx: RequestContext, steps: readonly RestoreCommand[]): 
     // If the last round left this step undone, send it through the normal routing, which copes with a stale
     // alias.
     if (alone === 0 || left[0] === tried) {
-      await execute(ctx, left[0]);
+      try {
+        await execute(ctx, left[0]);
+      } catch (error) {
+        const isBusy = error instanceof ProblemError && error.kind === "too-many-requests";
+        if (isBusy && left[0] !== steps[0]) break;
+        throw error;
+      }
       left = left.slice(1);
     } else {
       tried = left[0];
@@ -93,7 +100,7 @@ async function sendToHolders(
 
 /**
  * Sends steps to the leader of the context's shard, which stops at the first refusal. If that refusal is
- * `moved`, returns the remaining steps, so that the caller can route them again.
+ * `moved`, or the leader is busy, returns the remaining steps, so that the caller can send them again.
  */
 async function sendToShard(
   { api, call, shard }: RequestContext,
@@ -101,6 +108,9 @@ async function sendToShard(
 ): Promise<readonly RestoreCommand[]> {
   const { answers } = await api.router.toLeader(call, shard, { kind: "commands", commands });
   for (const [at, answer] of answers.entries()) {
+    // An error would make the client start over. Suppose that the first step restores a large timer that is
+    // due. It fires, each retry restores it again, and the leader never has room for the later steps.
+    if (answer.kind === "failure" && answer.reason === "busy") return commands.slice(at);
     if (answer.kind === "failure") throw failureProblem(answer.reason, shard.name, answer.limit);
     if (!isRefused(answer.outcome)) continue;
     const { refusal } = answer.outcome;

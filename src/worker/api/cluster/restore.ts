@@ -55,8 +55,7 @@ export const restoreLogs = route({
   content: { required: true, content: { "application/vnd.timberline.restore": binary() } },
   responses: {
     200: json(
-      "Only some steps are done, so send the rest again. This only happens in a cluster with several " +
-        "shards.",
+      "Only some steps are done, so send the rest again. The cluster is busy, or has several shards.",
       partlyDone,
     ),
     204: { description: "All steps are done." },
