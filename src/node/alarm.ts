@@ -30,9 +30,10 @@ export class Alarm {
   /** Makes sure that the alarm fires at `at` or before. */
   ensure(at: number, now: number): void {
     const isLost = this.#at !== null && now - this.#at > this.#lostAfterMs;
-    if (this.#at !== null && !isLost && this.#at <= at) return;
     // Round up, or the alarm could fire a fraction of a millisecond early and find nothing due.
-    this.#at = Math.ceil(Math.max(at, now));
-    this.#set(this.#at);
+    const wanted = Math.ceil(Math.max(at, now));
+    if (this.#at !== null && !isLost && this.#at <= wanted) return;
+    this.#at = wanted;
+    this.#set(wanted);
   }
 }

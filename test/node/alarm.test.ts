@@ -28,6 +28,12 @@ describe("an alarm", () => {
     expect(set).toEqual([300, 200]);
   });
 
+  it("is set once for a deadline that has passed, however many requests notice that", () => {
+    const { alarm, set } = setUp();
+    for (const now of [150, 150, 151]) alarm.ensure(100, now);
+    expect(set).toEqual([150]);
+  });
+
   it("that an earlier instance has set is not set again", () => {
     const { alarm, set } = setUp(300);
     alarm.ensure(300, 100);
