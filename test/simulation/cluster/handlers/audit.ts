@@ -118,11 +118,13 @@ export class Audit {
       this.#journal.asked("replay", log, seq).some((one) => one.log === log)
     )
       return "was trimmed, and skipped by a replay";
-    if (version.deleted && this.#journal.mayBeErased(log)) return "was erased";
+    const hadLetter = covering(this.#letters, log, seq).length > 0;
+    // A new log can replace an expired one without deleting it. An erasure removes the old letters too.
+    const hasEnded = version.deleted || (expires(version) && hadLetter);
+    if (hasEnded && this.#journal.mayBeErased(log)) return "was erased";
     const isPassed = [...this.#outputs.committed].some(
       (one) => one.log === log && seq < one.seq && one.seq < version.records.length,
     );
-    const hadLetter = covering(this.#letters, log, seq).length > 0;
     return version.deleted && !expires(version) && !isPassed && !hadLetter ? "was deleted first" : null;
   }
 
