@@ -83,6 +83,9 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
   return { kind: "answer", outcome: decision.outcome(toIndex(0), 0), unwritten: decision.entry };
 }
 
+/** How late the estimate of a request's beginning can be after two hops, unless a clock has jumped. */
+const ESTIMATE_ERROR_MS_MAX = 2_000;
+
 /**
  * Whether the thing that a command affects has changed since its request began (decision 19).
  *
@@ -91,7 +94,11 @@ function unlessDryRun(command: Command, decision: Decision): Decision {
  * append could end up in a new log that reuses the name of a deleted one.
  */
 export function isOvertaken(command: Command, view: LogView, now: number, beganAt: number): boolean {
-  if (command.kind === "append" && command.sender && isFenced(command.sender, view)) return true;
+  if (command.kind === "append" && command.sender) {
+    // Suppose that an output is refused after its sender's clock has jumped ahead. A late copy would seem
+    // newer than a recreated log, and be stored although it has a dead letter. So the sender must try again.
+    if (isFenced(command.sender, view) || beganAt > now + ESTIMATE_ERROR_MS_MAX) return true;
+  }
   // It is never too late to delete an expired log.
   if (beganAt >= now || command.kind === "renew") return false;
   const incarnation = view.incarnation(command.name);

@@ -2,8 +2,10 @@
 
 import { type Verdict, verdictOn } from "../../core/handlers/outputs.ts";
 import { decide } from "../../core/log/decide.ts";
+import type { Outcome } from "../../core/log/outcome.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
+import { DELIVERY_MS } from "../host.ts";
 import type { HandlerDeps, HandlerMetadata } from "./metadata.ts";
 import type { Versions } from "./versions.ts";
 
@@ -63,11 +65,18 @@ export class Courier {
     term.subrequestsLeft -= 1;
     const { version } = term.store.versions.newest;
     const sender = { slot: term.store.slots.from, index: term.deps.raft.state.commitIndex };
-    term.deps.host.handlers.append({ ...command, sender }, version, (answer) => {
+    let isOver = false;
+    const end = (answer: Outcome | string): void => {
+      if (isOver) return;
+      isOver = true;
+      cancelTimer();
       inFlight.count -= 1;
       inFlight.bytes -= command.records.length;
       done(verdictOn(answer));
       term.resume();
-    });
+    };
+    // The append's own deadline is on the wall clock. If that is set back by a day, it could hang for a day.
+    const cancelTimer = term.deps.host.after(DELIVERY_MS, () => end("no answer"));
+    term.deps.host.handlers.append({ ...command, sender }, version, end);
   }
 }

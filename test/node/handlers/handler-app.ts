@@ -60,6 +60,8 @@ export class HandlerApp {
   runnerFault: JobResult | null = null;
   /** Whether the answers to appends in other shards get lost. */
   losesAnswers = false;
+  /** Whether appends in other shards hang beyond their timeout, as they can after the clock is set back. */
+  hasHangingAppends = false;
   /** The version of the code that a runner gets when it starts. Its handler finds it in `env`. */
   version = 0;
   readonly #runners = new Map<string, Runner>();
@@ -249,6 +251,7 @@ export class HandlerApp {
         this.cluster.world.spawn(this.#invoke(machine, invocation, send));
       },
       append: (command, version, done) => {
+        if (this.hasHangingAppends) return;
         const to = { shard: machine.shard === "main" ? "main~8" : "main", id: 2, region: "enam" };
         machine.ask(to, { ...doing(command), version }, DELIVERY_MS, (answer) =>
           done(answer?.kind === "outcome" && !this.losesAnswers ? answer.outcome : "no answer"),

@@ -130,6 +130,23 @@ it("outputs go on within 5 s after an outage of their shard, whatever the handle
   expect(app.read(far)).toEqual([0, 1]);
 });
 
+it("an output whose append never ends is sent again", async () => {
+  const app = await twoShards(far);
+  app.hasHangingAppends = true;
+  app.append(source, 1);
+  await app.pass(1_000);
+  app.hasHangingAppends = false;
+  await app.pass(20_000);
+  expect(app.read(far)).toEqual([1]);
+});
+
+it("an output whose sender's clock has jumped ahead must be sent again", async () => {
+  const app = await twoShards(far);
+  const command = { ...appending(far, [1]), sender: { slot: 0, index: app.entries } };
+  const answer = app.ask({ kind: "command", command, beganAt: app.now + dayMs }, "main~8");
+  expect([answer, app.read(far)]).toMatchObject([{ outcome: { refusal: { reason: "overtaken" } } }, []]);
+});
+
 it("a full shard drops no output, and blames no record", async () => {
   const app = await new HandlerApp({ nodes: 1, options: { storageBytesMax: 1_000_000 } }).deploy({
     maxRetries: 0,
