@@ -3,7 +3,7 @@ import { replayCommand, splitEvents } from "../replay-command.ts";
 import { simulateSplits } from "./simulate.ts";
 
 /** The last two reach rare cases. If a change to the simulator loses one, the test says which. */
-const seeds = [1, 2, 3, 4, 6, 73, 324];
+const seeds = [1, 2, 3, 4, 6, 73, 32];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const coverage: string[] = [];

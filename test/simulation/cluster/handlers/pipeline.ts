@@ -178,8 +178,12 @@ export class Pipeline {
     world.coverage.count(`handlers: after the last request, ${fault}`);
     if (fault !== "the leaders are lost for good") for (const machine of machines) machine.crash(0);
     if (fault !== "all nodes restart")
-      for (const voters of oracle.ledgers.map((ledger) => this.#voters(ledger)))
-        if (voters.length >= 3) voters.find(({ status }) => status?.role === "leader")?.crash(foreverMs);
+      for (const voters of oracle.ledgers.map((ledger) => this.#voters(ledger))) {
+        const leader = voters.find(({ status }) => status?.role === "leader");
+        // A follower may not have noticed its damaged row yet. It does not count towards the majority.
+        const others = voters.filter((voter) => voter !== leader && !voter.hasDecayed);
+        if (others.length > voters.length / 2) leader?.crash(foreverMs);
+      }
     await this.#finish();
     for (const { log, seq, timestamp, error } of this.stages.flatMap(({ name }) => openLetters(oracle, name)))
       require(timestamp === null || error === CRASHED, "a retry closes its letter", () =>
