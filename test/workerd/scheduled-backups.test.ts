@@ -2,7 +2,6 @@ import { createScheduledController } from "cloudflare:test";
 import { env, exports } from "cloudflare:workers";
 import { beforeAll, expect, it, vi } from "vitest";
 import { contentsOf } from "../../src/core/backup/contents.ts";
-import { theEnd } from "../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../src/core/backup/sections.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
@@ -28,7 +27,7 @@ const keys = async (): Promise<readonly string[]> => (await bucket.list()).objec
 async function tailsIn(key: string): Promise<Readonly<Record<string, number>>> {
   const object = await bucket.get(key);
   if (object === null) throw new Error(`there is no ${key}`);
-  const { logs } = await contentsOf(sectionsOf(object.body), theEnd);
+  const { logs } = await contentsOf(sectionsOf(object.body));
   return Object.fromEntries(logs.map(({ name, tail }) => [name, tail]));
 }
 

@@ -4,7 +4,7 @@
  *
  * A backup is taken while the cluster keeps changing, and shows each shard as of the moment when its part
  * ends (decision 16). Early sections can therefore hold rows that later ones replace. Only the newest state
- * of a log and the newest incarnation of a name count. A row is *late* if it comes after the restore point.
+ * of a log and the newest incarnation of a name count.
  */
 
 import type { Control } from "../handlers/state.ts";
@@ -36,7 +36,6 @@ import { type FoundLog, type RecordRange, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
 import type { Extent } from "./handler-steps.ts";
 import { type FoundHandlers, handlersIn, handlersOf, mergedControls } from "./handlers.ts";
-import { isLate, type RestorePoint } from "./restore-point.ts";
 import {
   type End,
   type Head,
@@ -47,7 +46,7 @@ import {
   type WholeShard,
 } from "./sections.ts";
 
-/** The contents of a backup at a restore point, without the records. */
+/** The contents of a backup, without the records. */
 export interface Contents {
   readonly cluster: string;
   /** The shards in slot order, each with its head and end from the last file. */
@@ -74,7 +73,7 @@ export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
  * Reads a full backup, followed by any incremental ones. It keeps logs, consumers and the state of handlers
  * in memory, but no records or snapshots. Throws `BackupError`.
  */
-export async function contentsOf(sections: AsyncIterable<Section>, until: RestorePoint): Promise<Contents> {
+export async function contentsOf(sections: AsyncIterable<Section>): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();
   const shards = new Map<string, WholeShard>();
   const losses: (Loss & { shard: string })[] = [];
@@ -90,9 +89,8 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
       const key = logKey(head.shard, row.log);
       const incarnation = incarnations.get(key) ?? new Incarnation(head.shard, row.log);
       incarnations.set(key, incarnation);
-      const late = isLate(row.entry, row.index, until);
-      if (section.kind === "archived") incarnation.addArchived(row, late);
-      else incarnation.add(row, late);
+      if (section.kind === "archived") incarnation.addArchived(row);
+      else incarnation.add(row);
     }
   }
   const [cluster] = shards.keys();
@@ -104,20 +102,16 @@ export async function contentsOf(sections: AsyncIterable<Section>, until: Restor
   const inShards = ofShards.flatMap((own) => [...newestOf(own, shards).values()]);
   const counted = inShards.filter((log) => log.countsIn(shards.get(log.shard)?.end));
   const limits = [...(counted.find(({ name }) => name === TENANTS_LOG)?.metadata ?? [])]
-    .map(([prefix, { value }]) => [prefix, decodeLimits(value)] as const)
+    .map(([prefix, value]) => [prefix, decodeLimits(value)] as const)
     .filter(([, stored]) => hasLimits(stored));
   const handlers = new Map<string, FoundHandlers>();
   for (const [shard, { end }] of shards) {
     const stored = inShards.find((log) => log.shard === shard && log.name === HANDLERS_LOG);
     if (stored !== undefined) handlers.set(shard, handlersIn(stored.metadata, end.slots));
   }
-  // A log that was created after the restore point must not win a name over a log in another shard.
-  const found = new Map(counted.map((one) => [one, one.found(until, handlers.get(one.shard))]));
-  const named = newestOf(
-    counted.filter((incarnation) => found.get(incarnation) !== null),
-    shards,
-  );
-  const logs = [...found].flatMap(([one, log]) => {
+  const named = newestOf(counted, shards);
+  const logs = counted.flatMap((one) => {
+    const log = one.found(handlers.get(one.shard));
     if (log === null) return [];
     return named.get(log.name) === one
       ? log
@@ -175,19 +169,16 @@ class Incarnation {
   readonly id: LogId;
   name: string | null = null;
   /** The metadata entries that are not consumers, by key. */
-  readonly metadata = new Map<string, { readonly value: Uint8Array; readonly start: number }>();
+  readonly metadata = new Map<string, Uint8Array>();
   readonly #consumers = new Map<string, Seq>();
-  /** The rows up to the restore point that store a snapshot, or delete it (`before` is null). */
+  /** The rows that store a snapshot, or delete it (`before` is null). */
   readonly #snapshots: { readonly index: number; readonly before: Seq | null }[] = [];
   #state: LogState | null = null;
   #stateRow = toIndex(0);
   /** The newest row of each key that has a value. */
   readonly #keyRows = new Map<string, Index>();
   #deleted = false;
-  /** Where the records end at the restore point, or null if there are no rows up to that point. */
-  #end: number | null = null;
-  /** Where the first row after the restore point begins. */
-  #next = Number.POSITIVE_INFINITY;
+  #tail = toSeq(0);
   #timestamp = 0;
   #closedBy: ProducerTuple | null = null;
   readonly #archived: { from: number; until: number }[] = [];
@@ -232,18 +223,17 @@ class Incarnation {
     return isSystemLog(name) ? end.slots.from === 0 : holds(end.slots, { name, state });
   }
 
-  add({ entry, index }: LogRow, late: boolean): void {
+  add({ entry, index }: LogRow): void {
     if (entry.kind === "metadata") {
       if (entry.value === null) this.#keyRows.delete(entry.key);
       else this.#keyRows.set(entry.key, index);
-      if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
+      this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
       if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#addMetadata(entry);
-      else if (!late)
-        this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
+      else this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
     }
-    const until = this.#extend(entry, late);
-    if (!late && batchOf(entry)?.records.length)
+    const until = this.#extend(entry);
+    if (batchOf(entry)?.records.length)
       this.#run = { from: entry.start === this.#run.until ? this.#run.from : entry.start, until };
     if (entry.kind === "append") return;
     this.name = entry.name;
@@ -262,43 +252,36 @@ class Incarnation {
   discard(obsolete: ReadonlySet<Index>): void {
     for (const [key, row] of this.#keyRows) {
       if (!obsolete.has(row)) continue;
-      this.#addMetadata({ key, value: null, start: toSeq(0) });
+      this.#addMetadata({ key, value: null });
       if (key === APP_SNAPSHOT_KEY) this.#snapshots.length = 0;
     }
     if (obsolete.has(this.#stateRow)) this.name = null;
   }
 
   /** Adds an archived row. Only its records count, because the row of their segment has a newer state. */
-  addArchived({ entry }: LogRow, late: boolean): void {
-    const end = this.#extend(entry, late);
+  addArchived({ entry }: LogRow): void {
+    const end = this.#extend(entry);
     const last = this.#archived.at(-1);
     const hasRecords = batchOf(entry)?.records.length !== 0;
-    if (late || !hasRecords || end <= (last?.until ?? 0)) return;
+    if (!hasRecords || end <= (last?.until ?? 0)) return;
     if (last?.until === entry.start) last.until = end;
     else this.#archived.push({ from: entry.start, until: end });
   }
 
   /** Updates the end of the log with an entry, and returns where that entry's records end. */
-  #extend(entry: LogEntry, late: boolean): number {
+  #extend(entry: LogEntry): number {
     const end = entry.start + (batchOf(entry)?.count ?? 0);
-    // The rows before the restore point may be gone. Then the start of a late row shows where the log ended
-    // at the restore point.
-    if (late) this.#next = Math.min(this.#next, entry.start);
-    else this.#end = Math.max(this.#end ?? 0, end);
-    if (!late) this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
+    this.#tail = toSeq(Math.max(this.#tail, end));
+    this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
     return end;
   }
 
-  /**
-   * Adds a metadata entry, even a late one. Compaction removes old values, so the value at the restore point
-   * can't be known.
-   */
-  #addMetadata({ key, value, start }: Pick<SetMetadataEntry, "key" | "value" | "start">): void {
+  #addMetadata({ key, value }: Pick<SetMetadataEntry, "key" | "value">): void {
     // The prefix of a tenant, or the name of an alias, may look like the key of a consumer.
     if (!key.startsWith(CONSUMER_PREFIX) || isSystemLog(this.name)) {
       if (value === null) this.metadata.delete(key);
       // Copy the value, because a view would keep its whole frame in memory.
-      else this.metadata.set(key, { value: value.slice(), start });
+      else this.metadata.set(key, value.slice());
       return;
     }
     const consumer = key.slice(CONSUMER_PREFIX.length);
@@ -306,14 +289,13 @@ class Incarnation {
     else this.#consumers.set(consumer, decodeConsumer(value).position);
   }
 
-  /** The log as of the restore point, or null if it is a system log or didn't exist yet. */
-  found(until: RestorePoint, handlers: FoundHandlers | undefined): FoundLog | null {
+  /** The log as of the backup's end, or null if it is a system log. */
+  found(handlers: FoundHandlers | undefined): FoundLog | null {
     const { shard, id, name } = this;
     const state = this.#state;
     if (name === null || state === null || isSystemLog(name)) return null;
-    if (isLate({ timestamp: state.createdAt }, id, until)) return null;
-    const tail = toSeq(this.#end ?? this.#next);
-    // If trimmed rows are gone, the log may seem to end before its snapshot.
+    const tail = this.#tail;
+    // If a salvage lacks the log's last rows, the log may end before its snapshot.
     const last = this.#snapshots.findLast(({ before }) => (before ?? 0) <= tail);
     const snapshotRow = last === undefined || last.before === null ? null : last.index;
     // Walk back from the tail, and stop at the first gap between the ranges.
@@ -332,7 +314,6 @@ class Incarnation {
       snapshotRow,
       denseFrom,
       deleted: this.#deleted,
-      hasLaterChanges: this.#next < Number.POSITIVE_INFINITY,
       closedBy: this.#closedBy,
       consumers: this.#consumers,
       handlers: handlers ? handlersOf(incarnation, this.metadata, handlers) : [],

@@ -5,13 +5,13 @@ import { hasSlot, type Slots } from "../log/slot.ts";
 import type { Index } from "../raft/types.ts";
 
 /** The metadata entries of a shard's `FORGOTTEN_LOG`, by key. */
-type Stored = ReadonlyMap<string, { readonly value: Uint8Array }>;
+type Stored = ReadonlyMap<string, Uint8Array>;
 
 /** Those of a shard's rows that are obsolete, although the backup may have no row that replaces them. */
 export function obsoleteAmong(rows: readonly Index[], stored: Stored): ReadonlySet<Index> {
   const inOrder = rows.toSorted((a, b) => a - b);
   const pages = [...stored].filter(([key]) => isManifestKey(key));
-  return new Set(pages.flatMap(([, { value }]) => unlistedIn(decodeManifestPage(value), inOrder)));
+  return new Set(pages.flatMap(([, value]) => unlistedIn(decodeManifestPage(value), inOrder)));
 }
 
 /**
@@ -22,7 +22,7 @@ export function namePagesIn(stored: Stored, slots: Slots): readonly Uint8Array[]
   return [...stored]
     .filter(([key]) => key.startsWith(NAMES_PREFIX))
     .sort(([a], [b]) => a.length - b.length)
-    .flatMap(([, { value }]) => {
+    .flatMap(([, value]) => {
       const own = decodeNames(value).filter(({ digest }) => hasSlot(slots, slotOfDigest(digest)));
       return own.length === 0 ? [] : [encodeNames(own)];
     });

@@ -14,15 +14,12 @@ export interface FoundLog {
   readonly name: string;
   /** Set if the log lost its name to a log in another shard. `name` is then a substitute. */
   readonly isHidden?: true;
-  /** The newest state, even if it comes from after the restore point. */
   readonly state: LogState;
   readonly deleted: boolean;
-  /** The next sequence number, at the restore point. */
+  /** The next sequence number. */
   readonly tail: Seq;
-  /** The time of the log's last entry, at the restore point. */
+  /** The time of the log's last entry. */
   readonly timestamp: number;
-  /** Whether the log changed after the restore point. */
-  readonly hasLaterChanges: boolean;
   /** The producer that closed the log without appending records, if any. */
   readonly closedBy: ProducerTuple | null;
   /** The positions of consumers, by name. */

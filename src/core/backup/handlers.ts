@@ -2,7 +2,7 @@
  * Finds what a backup has stored about handlers. `handler-steps.ts` turns that into the steps of a restore.
  * An unknown key is an error, because skipping it would lose data without a word.
  */
-import { type AppState, appKeys, type CallResult } from "../handlers/app-state.ts";
+import { appKeys, type CallResult } from "../handlers/app-state.ts";
 import type { Letter } from "../handlers/letters.ts";
 import { handles } from "../handlers/plan.ts";
 import {
@@ -19,8 +19,8 @@ import type { Slots } from "../log/slot.ts";
 import type { Incarnation } from "../log/view.ts";
 import { BackupError } from "./frames.ts";
 
-/** The newest value of each key in a log's metadata, and the log's tail when that value was written. */
-export type FoundMetadata = ReadonlyMap<string, { readonly value: Uint8Array; readonly start: number }>;
+/** The newest value of each key in a log's metadata. */
+export type FoundMetadata = ReadonlyMap<string, Uint8Array>;
 
 /** What one shard has stored. After a split, that includes stale copies for the logs of the other half. */
 export interface FoundHandlers {
@@ -45,9 +45,8 @@ export interface FoundHandler extends Readonly<OfLog> {
   readonly passes: Pick<HandlerProgress, "watermarks" | "replay">;
   /** The log as its shard had it, before a restore adapts its state. */
   readonly incarnation: Incarnation;
-  readonly appState: AppState | null;
-  /** The state includes no record from this position on. */
-  readonly stateBefore: number;
+  /** The encoded `AppState`. A restore brings back these bytes. */
+  readonly appState: Uint8Array | null;
   readonly results: readonly (readonly CallResult[])[];
 }
 
@@ -64,7 +63,7 @@ export function handlersIn(metadata: FoundMetadata, slots: Slots): FoundHandlers
     found.ofLogs.set(`${handler} ${log}`, ofLog);
     return ofLog;
   };
-  for (const [key, { value }] of metadata) {
+  for (const [key, value] of metadata) {
     const [kind, handler = "", log = ""] = key.split(" ");
     if (kind === "control") found.controls.set(handler, decodeValue(value));
     else if (kind === "progress") found.progress.set(handler, decodeValue(value));
@@ -91,7 +90,6 @@ export function handlersOf(
     const passes = progress.get(name) ?? { watermarks: [], replay: null };
     const ofLog = ofLogs.get(`${name} ${incarnation.name}`);
     if (ofLog === undefined && !passes.watermarks.some((one) => handles(one, incarnation.name))) return [];
-    const state = metadata.get(appKeys.state(name));
     const pages = own.filter(([key]) => key.startsWith(appKeys.results(name)));
     return {
       ...(ofLog ?? nothing()),
@@ -99,9 +97,8 @@ export function handlersOf(
       control,
       passes,
       incarnation,
-      appState: state ? decodeValue<AppState>(state.value) : null,
-      stateBefore: state?.start ?? 0,
-      results: pages.map(([, { value }]) => decodeValue<CallResult[]>(value)),
+      appState: metadata.get(appKeys.state(name)) ?? null,
+      results: pages.map(([, value]) => decodeValue<CallResult[]>(value)),
     };
   });
 }

@@ -25,13 +25,11 @@ import {
 import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
 import { BackupError } from "./frames.ts";
 import { type Extent, HandlerPositions, handlerSteps } from "./handler-steps.ts";
-import { isLate, type RestorePoint } from "./restore-point.ts";
 import { type LogRow, logRowsOf, type Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
   /** The name of the backup file. */
   readonly from: string;
-  readonly until: RestorePoint;
   /**
    * Whether to drop retention and expiry settings, which could remove old records right after the restore.
    */
@@ -102,7 +100,7 @@ class Replay {
 
   *row(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
     const source = this.#sources.get(logKey(shard, log));
-    if (source === undefined || isLate(entry, index, this.#options.until)) return;
+    if (source === undefined) return;
     if (!source.isInherited) this.#positions.get(source.target)?.add({ index, log, entry });
     const batch = batchFrom(source, entry);
     if (batch === null) return;
@@ -171,7 +169,7 @@ class Replay {
 
   *finish(target: RestoreTarget, extent: Extent): Generator<RestoreCommand> {
     const { log, state } = target;
-    const { tail, timestamp, deleted, hasLaterChanges } = log;
+    const { tail, timestamp, deleted, closedBy: producer } = log;
     // This log was being restored when it was backed up, so it has only a part of its records.
     if (isIncomplete(log) && !deleted) return;
     for (const [consumer, position] of log.consumers)
@@ -180,21 +178,10 @@ class Replay {
     for (const step of positions ? handlerSteps(log, positions, extent) : []) yield this.#step(target, step);
     const forever = this.#options.keepsAll && { retention: keepAll, ttlS: null, expiresAt: null };
     const settings = settingsOf({ ...state, ...forever });
-    // The log may have been closed, or got its `writerSeq`, after the restore point. So both are reset if it
-    // changed since then.
-    const open = { closed: false, closedBy: null, writerSeq: null };
-    const { closed, closedBy, writerSeq } = hasLaterChanges ? open : state;
+    const { closed, closedBy, writerSeq, fencingToken } = state;
     const earliest = deleted ? tail : toSeq(Math.min(state.earliest, tail));
-    const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken: state.fencingToken };
-    const producer = hasLaterChanges ? null : log.closedBy;
-    yield this.#step(target, {
-      kind: "finish",
-      tail,
-      state: last,
-      timestamp,
-      producer,
-      deleted,
-    });
+    const last = { ...settings, earliest, closed, closedBy, writerSeq, fencingToken };
+    yield this.#step(target, { kind: "finish", tail, state: last, timestamp, producer, deleted });
   }
 
   /**

@@ -334,7 +334,7 @@ export function logRowsOf(section: Section): readonly LogRow[] {
 }
 
 /** Decodes a row of the kind `command`. Throws `BackupError`. */
-export function toLogRow({ index, data }: Entry): LogRow {
+function toLogRow({ index, data }: Entry): LogRow {
   try {
     const entry = decodeLogEntry(data);
     return { index, log: entry.kind === "create" ? index : entry.log, entry };

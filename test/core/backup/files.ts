@@ -6,7 +6,6 @@ import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { allLogs, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
 import { stepsOf } from "../../../src/core/backup/replay.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import type { WholeShard } from "../../../src/core/backup/sections.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
@@ -57,10 +56,10 @@ export async function stepsIn(
   paths: readonly string[],
   log?: string,
 ): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await contentsOf(sectionsIn(paths), theEnd);
+  const contents = await contentsOf(sectionsIn(paths));
   const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
-  const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
+  const options = { from: "file", keepsAll: false, tails: new Map() };
   return stepsOf(() => sectionsIn(paths), selection, options);
 }
 

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { digestOf, encodeNames, PAGE_NAMES } from "../../../src/core/log/forgotten.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
@@ -23,7 +22,7 @@ test("an incremental backup brings nothing back, although it has missed the tomb
   age(api.cluster);
   expect(tombstonesAt(api.cluster, 1)).toEqual([]);
 
-  const { shards } = await contentsOf(sectionsIn([full]), theEnd);
+  const { shards } = await contentsOf(sectionsIn([full]));
   const copy = await restore(clusterWith(2), [full, await backedUp(api, shards)]);
   for (const path of ["kept/consumers/removed", ...gone])
     expect((await copy.send("GET", `/v1/logs/${path}`)).status, path).toBe(404);

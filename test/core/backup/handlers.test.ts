@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import type { Connection } from "../../../src/client/connection.ts";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import type { Declaration } from "../../../src/core/handlers/invocation.ts";
 import { firstControl } from "../../../src/core/handlers/plan.ts";
@@ -64,7 +63,7 @@ function shardWith(...commands: readonly Command[]): Storage {
   return storage;
 }
 
-test("nothing about the records after the restore point is restored", async () => {
+test("letters and timers are restored before the cursor with its outbox", async () => {
   const original = shardWith(createCommand("a"), appendTo("a", { count: 2 }));
   const later = [
     appendTo("a", { count: 2 }),
@@ -74,14 +73,12 @@ test("nothing about the records after the restore point is restored", async () =
   ];
   run(original, later, { now: 2_000 });
   const file = await backUp(new SmallArchive(original));
-  const valuesAt = async (time: number) =>
-    (await stepsFrom(file, { until: { ...theEnd, time } })).flatMap(({ step }) =>
-      "handler" in step ? [decodeValue(step.value)] : [],
-    );
+  const values = (await stepsFrom(file)).flatMap(({ step }) =>
+    "handler" in step ? [decodeValue(step.value)] : [],
+  );
   const [first, second] = [{ output: { seq: 1 } }, { output: { seq: 2 } }];
   const cursor = { position: 4, outbox: { producer } };
-  expect(await valuesAt(2_000)).toMatchObject([[{ seq: 0 }, { seq: 3 }], first, second, cursor]);
-  expect(await valuesAt(1_500)).toMatchObject([[{ seq: 0 }], first, { position: 2, outbox: null }]);
+  expect(values).toMatchObject([[{ seq: 0 }, { seq: 3 }], first, second, cursor]);
 });
 
 test.each([
@@ -100,10 +97,7 @@ test.each([0, 1])("after a split, only the cursor and the keys in a log's own ha
     run(storage, [set(keys.control("h"), { ...control, secrets })]);
     return backUp(new SmallArchive(storage), undefined, toIndex(0), { shard: { name: shard, shards: 2 } });
   });
-  const { logs, controls } = await contentsOf(
-    sectionsOf(inPieces((await Promise.all(halves)).flat())),
-    theEnd,
-  );
+  const { logs, controls } = await contentsOf(sectionsOf(inPieces((await Promise.all(halves)).flat())));
   expect(logs.map(({ handlers }) => handlers[0]?.cursor?.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],

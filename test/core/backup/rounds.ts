@@ -1,6 +1,5 @@
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
 import { type BackupReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
-import { type RestorePoint, theEnd } from "../../../src/core/backup/restore-point.ts";
 import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { pack } from "../../../src/core/log/packed.ts";
@@ -59,9 +58,8 @@ export async function stepsFrom(
   options: Partial<BackupReplayOptions> = {},
   select: (contents: Contents) => Selection = allLogs,
 ): Promise<readonly RestoreCommand[]> {
-  const until: RestorePoint = options.until ?? theEnd;
-  const contents = await contentsOf(sectionsOf(inPieces(file)), until);
-  const all = { from: "file", until, keepsAll: false, tails: new Map<string, number>(), ...options };
+  const contents = await contentsOf(sectionsOf(inPieces(file)));
+  const all = { from: "file", keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
   for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all)) steps.push(step);
   return steps;

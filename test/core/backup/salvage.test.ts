@@ -1,15 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
-import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
-import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { options } from "../../node/leader.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { stepOf } from "../../node/splitting.ts";
@@ -212,16 +209,11 @@ describe("a salvage of one shard", () => {
     await nodes.append(high, "rotten", "h2");
     nodes.wipe("main", 1, 2);
     nodes.damage("main/3", "rotten");
-    const { logs, text, shards, path } = await nodes.salvage();
+    const { logs, text } = await nodes.salvage();
     expect(logs).toEqual({ ...all, [high]: ["h2"], [fork]: ["f1"] });
     expect(text).toContain(`${high} has an unreadable row`);
     expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
     expect(text).not.toContain(low);
-    const before = await contentsOf(sectionsIn([path]), {
-      ...theEnd,
-      index: (shards[0]?.losses[0]?.at ?? 0) - 1,
-    });
-    expect(before.logs.find(({ name }) => name === high)).toMatchObject({ tail: 1, state: { earliest: 0 } });
   });
 
   test.each([

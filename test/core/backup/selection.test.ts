@@ -1,7 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { type Contents, oneLog, type Selection } from "../../../src/core/backup/contents.ts";
 import type { BackupReplayOptions } from "../../../src/core/backup/replay.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { appSnapshotOf, consumerKey, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
@@ -114,27 +113,6 @@ describe("one log of a backup", () => {
   });
 });
 
-describe("a backup that is restored up to a moment", () => {
-  const index = (storage: Storage) => storage.view(everything).incarnation("b")?.id ?? 0;
-
-  it.each([
-    ["a time", { ...theEnd, time: 1_999 }],
-    ["an index", { ...theEnd, index: index(lived()) - 1 }],
-  ])("by %s has no later log, and no later record", async (_, until) => {
-    const copy = await restored({ until });
-    expect(recordsOf(copy, "a")).toEqual({ 0: 1, 1: 1, 2: 1, 3: 2, 4: 2, 5: 2 });
-    expect(recordsOf(copy, "b")).toBe("log-not-found");
-  });
-
-  it("goes on from there: logs are open, and consumers are not ahead", async () => {
-    const copy = await restored({ until: { ...theEnd, time: 1_000 } });
-    expect(copy.view(everything).incarnation("a")?.state).toMatchObject({ closed: false, writerSeq: null });
-    const early = await restored({ until: { ...theEnd, index: 2 } });
-    expect(recordsOf(early, "a")).toEqual({ 0: 1, 1: 1, 2: 1 });
-    expect(consumerOf(early, "a")).toEqual({ position: 3, lease: null });
-  });
-});
-
 it("a log that was itself being restored does not pass for a whole one", async () => {
   const storage = begun(memoryStorage());
   const steps = await stepsFrom(await backUp(new SmallArchive(lived())));
@@ -165,7 +143,7 @@ it("logs can lose what would delete them", async () => {
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
 });
 
-it("a restore up to a moment has the snapshot of that moment, and a copy of a fork has only its own", async () => {
+it("a restore has the newest snapshot, and a copy of a fork has only its own", async () => {
   const storage = begun(memoryStorage());
   run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
   run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
@@ -178,6 +156,5 @@ it("a restore up to a moment has the snapshot of that moment, and a copy of a fo
     return incarnation && (appSnapshotOf(incarnation.id, view)?.before ?? "none");
   };
   expect(await positionIn({})).toBe(4);
-  expect(await positionIn({ until: { ...theEnd, time: 1_500 } })).toBe(1);
   expect(await positionIn({}, (contents) => oneLog(contents, "b", "a") as Selection)).toBe("none");
 });

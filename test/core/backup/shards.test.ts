@@ -3,7 +3,6 @@ import { dirname } from "node:path";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { frame, framesOf } from "../../../src/core/backup/frames.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
@@ -63,7 +62,7 @@ test.each([
 ])("a backup of %i shards is restored into %i, and twice as once", async (from, to) => {
   const original = await lived(from);
   const file = await backedUp(original);
-  const contents = await contentsOf(sectionsIn([file]), theEnd);
+  const contents = await contentsOf(sectionsIn([file]));
   expect(contents.shards).toHaveLength(from);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
@@ -106,7 +105,7 @@ test("archived records come from the archive of their own shard", async () => {
     return archive;
   });
   const file = await fileOfShards(archives);
-  const { logs } = await contentsOf(sectionsIn([file]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([file]));
   expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
   const copy = await restore(clusterWith(4), [file]);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
@@ -125,7 +124,7 @@ test.each([
     run(storage, made, { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
 });
 
@@ -135,7 +134,7 @@ test("of forks with one name in other shards than the name's, the newest keeps i
     run(storage, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
@@ -145,7 +144,7 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
   const file = await fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
-  const { logs } = await contentsOf(sectionsIn([file]), theEnd);
+  const { logs } = await contentsOf(sectionsIn([file]));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
 
@@ -186,18 +185,13 @@ describe("a log that another log of its name hides", () => {
     const [, second = ""] = /are renamed.*: (.*)\./.exec(stdout) ?? [];
     expect(await fillsOf(await restore(clusterWith(1), [file], second), "copy")).toEqual([1, 2]);
   });
-
-  test("keeps its name at a moment before the other log was made", async () => {
-    const { logs } = await contentsOf(sectionsIn([await fileWith(a)]), { ...theEnd, time: 1_500 });
-    expect(logs.map(({ name }) => name)).toEqual([gone, a, deep]);
-  });
 });
 
 describe("a backup of several shards", () => {
   test("is not whole after any of its sections but the last, and goes on from each", async () => {
     const original = await lived(4);
     const path = await backedUp(original);
-    const { logs } = await contentsOf(sectionsIn([path]), theEnd);
+    const { logs } = await contentsOf(sectionsIn([path]));
     const sections: Uint8Array[] = [];
     for await (const payload of framesOf(inPieces([readFileSync(path)]))) sections.push(frame(payload));
     expect(sections).toHaveLength(25);
@@ -208,7 +202,7 @@ describe("a backup of several shards", () => {
       await expect(shardsInFile(cut)).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
       await backedUp(original, [], cut);
-      expect((await contentsOf(sectionsIn([cut]), theEnd)).logs).toEqual(logs);
+      expect((await contentsOf(sectionsIn([cut]))).logs).toEqual(logs);
       // The server may have to repeat an end, but no earlier section is written again.
       const kept = Buffer.concat(sections.slice(0, count - 1));
       expect(readFileSync(cut).subarray(0, kept.length).equals(kept)).toBe(true);

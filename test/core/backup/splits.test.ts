@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { frame, framesOf } from "../../../src/core/backup/frames.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
@@ -72,7 +71,7 @@ async function seen(api: Harness): Promise<unknown> {
 }
 
 async function expectWhole(api: Harness, files: readonly string[], shards: readonly string[]): Promise<void> {
-  const contents = await contentsOf(sectionsIn(files), theEnd);
+  const contents = await contentsOf(sectionsIn(files));
   expect(contents.shards.map(({ head }) => head.shard)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
@@ -96,8 +95,7 @@ describe("a backup", () => {
     const api = await lived();
     split(api);
     split(api);
-    const { json: appended } = await api.appendRecords(high, { data: "after" });
-    await done(api.appendRecords(high, { data: "last" }));
+    await done(api.appendRecords(high, { data: "after" }));
     api.cluster.ask("main/1", {
       kind: "command",
       command: { kind: "metadata", name: "_tenants", key: "t", value: null, expectedVersion: null },
@@ -105,7 +103,7 @@ describe("a backup", () => {
     const file = await backedUp(api);
     await expectWhole(api, [file], ["main", "main~4", "main~8"]);
     expect(await dataOf(await restore(clusterWith(1), [file], ofHigh), "copy")).toEqual([high, ofHigh]);
-    const { logs, limits } = await contentsOf(sectionsIn([file]), { ...theEnd, index: appended.index });
+    const { logs, limits } = await contentsOf(sectionsIn([file]));
     expect(logs.find(({ name }) => name === high)).toMatchObject({
       shard: "main~8",
       tail: 2,
@@ -123,7 +121,7 @@ describe("a backup", () => {
     split(api);
     for (const name of sides) await done(api.appendRecords(name, { data: name }));
     const files = [await backedUp(api)];
-    const { logs } = await contentsOf(sectionsIn(files), theEnd);
+    const { logs } = await contentsOf(sectionsIn(files));
     expect(logs.map(({ shard }) => shard)).toEqual(["main", "main~8001"]);
     const restored = await restore(clusterWith(2), files);
     for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
@@ -166,10 +164,7 @@ describe("a backup", () => {
     split(api);
     for (const id of [1, 2, 3]) api.cluster.machine(`main~8/${id}`).jumpClock(-900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
-    const { logs } = await contentsOf(
-      sectionsIn([monday, await backedUp(api, await shardsInFile(monday))]),
-      theEnd,
-    );
+    const { logs } = await contentsOf(sectionsIn([monday, await backedUp(api, await shardsInFile(monday))]));
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);
   });
 
@@ -195,7 +190,7 @@ describe("a backup", () => {
       api.cluster.ask("main~8/1", { kind: "command", command: { kind: "delete", name: high } });
       bucket.objects.clear();
     });
-    const { logs } = await contentsOf(sectionsIn([await backedUp(api)]), theEnd);
+    const { logs } = await contentsOf(sectionsIn([await backedUp(api)]));
     expect(logs).toMatchObject([{ name: high, shard: "main~8", deleted: true }]);
   });
 
@@ -205,7 +200,7 @@ describe("a backup", () => {
     await done(api.send("DELETE", `/v1/logs/${ofHigh}`));
     await done(api.send("PUT", `/v1/logs/${ofHigh}`));
     const stateIn = async (file: string) =>
-      (await contentsOf(sectionsIn([file]), theEnd)).logs.find(({ name }) => name === ofHigh);
+      (await contentsOf(sectionsIn([file]))).logs.find(({ name }) => name === ofHigh);
     const file = await backedUp(api);
     expect(await stateIn(file)).toMatchObject({ shard: "main~8", state: { slot: slotOf(high) } });
     const copy = await stateIn(await backedUp(await restore(clusterWith(2), [file])));

@@ -1,6 +1,4 @@
 import { expect, test } from "vitest";
-import { outsideTransactions, theEnd } from "../../../src/core/backup/restore-point.ts";
-import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { encodeLogEntry, markContinues } from "../../../src/core/log/entry-codec.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
@@ -9,10 +7,10 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { salvageRows } from "../../../src/node/salvage.ts";
 import { appendTo, begun, lastIndex, persist, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
-import { backUp, inPieces, stepsFrom } from "./rounds.ts";
+import { backUp, stepsFrom } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
 
-/** A node that has entry 3, which begins a transaction. `complete` gives it entry 4, a millisecond later. */
+/** A node that has entry 3, which begins a transaction. `complete` gives it entry 4. */
 function insideTransaction() {
   const storage = begun(memoryStorage());
   run(storage, [createCommand("a"), createCommand("b")]);
@@ -35,19 +33,4 @@ test("a salvage reports a survivor that lacks the rest of a transaction", () => 
   expect(salvageRows(storage, request)).toMatchObject({ isPartial: true });
   complete();
   expect(salvageRows(storage, request)).toMatchObject({ isPartial: false });
-});
-
-test.each([
-  ["index", 1, 1],
-  ["index", 3, 2],
-  ["index", 4, 4],
-  ["time", 1_500, 1_500],
-  ["time", 2_000, 1_999],
-  ["time", 2_001, 2_001],
-])("the restore point with the %s %i is at %i", async (bound, asked, moved) => {
-  const { storage, complete } = insideTransaction();
-  complete();
-  const sections = sectionsOf(inPieces(await backUp(new SmallArchive(storage))));
-  const point = await outsideTransactions(sections, { ...theEnd, [bound]: asked });
-  expect(point).toEqual({ ...theEnd, [bound]: moved });
 });

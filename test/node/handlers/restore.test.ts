@@ -1,7 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { allLogs, type Contents, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
-import { handlerWithLostState } from "../../../src/core/backup/handler-steps.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { CALL_HEADER } from "../../../src/core/handlers/app-state.ts";
 import { letterId } from "../../../src/core/handlers/letters.ts";
@@ -12,7 +10,6 @@ import { define, type HandlerContext, type HandlerRecord } from "../../../src/ru
 import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
 import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
-import { Ledger } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
 
 test("a handler goes on where it was, whether a log has a stored cursor or not", async () => {
@@ -53,7 +50,7 @@ test("a replay that has not reached a log yet repeats its records after the rest
 
 test("a half-deleted handler is left out of a backup, and a restore replaces it", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy();
-  const controls = async () => (await contentsOf(sectionsOf(inPieces(await fileOf(app))), theEnd)).controls;
+  const controls = async () => (await contentsOf(sectionsOf(inPieces(await fileOf(app))))).controls;
   const before = await controls();
   await app.deployAll([]);
   app.fill(range(0, 200));
@@ -143,22 +140,20 @@ describe("state", () => {
     return app;
   }
 
-  /** A log with the calls 1, 2 and 4, and a point before the last of them. */
+  /** A log with the calls 1, 2 and 4. */
   async function lived() {
     const original = await summing(new HandlerApp());
-    let time = 0;
     for (const amount of ["1", "2", "4"]) {
-      time = original.now - 1;
       const value = new TextEncoder().encode(amount);
       const records = encodeRecords([{ format: "json", headers: [[CALL_HEADER, "bill"]], value }]);
       original.do(appendCommand("in/a", { count: 1, records }, { creates: "untyped" }));
       await original.untilIdle();
     }
-    return { original, until: { ...theEnd, time } };
+    return original;
   }
 
   test("outlives a trim and a restore, and its results still expire", async () => {
-    const { original } = await lived();
+    const original = await lived();
     original.do({ kind: "trim", name: "in/a", before: 3 });
     const copy = await summing(await laterApp());
     await restore(copy, await fileOf(original));
@@ -169,39 +164,8 @@ describe("state", () => {
     expect([copy.read(), copy.keys("h:bill results", "in/a")]).toEqual([[1, 3, 7, 15], []]);
   });
 
-  test("is rebuilt if it includes records after the restore point", async () => {
-    const { original, until } = await lived();
-    const copy = await summing(await laterApp());
-    await restore(copy, await fileOf(original), { until });
-    copy.append("in/a", 8);
-    await copy.untilIdle();
-    expect(copy.read()).toEqual([1, 3, 11]);
-    expect(copy.keys("h:bill results", "in/a")).toHaveLength(2);
-  });
-
-  test("matches its position while it is being rebuilt", async () => {
-    const { original, until } = await lived();
-    const copy = new Ledger();
-    await copy.pass(5 * minuteMs);
-    await copy.open({ maxRetries: 99 });
-    copy.broken.add(2);
-    await restore(copy, await fileOf(original), { until });
-    expect(copy.state()).toEqual([1, 1]);
-    copy.broken.clear();
-    await copy.untilIdle();
-    expect(copy.state()).toEqual([3, 2]);
-  });
-
-  test("that can't be rebuilt only allows a name that its handler does not read", async () => {
-    const { original, until } = await lived();
-    original.do({ kind: "trim", name: "in/a", before: 1 });
-    const { logs } = await contentsOf(sectionsOf(inPieces(await fileOf(original))), until);
-    const lostAs = (name: string) => logs.flatMap((log) => handlerWithLostState(log, name) ?? []);
-    expect(["in/a", "in/b", "other"].map(lostAs)).toEqual([["bill"], ["bill"], []]);
-  });
-
   test("includes a record whose position had a dead letter before its log was restored", async () => {
-    const { original: app } = await lived();
+    const app = await lived();
     const select = (contents: Contents) => oneLog(contents, "in/a", "in/a") ?? allLogs(contents);
     const steps = await stepsFrom(await fileOf(app), {}, select);
     app.append("in/a", "no number");
@@ -217,7 +181,7 @@ describe("state", () => {
   });
 
   test("comes with a copy of its log, while the handler runs", async () => {
-    const { original } = await lived();
+    const original = await lived();
     const select = (contents: Contents) => oneLog(contents, "in/a", "in/b") ?? allLogs(contents);
     for (const step of await stepsFrom(await fileOf(original), {}, select)) {
       original.do(step);

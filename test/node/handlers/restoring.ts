@@ -1,5 +1,4 @@
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { theEnd } from "../../../src/core/backup/restore-point.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { controlAt } from "../../../src/core/handlers/restore.ts";
 import { pack } from "../../../src/core/log/packed.ts";
@@ -28,13 +27,13 @@ export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> 
 }
 
 /** Sends each step twice, and restarts the nodes before any log is complete. */
-export async function restore(app: HandlerApp, file: File, { until = theEnd, shards = ["main"] } = {}) {
-  const { controls } = await contentsOf(sectionsOf(inPieces(file)), until);
+export async function restore(app: HandlerApp, file: File, { shards = ["main"] } = {}) {
+  const { controls } = await contentsOf(sectionsOf(inPieces(file)));
   const sendControls = (phase: "begin" | "end"): void => {
     for (const control of controls.values())
       for (const shard of shards) app.operate({ kind: "restore", control: controlAt(phase, control) }, shard);
   };
-  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file, { until })))) as RestoreCommand[];
+  const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
   sendControls("begin");
   for (const command of steps) {
     if (command.step.kind === "finish") app.restart();

@@ -75,7 +75,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a restore loses the timers",
     file: "src/core/backup/handler-steps.ts",
-    original: "isRestored(timer.output) && !hasEnded(timer)",
+    original: "!hasEnded(timer)",
     fault: "false",
     needs: ending("restore"),
   },

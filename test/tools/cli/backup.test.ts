@@ -266,14 +266,7 @@ describe("a backup", () => {
       const { code, stderr } = await program.run("restore", path("whole"), "--log", ...args);
       return [code, stderr.split("\n")[0]];
     };
-    expect(await refused("fork", "--until", "2020-01-01T00:00Z")).toEqual([
-      1,
-      expect.stringContaining("no log fork as of"),
-    ]);
-    expect(await refused("fork", "--until", "index:abc")).toEqual([
-      2,
-      expect.stringContaining("index:12345"),
-    ]);
+    expect(await refused("none")).toEqual([1, expect.stringContaining("no log none as of")]);
     expect(await refused("fork", "--as", "")).toEqual([2, expect.stringContaining("empty")]);
     expect(await program.run("import", "", path("whole"))).toMatchObject({
       code: 2,
@@ -331,7 +324,7 @@ describe("a backup", () => {
     await four.cluster().limit("acme:", { logs: 7 });
     const files = [path("four"), path("four-later")] as const;
     await run("backup", files[0], ...from.at);
-    const { index } = await four.log(fork).append({ data: "three" });
+    await four.log(fork).append({ data: "three" });
     await four.log(source).delete();
     const later = await run("backup", files[1], "--since", files[0], ...from.at, "--json");
     expect(JSON.parse(later)).toMatchObject({ cluster: "four", shards: 4 });
@@ -339,22 +332,8 @@ describe("a backup", () => {
     expect(await exported(fork, into.url)).toBe(await exported(fork, from.url));
     await expect(two.log(source).describe()).rejects.toThrow("log-gone");
     expect((await two.cluster().tenant("acme:")).limits).toMatchObject({ logs: 7 });
-    const until = [...files, "--until", `index:${index - 1}`];
-    expect(await program.run("restore", ...until, "--verify")).toMatchObject({ code: 2 });
-    await run("restore", ...until, "--log", fork, "--as", "of-four");
-    expect(await run("read", "of-four")).toBe("one\ntwo\n");
-  });
-
-  test("is restored up to a time or an index", async () => {
-    const log = client.log("history");
-    const { timestamp } = await log.create().then(() => log.append({ data: "early" }));
-    while (Date.now() <= timestamp) await log.describe();
-    const { index } = await log.append({ data: "late" });
-    await run("backup", path("history"));
-    for (const [at, until] of [`${timestamp}`, `index:${index - 1}`].entries()) {
-      await run("restore", path("history"), "--log", "history", "--as", `then-${at}`, "--until", until);
-      expect(await run("read", `then-${at}`)).toBe("early\n");
-    }
+    await run("restore", ...files, "--log", fork, "--as", "of-four");
+    expect(await run("read", "of-four")).toBe("one\ntwo\nthree\n");
   });
 });
 

@@ -4,9 +4,7 @@
  */
 
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
-import { handlerWithLostState, hasLaterState } from "../../../core/backup/handler-steps.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
-import { outsideTransactions, type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { count } from "../../../wording/text.ts";
@@ -21,35 +19,27 @@ interface RestoreOptions {
   readonly verify?: true;
   readonly log?: string;
   readonly as?: string;
-  readonly until?: RestorePoint;
   readonly keepAll?: true;
 }
 
-/** Restores a whole backup, or the log and the point in time that the options select. */
+/** Restores a whole backup, or the log that the options select. */
 export async function restoreBackup(paths: readonly string[], options: RestoreOptions): Promise<void> {
   const { log, as = log, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
   for (const path of paths) await assertRegularFile(path);
-  const until = await restorePointOf(paths, options);
-  const contents = await contentsOf(sectionsIn(paths), until);
-  if (Number.isFinite(until.index) && contents.shards.length > 1 && log === undefined)
-    throw misuse(
-      "Each shard of this backup has its own indexes. Pass a time to --until, or select one log with --log.",
-    );
+  const contents = await contentsOf(sectionsIn(paths));
   const files = paths.join(" with ");
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
-  if (selection === null)
-    throw new CliError(`${files} has no log ${log} as of ${momentText(until, contents)}.`);
-  assertStatesKnown(selection);
+  if (selection === null) throw new CliError(`${files} has no log ${log} as of ${timeOf(contents.shards)}.`);
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
-  const text = (): string => [headline(found, momentText(until, contents)), ...warnings].join("\n");
+  const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
   if (verify) return printOutput(found, () => `${files} is intact. ${text()}`);
   const { timberline, connection } = connect();
-  const from = `${nameOf(contents, until)}${as === log ? "" : ` ${log}`}`;
+  const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
-  const steps = stepsOf(() => sectionsIn(paths), selection, { from, until, keepsAll: keepAll, tails });
+  const steps = stepsOf(() => sectionsIn(paths), selection, { from, keepsAll: keepAll, tails });
   const controls = log === undefined ? contents.controls : [];
   await resumable(async () => {
     await sendControls(connection, controls, "begin");
@@ -63,29 +53,6 @@ export async function restoreBackup(paths: readonly string[], options: RestoreOp
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
 }
 
-/** A single log is cut exactly where it was asked for, because no other log has to match it. */
-async function restorePointOf(
-  paths: readonly string[],
-  { log, until }: RestoreOptions,
-): Promise<RestorePoint> {
-  if (until === undefined) return theEnd;
-  return log === undefined ? outsideTransactions(sectionsIn(paths), until) : until;
-}
-
-/** Throws `CliError` if a handler would go on with a state that does not match the restored records. */
-function assertStatesKnown({ targets }: Selection): void {
-  for (const { log, name } of targets) {
-    const handler = handlerWithLostState(log, name);
-    if (handler === undefined) continue;
-    throw new CliError(
-      `Nothing was done: the state of the handler ${handler} in ${log.name} changed after that point, and ` +
-        "the records to rebuild it are trimmed. Use an earlier backup. To get only the records, use --log " +
-        "and --as with a name that the handler does not read.",
-      exitCodes.refused,
-    );
-  }
-}
-
 /** The logs that exist after a restore. Expired logs are deleted immediately. */
 function survivingNames({ targets }: Selection, keepsAll: boolean): readonly string[] {
   const now = Date.now();
@@ -96,13 +63,12 @@ function survivingNames({ targets }: Selection, keepsAll: boolean): readonly str
 }
 
 /**
- * Identifies the backup and the restore point, so that only the same restore can resume a log. With `--as`,
- * the caller appends the log's original name.
+ * Identifies the backup, so that only the same restore can resume a log. With `--as`, the caller appends the
+ * log's original name.
  */
-function nameOf({ cluster, shards }: Contents, { index, time: last }: RestorePoint): string {
-  const moment = [index, last].filter(Number.isFinite).join("");
+function nameOf({ cluster, shards }: Contents): string {
   const entries = shards.reduce((sum, { end }) => sum + end.index, 0);
-  return `${cluster}@${entries}/${shards.at(-1)?.end.at}${moment === "" ? "" : `<${moment}`}`;
+  return `${cluster}@${entries}/${shards.at(-1)?.end.at}`;
 }
 
 function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
@@ -128,10 +94,6 @@ const restoredText = (name: string, { incomplete, lost }: Summary): string =>
     ? `${name} is fully restored.`
     : `${name} now has everything in the backup.`;
 
-/** The moment as of which a backup is restored. */
-const momentText = ({ index, time: last }: RestorePoint, { shards }: Contents): string =>
-  Number.isFinite(index) ? `index ${index}` : timeOf(shards, last);
-
 const headline = ({ cluster, logs, records }: Summary, moment: string): string =>
   `${count(logs, "log")} with ${count(records, "record")} of ${cluster} as of ${moment}.`;
 
@@ -145,15 +107,7 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
     const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
     return !options.keepAll && !log.deleted && firstLoss <= Date.now();
   });
-  const rebuilt = targets.filter(({ log }) => log.handlers.some((one) => hasLaterState(log, one)));
   return [
-    options.until !== undefined &&
-      options.log === undefined &&
-      targets.some(({ log }) => log.handlers.length > 0) &&
-      "Outputs and timers that were appended after that point are left out, even for earlier records.",
-    rebuilt.length > 0 &&
-      `The state of ${count(rebuilt.length, "log")} changed after that point, and is left out. Handlers ` +
-        "rebuild it from the records.",
     incomplete.length > 0 &&
       "These logs were still incomplete when the backup was taken, and refuse appends: " +
         `${incomplete.join(", ")}. Delete them, and restore them from their original file.`,

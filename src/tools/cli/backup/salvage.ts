@@ -1,13 +1,12 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
 import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
-import { theEnd } from "../../../core/backup/restore-point.ts";
 import type { Loss, WholeShard } from "../../../core/backup/sections.ts";
 import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";
 
 /** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */
 export async function reportOn(path: string) {
-  const contents = await contentsOf(sectionsIn([path]), theEnd);
+  const contents = await contentsOf(sectionsIn([path]));
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))

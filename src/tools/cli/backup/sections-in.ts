@@ -36,9 +36,9 @@ export function momentOf(shards: readonly WholeShard[]) {
   return shards.length === 1 ? { index, at } : { shards: shards.length, at };
 }
 
-/** Formats the time range from a backup's first shard to its last, capped at the timestamp `until`. */
-export function timeOf(shards: readonly WholeShard[], until = Number.POSITIVE_INFINITY): string {
-  const times = shards.map(({ end }) => formatTime(Math.min(end.at, until)));
+/** Formats the time range from a backup's first shard to its last. */
+export function timeOf(shards: readonly WholeShard[]): string {
+  const times = shards.map(({ end }) => formatTime(end.at));
   return [...new Set([times[0], times.at(-1)])].join(" to ");
 }
 

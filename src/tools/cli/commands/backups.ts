@@ -1,8 +1,6 @@
-import { InvalidArgumentError } from "commander";
 import { logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/reading.ts";
-import { type RestorePoint, theEnd } from "../../../core/backup/restore-point.ts";
-import { argument, command, instant, log, name, option } from "../command.ts";
+import { argument, command, log, name, option } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
@@ -35,11 +33,6 @@ export const restore = command({
     verify: option("--verify", "check the files and summarize them, without restoring anything"),
     log: option("--log <LOG>", "restore only this log; the cluster doesn't have to be empty", name),
     as: option("--as <NAME>", "restore the log under a new name (requires --log)", name),
-    until: option(
-      "--until <WHEN>",
-      "restore up to this point: a time such as 2026-01-31T08:00Z, or index:12345",
-      moment,
-    ),
     keepAll: option(
       "--keep-all",
       "leave out retention and expiry settings, which could delete old records immediately",
@@ -47,13 +40,6 @@ export const restore = command({
   },
   run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restoreBackup(files, options),
 });
-
-function moment(text: string): RestorePoint {
-  const [, index] = /^index:(\d+)$/.exec(text) ?? [];
-  if (index !== undefined) return { ...theEnd, index: Number(index) };
-  if (!text.startsWith("index:")) return { ...theEnd, time: instant(text) };
-  throw new InvalidArgumentError("Expected a whole number after index:, as in index:12345.");
-}
 
 export const exportLog = command({
   about: "Export a log's records as JSON lines, with their positions, times, headers and producers.",

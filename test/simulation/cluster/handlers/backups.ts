@@ -4,7 +4,6 @@ import { download } from "../../../../src/client/download-backup.ts";
 import { allLogs, contentsOf } from "../../../../src/core/backup/contents.ts";
 import { BackupError, frame } from "../../../../src/core/backup/frames.ts";
 import { stepsOf } from "../../../../src/core/backup/replay.ts";
-import { theEnd } from "../../../../src/core/backup/restore-point.ts";
 import { BackupPosition, sectionsOf } from "../../../../src/core/backup/sections.ts";
 import { sendControls, sendSteps } from "../../../../src/tools/cli/backup/send-steps.ts";
 import type { SplitWorld } from "../../splits/world.ts";
@@ -39,15 +38,15 @@ export class Backup {
 
   /** Where each log ends. */
   async tails(): Promise<ReadonlyMap<string, number>> {
-    const { logs } = await contentsOf(sectionsOf(this.#chunks()), theEnd);
+    const { logs } = await contentsOf(sectionsOf(this.#chunks()));
     return new Map(logs.map(({ name, tail }) => [name, tail]));
   }
 
   async restore(edge: Edge): Promise<void> {
     const connection = new Connection(edge.clientOptions);
     const read = () => sectionsOf(this.#chunks());
-    const contents = await contentsOf(read(), theEnd);
-    const options = { from: "file", until: theEnd, keepsAll: false, tails: new Map() };
+    const contents = await contentsOf(read());
+    const options = { from: "file", keepsAll: false, tails: new Map() };
     await sendControls(connection, contents.controls, "begin");
     await sendSteps(connection, stepsOf(read, allLogs(contents), options), () => {}, 0);
     await sendControls(connection, contents.controls, "end");
