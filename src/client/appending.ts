@@ -4,8 +4,11 @@
 // three and a fingerprint of the records. Two appends may have equal records, hence the invariant: a batch
 // number that has been sent is never used for another append.
 
+import { UNREACHABLE_SEQ } from "../protocol/transport/settling.ts";
+import { encodeBatch, encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import { type ApiCall, type Connection, logPath, type QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
+import { isUnfit } from "./failure.ts";
 import type { Signalled } from "./options.ts";
 
 /** The options of `Log.append`. */
@@ -131,6 +134,40 @@ export async function appendBatch(
     // The log was created meanwhile. No attempt was stored, so it is safe to send again.
     if (isProblem(error, "overtaken")) return send();
     throw error;
+  }
+}
+
+export type SendBatch = (
+  records: readonly string[],
+  producer: BatchNumber,
+  condition?: Pick<AppendTerms, "expectedSeq">,
+) => Promise<Appended>;
+
+/**
+ * An idempotency key acts as a producer with a single batch, so a repeated append looks like a retry.
+ *
+ * Suppose that an append is stored, its program crashes, and the next version repeats it with another schema.
+ * That schema rejects the records, or adds a default to them. An error would suggest that they were never
+ * stored. So we first ask whether the log has them as they were given.
+ */
+export async function appendWithId<In>(
+  id: string,
+  schema: Schema<In>,
+  records: readonly RecordInput<In>[],
+  send: SendBatch,
+): Promise<Appended> {
+  const producer = { id, epoch: 0, seq: 0 };
+  const given = records.map((record) => encodeRecord<In>(undefined, record));
+  if (schema === undefined) return send(given, producer);
+  try {
+    return await send(await encodeBatch(schema, records), producer);
+  } catch (error) {
+    if (!isProblem(error, "invalid-value", "batch-mismatch")) throw error;
+    return send(given, producer, { expectedSeq: UNREACHABLE_SEQ }).catch((answer) => {
+      const isAbsent =
+        isUnfit(answer) || isProblem(answer, "sequence-mismatch", "log-not-found", "log-closed");
+      throw isAbsent ? error : answer;
+    });
   }
 }
 

@@ -5,8 +5,9 @@ import {
   type Appended,
   type AppendOptions,
   appendBatch,
-  type BatchNumber,
+  appendWithId,
   type ProducerPool,
+  type SendBatch,
 } from "./appending.ts";
 import {
   aBoolean,
@@ -104,11 +105,12 @@ export class Log<In = unknown, Out = In> {
   ): Promise<Appended> {
     const { id, ...terms } = checkedOptions(options, appendRules);
     const connection = this.#connection();
-    const batch = await encodeBatch(this.schema, Array.isArray(records) ? records : [records]);
-    const send = (producer: BatchNumber): Promise<Appended> =>
-      appendBatch(connection, this.name, batch, producer, terms);
-    // An idempotency key acts as a producer with a single batch, so a repeated call looks like a retry.
-    return id === undefined ? this.#pool.run(send) : send({ id, epoch: 0, seq: 0 });
+    const given = Array.isArray(records) ? records : [records];
+    const send: SendBatch = (batch, producer, condition) =>
+      appendBatch(connection, this.name, batch, producer, { ...terms, ...condition });
+    if (id !== undefined) return appendWithId(id, this.schema, given, send);
+    const batch = await encodeBatch(this.schema, given);
+    return this.#pool.run((producer) => send(batch, producer));
   }
 
   /**

@@ -71,8 +71,9 @@ export const logProblems = {
     title: "The call's result is no longer known",
     description:
       "The record was stored at `seq`, and may have been applied. Its result is more than a day old, " +
-      "or its log was deleted, or the record was trimmed or skipped before the handler got it. Asking " +
-      "again won't help. Read the state before you use a new `id`.",
+      "or its log was deleted, or the record was trimmed or skipped before the handler got it, or the " +
+      "handler no longer handles this log. Asking again won't help. Read the state before you " +
+      "use a new `id`.",
   },
   "invalid-value": {
     status: 422,

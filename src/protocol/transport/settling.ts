@@ -79,3 +79,9 @@ export function settlesEarlierAttempts(reason: string, facts: object): boolean {
   const rule = Object.hasOwn(rules, reason) && rules[reason as Reason];
   return typeof rule === "function" ? rule(facts) : rule;
 }
+
+/**
+ * No log ever has this tail. The leader looks for a retry before it checks conditions, so an append that
+ * expects this position writes nothing, and only finds out whether an earlier attempt was stored.
+ */
+export const UNREACHABLE_SEQ = Number.MAX_SAFE_INTEGER;

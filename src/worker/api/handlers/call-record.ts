@@ -6,7 +6,6 @@ import { CALL_HEADER } from "../../../core/handlers/app-state.ts";
 import { fingerprintOf } from "../../../core/log/fingerprint.ts";
 import { HEADERS_MAX } from "../../../core/log/limits.ts";
 import type { RawRecord } from "../../../core/log/records.ts";
-import type { WorkerDeclaration } from "../../../isolate/declarations.ts";
 import { decodeText } from "../../../protocol/http/parse-json.ts";
 import { ProblemError, shortened } from "../../../protocol/http/problem.ts";
 import { packBatch, readRecord, withinLimits } from "../../../protocol/records/append-body.ts";
@@ -18,24 +17,37 @@ const ISSUES_MAX = 20;
 
 const utf8 = new TextEncoder();
 
+interface CallBatch extends SentBatch {
+  readonly fingerprint: number;
+  /** Why the record must not be stored now. A repeat may still find it in the log. */
+  readonly rejection: ProblemError | null;
+}
+
 /**
- * Reads and checks the record. Throws the problems of `readRecord`, and `invalid-value`.
+ * Reads the record, and checks it against the schema. Throws the problems of `readRecord`.
  *
  * The fingerprint covers the handler's name and the record as it was sent. A schema may add a random default,
  * and a retry would otherwise look like another record.
  */
 export async function callBatch(
   request: Request,
-  { name, schema }: WorkerDeclaration,
-): Promise<SentBatch & { readonly fingerprint: number }> {
+  handler: string,
+  schema: StandardSchemaV1 | undefined,
+): Promise<CallBatch> {
   const given = await readRecord(request.headers.get("Content-Type"), (max) => readBody(request, max));
   if (given.headers.length === HEADERS_MAX)
     throw new ProblemError("invalid-body", `A call can have at most ${HEADERS_MAX - 1} headers.`);
-  const record: RawRecord = { ...given, headers: [...given.headers, [CALL_HEADER, name]] };
+  const record: RawRecord = { ...given, headers: [...given.headers, [CALL_HEADER, handler]] };
   const sent = packBatch(withinLimits([record]));
-  const fitted = schema === undefined ? record : await fittedTo(schema, record);
-  const batch = fitted === record ? sent : packBatch(withinLimits([fitted]));
-  return { ...batch, fingerprint: fingerprintOf(sent.records) };
+  const fingerprint = fingerprintOf(sent.records);
+  try {
+    const fitted = schema === undefined ? record : await fittedTo(schema, record);
+    const batch = fitted === record ? sent : packBatch(withinLimits([fitted]));
+    return { ...batch, fingerprint, rejection: null };
+  } catch (error) {
+    if (!(error instanceof ProblemError)) throw error;
+    return { ...sent, fingerprint, rejection: error };
+  }
 }
 
 /** The record as a client with this schema would append it. */

@@ -14,6 +14,7 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import { recordInput } from "../../../protocol/records/record-input.ts";
 import type { CallOutcome } from "../../../protocol/transport/handlers.ts";
+import { UNREACHABLE_SEQ } from "../../../protocol/transport/settling.ts";
 import { refusalProblem } from "../../../routing/refusal.ts";
 import { json, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { endingWithRequest } from "../../http/request-context.ts";
@@ -90,24 +91,33 @@ export const callHandler = route({
   responses: { 200: json("The handler has applied the record.", callOutput) },
   async handle({ c, params, query, headers, grant, context }) {
     const { handler, log } = params;
-    const declaration = declarationFor("call", params, grant);
+    const declaration = findDeclaration("call", params, grant);
+    const isHandled = !(declaration instanceof ProblemError);
     const deadlock = deadlockIn(handler, log);
     if (deadlock !== null) throw new ProblemError("call-deadlock", deadlock);
     const id = headers["idempotency-key"] ?? crypto.randomUUID();
-    const { contentType, fingerprint, ...batch } = await callBatch(c.req.raw, declaration);
+    const batch = await callBatch(c.req.raw, handler, isHandled ? declaration.schema : undefined);
+    // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
+    // were refused, its caller would deposit again. So the log is asked whether it has the record already.
+    const rejection = isHandled ? batch.rejection : declaration;
+    if (rejection !== null && headers["idempotency-key"] === undefined) throw rejection;
     const isAdmin = allows(grant, "admin", log);
     const command = appendCommand(log, batch, {
       ...(isAdmin && query.create === "true" && { creates: "typed" }),
-      contentType,
-      producer: { id, epoch: 0, seq: 0, fingerprint },
+      expectedSeq: rejection === null ? null : UNREACHABLE_SEQ,
+      contentType: batch.contentType,
+      producer: { id, epoch: 0, seq: 0, fingerprint: batch.fingerprint },
     });
     const { api, call, shard } = endingWithRequest(c, await context(query.wait + query.timeout_ms));
-    const request = { kind: "command", command, call: { handler, waitMs: query.wait } } as const;
+    const terms = isHandled && { call: { handler, waitMs: query.wait } };
+    const request = { kind: "command", command, ...terms } as const;
     const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
     const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
     if (outcome.kind === "refused")
-      throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
-    if (result.status !== "returned") throw callProblem(result, { id, seq: outcome.start }, grant);
+      throw rejection ?? (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    const stored = { id, seq: outcome.start };
+    if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);
+    if (result.status !== "returned") throw callProblem(result, stored, grant);
     return resultResponse(outcome, result);
   },
 });
@@ -138,23 +148,30 @@ export const getHandlerState = route({
 /** Such a token can already see each handler's errors and dead letters. */
 const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
 
+/** Throws `forbidden` and `not-found`. */
+function declarationFor(...request: Parameters<typeof findDeclaration>): WorkerDeclaration {
+  const found = findDeclaration(...request);
+  if (found instanceof ProblemError) throw found;
+  return found;
+}
+
 /**
- * Throws `forbidden` and `not-found`.
+ * Returns the problem `not-found` if no such handler has the log. Throws `forbidden`.
  *
  * Suppose that a handler is `(order) => payments.charge(order)`, and customers append to its logs. Its author
  * never meant to return anything. So a customer may only call a handler that says so.
  */
-function declarationFor(
+function findDeclaration(
   use: "call" | "state",
   { handler, log }: z.output<typeof handlerLogParams>,
   grant: Grant,
-): WorkerDeclaration {
+): WorkerDeclaration | ProblemError {
   const declaration = declarations.find(({ name }) => name === handler);
   if (!seesHandlers(grant) && !declaration?.expose.includes(use))
     throw new ProblemError("forbidden", exposure(use));
-  if (declaration === undefined) throw handlerNotFound(handler);
+  if (declaration === undefined) return handlerNotFound(handler);
   if (handles(declaration, log)) return declaration;
-  throw new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
+  return new ProblemError("not-found", `${handler} handles ${declaration.pattern}, and not ${log}.`);
 }
 
 const howToAsk = (id: string): string => `To get the outcome, repeat the call with the id ${id}.`;

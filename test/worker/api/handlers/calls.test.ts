@@ -1,53 +1,18 @@
 /** Calls and reads of state, from the client through the Worker to real nodes and runners. */
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { defineLog, OutcomeUnknownError, Timberline } from "../../../../src/client/index.ts";
+import { defineLog, OutcomeUnknownError } from "../../../../src/client/index.ts";
 import { CALL_HEADER } from "../../../../src/core/handlers/app-state.ts";
 import { declarations } from "../../../../src/isolate/declarations.ts";
 import { ObjectCounters } from "../../../../src/node/measures.ts";
 import type { Action } from "../../../../src/protocol/auth/grant.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { declaredHandler } from "../../../../src/runner/declared-handler.ts";
-import {
-  type Definition,
-  define,
-  type HandlerContext,
-  type HandlerOptions,
-  type HandlerRecord,
-} from "../../../../src/runner/definition.ts";
+import type { HandlerContext, HandlerRecord } from "../../../../src/runner/definition.ts";
 import { range } from "../../../core/handlers/records.ts";
 import { nameIn } from "../../../node/handlers/handler-app.ts";
-import { Ledger } from "../../../node/handlers/ledger.ts";
-import { ScriptedNodes } from "../../../simulation/scripted/nodes.ts";
-import { Harness, problem } from "../harness.ts";
-
-const path = "/v1/handlers/bill/logs/in%2Fa";
-const url = "http://timberline.localhost";
-
-afterEach(() => {
-  declarations.length = 0;
-});
-
-async function setUp(options: Partial<HandlerOptions> = {}, ...others: readonly Definition[]) {
-  const app = new Ledger();
-  const definitions = [app.definition(options), ...others];
-  declarations.push(...definitions);
-  await app.deployAll(definitions);
-  const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
-  const as = (actions: readonly Action[], prefix: string) =>
-    api.within("", { authorize: () => ({ actions, prefix }) });
-  const admin = as(["read", "append", "admin"], "");
-  const client = new Timberline({
-    url,
-    fetch: (address, init) => admin.request(init.method ?? "GET", address.slice(url.length), init),
-  });
-  const call = (json: unknown, id = "x", to = path) =>
-    admin.sendJson("POST", `${to}/calls`, { json }, { "Idempotency-Key": id });
-  return { app, api: admin, as, client, call, bill: client.handler("bill") };
-}
-
-const other = (run: Definition["run"], options: Partial<HandlerOptions> = {}) =>
-  define("other", { logs: "in/*", ...options }, { form: "record", run });
+import { type Harness, problem } from "../harness.ts";
+import { other, path, setUp } from "./call-fixture.ts";
 
 test("an id belongs to one record and one handler", async () => {
   const { call, bill } = await setUp(
@@ -72,20 +37,22 @@ test("a state has the fields that new code has added, under their own names", as
   await expect(declaredHandler(client, "bill", "in/*").state({})).rejects.toThrow("Pass a log's name");
 });
 
-test("bad input reaches no node", async () => {
-  const { api, call } = await setUp(
+test("bad input without an id reaches no node", async () => {
+  const { api } = await setUp(
     { schema: z.int() },
     other(() => {}),
   );
-  const post = (body: unknown) => api.sendJson("POST", `${path}/calls`, body);
+  const post = (body: unknown, to = path) => api.sendJson("POST", `${to}/calls`, body);
   const headers = Object.fromEntries(range(0, 64).map((at) => [at, ""]));
-  expect(await call("five")).toMatchObject(problem(422, "invalid-value", { issues: [{ path: [] }] }));
+  expect(await post({ json: "five" })).toMatchObject(
+    problem(422, "invalid-value", { issues: [{ path: [] }] }),
+  );
   expect(await post({ data: "5" })).toMatchObject(problem(422, "invalid-value"));
   for (const body of [{ amount: 5 }, {}, 5, { json: 5, headers }])
     expect(await post(body)).toMatchObject(problem(400, "invalid-body"));
-  expect(await call("x".repeat(1_100_000))).toMatchObject(problem(413, "too-large"));
-  expect(await call(5, "x", path.replace("bill", "nobody"))).toMatchObject(problem(404, "not-found"));
-  expect(await call(5, "x", path.replace("in%2F", ""))).toMatchObject(problem(404, "not-found"));
+  expect(await post({ json: "x".repeat(1_100_000) })).toMatchObject(problem(413, "too-large"));
+  expect(await post({ json: 5 }, path.replace("bill", "nobody"))).toMatchObject(problem(404, "not-found"));
+  expect(await post({ json: 5 }, path.replace("in%2F", ""))).toMatchObject(problem(404, "not-found"));
   expect(await api.send("GET", `${path.replace("bill", "other")}/state`)).toMatchObject(
     problem(404, "not-found"),
   );
