@@ -161,8 +161,7 @@ async function* received(
     for await (const next of sections) {
       const { section } = next;
       if (section.kind === "head" && position.head !== null && isSameSource(section, position.head)) continue;
-      if (!position.isNext(section) || (section.kind === "head" && !position.continuesEarlier(section)))
-        throw otherBackupError();
+      if (!position.isNext(section)) throw otherBackupError();
       yield next;
     }
   } catch (error) {

@@ -49,7 +49,7 @@ import {
 /** The contents of a backup, without the records. */
 export interface Contents {
   readonly cluster: string;
-  /** The shards in slot order, each with its head and end from the last file. */
+  /** The shards in slot order, each with its head and end from the last round. */
   readonly shards: readonly WholeShard[];
   /** The logs, including deleted ones. The logs of each shard are in the order of their creation. */
   readonly logs: readonly FoundLog[];
@@ -70,8 +70,8 @@ type Shards = ReadonlyMap<string, WholeShard>;
 export const logKey = (shard: string, id: LogId): string => `${shard} ${id}`;
 
 /**
- * Reads a full backup, followed by any incremental ones. It keeps logs, consumers and the state of handlers
- * in memory, but no records or snapshots. Throws `BackupError`.
+ * Reads a whole backup. It keeps logs, consumers and the state of handlers in memory, but no records or
+ * snapshots. Throws `BackupError`.
  */
 export async function contentsOf(sections: AsyncIterable<Section>): Promise<Contents> {
   const incarnations = new Map<string, Incarnation>();

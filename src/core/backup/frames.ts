@@ -11,7 +11,7 @@ import { crc32c } from "../raft/crc32c.ts";
  * - `damaged`: it differs from what was written.
  * - `foreign`: the file is not a backup.
  * - `newer`: a later version wrote it.
- * - `other`: it continues a different backup.
+ * - `other`: a download was resumed with another cluster or another survivor.
  */
 type Fault = "truncated" | "damaged" | "foreign" | "newer" | "other";
 

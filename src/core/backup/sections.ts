@@ -146,30 +146,25 @@ export class BackupPosition {
   head: Head | null = null;
   /** Where the current shard's rows end so far, or null if it has none yet. */
   upTo: Index | null = null;
-  /** The shards of the previous round, or of the earlier backup. */
-  #earlier: readonly WholeShard[] | null;
-
-  /** `earlier` lists the shards of the backup that this one continues. Pass null to accept any. */
-  constructor(earlier: readonly WholeShard[] | null = []) {
-    this.#earlier = earlier;
-  }
+  /** The shards of the previous round. */
+  #earlier: readonly WholeShard[] = [];
 
   /** The first slot of the current shard. */
   get slot(): number {
     return this.shards.at(-1)?.end.slots.until ?? 0;
   }
 
-  /** This backup, or the earlier one, has all rows of the current shard up to this index. */
+  /** The backup has all rows of the current shard up to this index. */
   get after(): Index {
     return this.upTo ?? this.#earlierShard?.end.index ?? toIndex(0);
   }
 
   /**
-   * The current shard in the earlier backup. A shard that has split off since is not there, and begins with
+   * The current shard in the previous round. A shard that has split off since is not there, and begins with
    * its first row.
    */
   get #earlierShard(): WholeShard | undefined {
-    return this.#earlier?.find(({ end }) => end.slots.from === this.slot);
+    return this.#earlier.find(({ end }) => end.slots.from === this.slot);
   }
 
   get isEmpty(): boolean {
@@ -186,26 +181,21 @@ export class BackupPosition {
     if (this.head === null) return section.kind === "head" && !this.isWhole && this.#isNextShard(section);
     if (section.kind !== "rows" && section.kind !== "end") return section.kind !== "head";
     if (section.kind === "end" && section.slots.from !== this.slot) return false;
-    const mayBeginAnywhere = this.#earlier === null && this.upTo === null;
-    return mayBeginAnywhere || this.after === (section.kind === "rows" ? section.after : section.index);
+    return this.after === (section.kind === "rows" ? section.after : section.index);
   }
 
   #isNextShard(head: Head): boolean {
+    const earlier = this.#earlierShard;
+    if (earlier !== undefined) return isSameSource(head, earlier.head);
     const { shard } = this.shards[0]?.head ?? head;
     return head.shard === shardNameAt(clusterNameOf(shard), this.slot);
-  }
-
-  /** Whether a head matches the same shard in the earlier backup. A new shard always matches. */
-  continuesEarlier(head: Head): boolean {
-    const earlier = this.#earlierShard;
-    return earlier === undefined || isSameSource(head, earlier.head);
   }
 
   /** Advances past a section. */
   pass(section: Section): void {
     if (section.kind === "head") this.head = section;
     if (section.kind === "rows") this.upTo = section.upTo;
-    if (section.kind === "seal") this.shards = this.#earlier ?? [];
+    if (section.kind === "seal") this.shards = this.#earlier;
     if (section.kind !== "end" || this.head === null) return;
     this.shards = [...this.shards, { head: this.head, end: section }];
     this.head = null;
@@ -221,14 +211,9 @@ export class BackupPosition {
   }
 }
 
-/**
- * Yields the sections of a whole backup, and advances `position`, which must be fresh. Throws `BackupError`
- * at the first fault.
- */
-export async function* sectionsOf(
-  chunks: AsyncIterable<Uint8Array>,
-  position = new BackupPosition(),
-): AsyncGenerator<Section> {
+/** Yields the sections of a whole backup. Throws `BackupError` at the first fault. */
+export async function* sectionsOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Section> {
+  const position = new BackupPosition();
   for await (const payload of framesOf(chunks)) {
     const section = decodeSection(payload, position.isEmpty);
     if (!position.isNext(section)) throw misplaced(section, position);
@@ -239,19 +224,10 @@ export async function* sectionsOf(
 }
 
 /** The error for a section that can't come next. */
-function misplaced(section: Section, { head, upTo, after, slot, isWhole }: BackupPosition): BackupError {
+function misplaced(section: Section, { head, isWhole }: BackupPosition): BackupError {
   if (section.kind === "head" && head === null && !isWhole)
     return new BackupError("damaged", "A shard is missing, or belongs to another cluster.");
-  const isStart = section.kind === "rows" || (section.kind === "end" && section.slots.from === slot);
-  if (head === null || upTo !== null || !isStart)
-    return new BackupError("damaged", "Its sections are out of order.");
-  const from = section.kind === "rows" ? ` that ends at index ${section.after}` : "";
-  return new BackupError(
-    "other",
-    after === 0
-      ? `It continues a backup${from}. List that backup first.`
-      : `It continues a backup${from}, but the previous file ends at ${after}.`,
-  );
+  return new BackupError("damaged", "Its sections are out of order.");
 }
 
 /** Decodes a section. The first section must be a head. Throws `BackupError`. */

@@ -1,7 +1,7 @@
 /**
  * The manifest lists the states and metadata entries that still have a row (decision 46).
  *
- * Snapshots and backups are incremental. Suppose that a copy has a log, and misses the row that deletes it,
+ * Snapshots and backups come in pages. Suppose that a copy has a log, and misses the row that deletes it,
  * because that tombstone is gone by the time the copy continues. The copy then gets the manifest instead,
  * which no longer lists the log's state. So no tombstone has to wait for any copy.
  *

@@ -8,7 +8,7 @@ test.each([1, 4])("a restore into %i busy shards says how far it got, and goes o
   const texts = ["a", "b", "c"].map((letter) => letter.repeat(1_000));
   for (const data of texts) await done(api.appendRecords("log", { data }));
   const left: object[] = [];
-  for await (const step of await stepsIn([await backedUp(api)])) left.push(step);
+  for await (const step of await stepsIn(await backedUp(api))) left.push(step);
 
   const vars = { ...oneRegion, TIMBERLINE_SHARDS: `${shards}` };
   const copy = new Harness(vars, newNodes({ uncommittedBytesMax: 1_500 }));

@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
+import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { type End, encodeSection, type Head, type Section } from "../../../src/core/backup/sections.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
-import { shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 
 let directory: string;
 beforeEach(() => {
@@ -46,7 +47,7 @@ const unreadable = (): Response => {
 
 /** Opens the backup's file until the end of the test. */
 async function open(): Promise<BackupFile> {
-  const file = await BackupFile.open(join(directory, "file"), []);
+  const file = await BackupFile.open(join(directory, "file"));
   onTestFinished(() => file.close());
   return file;
 }
@@ -110,7 +111,7 @@ test("a backup whose holds never last fails, and its file is not whole", async (
   const attempts = Array.from({ length: 5 }, () => [...heldRound(false), ...roundWith()]).flat();
   const cluster = clusterOf([...roundWith(rows(0, 2)), ...attempts], []);
   await expect(download(cluster, await open())).rejects.toThrow("one consistent state");
-  await expect(shardsInFile(join(directory, "file"))).rejects.toThrow("end is missing");
+  await expect(contentsOf(sectionsIn(join(directory, "file")))).rejects.toThrow("end is missing");
 });
 
 test("a backup does not go on with a cluster that ends before it", async () => {
@@ -128,20 +129,19 @@ test("archived records without the rows after them come again", async () => {
   expect(readFileSync(join(directory, "file"))).toEqual(Buffer.concat(whole));
 });
 
-test("a file that is no backup is left alone", async () => {
+test("a file that is no backup is left alone, and closed again", async () => {
   const path = join(directory, "file");
   for (const content of ["notes of mine", "\0\0\0\x09short"]) {
     writeFileSync(path, content);
     await expect(open()).rejects.toThrow("not the beginning of a backup");
     expect(readFileSync(path, "utf8")).toBe(content);
+    await expect.poll(() => isOpen(path)).toBe(false);
   }
 });
 
-test("a file that can't continue the earlier backup is closed again", async () => {
-  const path = join(directory, "file");
-  writeFileSync(path, encodeSection(head(2)));
-  await expect(BackupFile.open(path, [{ head: head(), end }])).rejects.toThrow("from another cluster");
-  await expect.poll(() => isOpen(path)).toBe(false);
+test("a later round does not go on with another cluster of the same name", async () => {
+  const answers = [...roundWith(rows(0, 2)), Response.json({}), [head(2), lowerEnd], Response.json({})];
+  await expect(download(clusterOf(answers, []), await open())).rejects.toThrow("another backup");
 });
 
 test("a disk that fails is no lost connection", async () => {

@@ -1,18 +1,19 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { allLogs, contentsOf, oneLog } from "../../../src/core/backup/contents.ts";
+import { frame, framesOf } from "../../../src/core/backup/frames.ts";
 import { stepsOf } from "../../../src/core/backup/replay.ts";
-import type { WholeShard } from "../../../src/core/backup/sections.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { Harness, oneRegion } from "../../worker/api/harness.ts";
+import { inPieces } from "./rounds.ts";
 
 /** A file that lasts until the end of the test. */
 export function fileOf(bytes: Uint8Array = new Uint8Array()): string {
@@ -41,30 +42,35 @@ export function connectionTo(api: Harness, before?: (path: string) => unknown): 
   return new Connection({ url: root, fetch });
 }
 
-export async function backedUp(
-  api: Harness,
-  earlier: readonly WholeShard[] = [],
-  path = fileOf(),
-): Promise<string> {
-  const file = await BackupFile.open(path, earlier);
+export async function backedUp(api: Harness, path = fileOf()): Promise<string> {
+  const file = await BackupFile.open(path);
   await download(connectionTo(api), file).finally(() => file.close());
   return path;
 }
 
+/** The sections of a file, each in its frame. */
+export async function framesIn(path: string): Promise<readonly Uint8Array[]> {
+  const frames: Uint8Array[] = [];
+  for await (const payload of framesOf(inPieces([readFileSync(path)]))) frames.push(frame(payload));
+  return frames;
+}
+
+/** Resumes a copy of a backup, as if it had been interrupted just before its last section. */
+export async function resumed(api: Harness, path: string): Promise<string> {
+  return backedUp(api, fileOf(Buffer.concat((await framesIn(path)).slice(0, -1))));
+}
+
 /** The steps for all logs, or for `log` under the name `copy`. */
-export async function stepsIn(
-  paths: readonly string[],
-  log?: string,
-): Promise<AsyncIterable<RestoreCommand>> {
-  const contents = await contentsOf(sectionsIn(paths));
+export async function stepsIn(path: string, log?: string): Promise<AsyncIterable<RestoreCommand>> {
+  const contents = await contentsOf(sectionsIn(path));
   const selection = log === undefined ? allLogs(contents) : oneLog(contents, log, "copy");
   if (selection === null) throw new Error(`there is no ${log}`);
   const options = { from: "file", keepsAll: false, tails: new Map() };
-  return stepsOf(() => sectionsIn(paths), selection, options);
+  return stepsOf(() => sectionsIn(path), selection, options);
 }
 
-export async function restore(api: Harness, paths: readonly string[], log?: string): Promise<Harness> {
-  await sendSteps(connectionTo(api), await stepsIn(paths, log), () => undefined, 0);
+export async function restore(api: Harness, path: string, log?: string): Promise<Harness> {
+  await sendSteps(connectionTo(api), await stepsIn(path, log), () => undefined, 0);
   return api;
 }
 

@@ -1,29 +1,26 @@
 import { expect, test } from "vitest";
-import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { digestOf, encodeNames, PAGE_NAMES } from "../../../src/core/log/forgotten.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
-import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { age, tombstonesAt } from "../../node/forgetting.ts";
 import { problem } from "../../worker/api/harness.ts";
-import { backedUp, clusterWith, dataOf, done, nameIn, restore, stepsIn } from "./files.ts";
+import { backedUp, clusterWith, dataOf, done, nameIn, restore, resumed, stepsIn } from "./files.ts";
 
-test("an incremental backup brings nothing back, although it has missed the tombstones", async () => {
+test("a resumed backup brings nothing back, although it has missed the tombstones", async () => {
   const api = clusterWith(1);
   const gone = [nameIn(0, "gone"), nameIn(3, "gone")];
   for (const name of ["kept", ...gone]) await done(api.appendRecords(name, { data: "a" }));
   for (const name of ["removed", "kept"])
     await done(api.sendJson("PUT", `/v1/logs/kept/consumers/${name}`, { position: 1 }));
   await done(api.sendJson("PUT", "/v1/logs/kept/snapshot?before=1", {}));
-  const full = await backedUp(api);
+  const begun = await backedUp(api);
   const removed = ["kept/consumers/removed", "kept/snapshot", ...gone];
   for (const path of removed) await done(api.send("DELETE", `/v1/logs/${path}`));
   await done(api.appendRecords("kept", { data: "b" }));
   age(api.cluster);
   expect(tombstonesAt(api.cluster, 1)).toEqual([]);
 
-  const { shards } = await contentsOf(sectionsIn([full]));
-  const copy = await restore(clusterWith(2), [full, await backedUp(api, shards)]);
+  const copy = await restore(clusterWith(2), await resumed(api, begun));
   for (const path of ["kept/consumers/removed", ...gone])
     expect((await copy.send("GET", `/v1/logs/${path}`)).status, path).toBe(404);
   expect((await copy.send("GET", "/v1/logs/kept/snapshot")).json).toMatchObject({ snapshot: null });
@@ -37,7 +34,7 @@ test("a repeated restore does not bring back a forgotten log, but another file d
   const api = clusterWith(1);
   await done(api.appendRecords("a", { data: "a" }));
   const steps: object[] = [];
-  for await (const step of await stepsIn([await backedUp(api)])) steps.push(step);
+  for await (const step of await stepsIn(await backedUp(api))) steps.push(step);
   const copy = clusterWith(1);
   const restoreAs = (from: string) => {
     const body = new Uint8Array(pack(steps.map((step) => ({ ...step, from }))));

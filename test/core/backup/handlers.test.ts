@@ -127,7 +127,7 @@ test("all logs have begun before a request brings a timer or an outbox", async (
   const json = ({ body }: { body: Uint8Array }) => {
     requests.push((unpack(body) as RestoreCommand[]).map(({ step }) => step.kind).join(" "));
   };
-  await sendSteps({ json } as unknown as Connection, await stepsIn([file]), () => undefined, 0);
+  await sendSteps({ json } as unknown as Connection, await stepsIn(file), () => undefined, 0);
   expect(requests).toEqual(["begin begin", "timer cursor finish finish"]);
 });
 

@@ -265,7 +265,7 @@ it("a restored cluster is what was backed up, whatever happened meanwhile", asyn
   );
 });
 
-it("a backup that goes on from another one has the cluster as it is by then, whatever happened between", async () => {
+it("a backup that is resumed days later has the cluster as it is by then, whatever happened between", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(actions(15), { minLength: 2, maxLength: 4 }),

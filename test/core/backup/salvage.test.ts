@@ -53,14 +53,14 @@ class ArchivingNodes extends ScriptedNodes {
     const url = "http://timberline.localhost";
     const fetch = (to: string) => newIsolate(this).request("GET", to.slice(url.length), {});
     const path = fileOf();
-    const file = await BackupFile.open(path, []);
+    const file = await BackupFile.open(path);
     await download(new Connection({ url, fetch }), file, { salvage: true }).finally(() => file.close());
     const { facts, text } = await reportOn(path);
-    const copy = await restore(clusterWith(2), [path]);
+    const copy = await restore(clusterWith(2), path);
     const logs: Record<string, readonly string[]> = {};
     for (const { name } of (await copy.send("GET", "/v1/logs")).json.logs)
       logs[name] = await dataOf(copy, name);
-    return { shards: facts.salvaged, text, logs, path };
+    return { shards: facts.salvaged, text, logs };
   }
 
   /** Changes a column of the row that has this text. The node then restarts, and may notice. */
@@ -107,7 +107,7 @@ describe("a salvage of one shard", () => {
     );
   });
 
-  test("reads a damaged row of the newest log from another survivor", async () => {
+  test("reads the newest log although it has a damaged row, and reports the gap", async () => {
     const nodes = await lived({ sleepAfterMs: 0 });
     nodes.down.add("main/2");
     await nodes.append(low, "l2");
@@ -117,8 +117,8 @@ describe("a salvage of one shard", () => {
     nodes.cluster.restart("main/1");
     nodes.down.clear();
     expect(await nodes.salvage()).toMatchObject({
-      logs: { ...all, [low]: ["l0", "l1", "l2"] },
-      shards: [{ from: 1, losses: [], gaps: [] }],
+      logs: { ...all, [low]: ["l2"] },
+      shards: [{ from: 1, losses: [{ log: low }], gaps: [{ log: low, earliest: 2 }] }],
     });
   });
 

@@ -1,11 +1,6 @@
 import { expect, it } from "vitest";
 import { frame } from "../../../src/core/backup/frames.ts";
-import {
-  BackupPosition,
-  encodeSection,
-  type Section,
-  sectionsOf,
-} from "../../../src/core/backup/sections.ts";
+import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
@@ -34,12 +29,6 @@ async function read(
   }
 }
 
-async function all(read: AsyncIterable<Section>): Promise<readonly Section[]> {
-  const found: Section[] = [];
-  for await (const section of read) found.push(section);
-  return found;
-}
-
 it("a backup is read whole, in pieces of any size", async () => {
   for (const size of [1, 7, 8, 100, whole.length]) expect(await read(whole, size)).toEqual([4, null]);
 });
@@ -64,6 +53,7 @@ it("every changed byte is noticed, before the section that has it is read", asyn
 
 it.each([
   ["that misses one", [head, first, end]],
+  ["without the first rows", [head, second, end]],
   ["in another order", [head, first, end, second]],
   ["with one twice", [head, first, first, second, end]],
   ["with something after the end", [head, first, second, end, end]],
@@ -72,19 +62,8 @@ it.each([
   expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
 });
 
-it("one that goes on from another is read after that one alone", async () => {
-  const bytes = Buffer.concat([head, second, end]);
-  expect((await read(bytes))[1]).toBe("other");
-  expect(await all(sectionsOf(inPieces([bytes]), new BackupPosition(null)))).toHaveLength(3);
-  const [, rows] = await all(sectionsOf(inPieces(sections)));
-  const earlier = new BackupPosition();
-  const index = rows?.kind === "rows" ? rows.upTo : 0;
-  await all(sectionsOf(inPieces([head, first, endOf(0, 0x1_0000, index)]), earlier));
-  expect(await all(sectionsOf(inPieces([bytes]), new BackupPosition(earlier.shards)))).toHaveLength(3);
-});
-
 const headOf = (shard: string) => frame(pack(["timberline-backup", 1, shard, 1]));
-const endOf = (from: number, until: number, index = 0) => frame(pack(["end", index, 5, from, until]));
+const endOf = (from: number, until: number) => frame(pack(["end", 0, 5, from, until]));
 
 it("the end of a shard has its moment and its slots", () => {
   const slots = { from: 0, until: 0x1_0000 };

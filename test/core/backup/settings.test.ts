@@ -38,7 +38,7 @@ test("each setting of the table is set, changed, inherited and restored as its r
   expect(await put("b", {})).toMatchObject(where(() => false));
   expect(await put("b", all)).toMatchObject(where(({ isChangeable }) => isChangeable));
   expect(await put("c", { fork: { source: "a" } })).toMatchObject(where(({ isInherited }) => isInherited));
-  const copy = await restore(clusterWith(1), [await backedUp(api)]);
+  const copy = await restore(clusterWith(1), await backedUp(api));
   expect((await copy.send("GET", "/v1/logs/a")).json).toMatchObject(all);
 });
 

@@ -2,19 +2,18 @@ import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { frame, framesOf } from "../../../src/core/backup/frames.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { sectionsIn, shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
 import { memoryStorage } from "../../node/storage/node-database.ts";
 import { Program } from "../../tools/cli/program.ts";
 import { type Harness, problem } from "../../worker/api/harness.ts";
-import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
-import { backUp, compact, inPieces } from "./rounds.ts";
+import { backedUp, clusterWith, dataOf, done, fileOf, framesIn, nameIn, restore, resumed } from "./files.ts";
+import { backUp, compact } from "./rounds.ts";
 import { SmallArchive } from "./small-archive.ts";
 
 const [a, b, gone] = [nameIn(0, "a"), nameIn(1, "b"), nameIn(2, "gone")];
@@ -62,13 +61,13 @@ test.each([
 ])("a backup of %i shards is restored into %i, and twice as once", async (from, to) => {
   const original = await lived(from);
   const file = await backedUp(original);
-  const contents = await contentsOf(sectionsIn([file]));
+  const contents = await contentsOf(sectionsIn(file));
   expect(contents.shards).toHaveLength(from);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
   expect(contents.limits).toMatchObject([["c:", { logs: 7 }]]);
   const copy = clusterWith(to);
   for (let time = 0; time < 2; time += 1)
-    expect(await seen(await restore(copy, [file]))).toEqual(await seen(original));
+    expect(await seen(await restore(copy, file))).toEqual(await seen(original));
   await done(copy.sibling().appendRecords(deeper, { data: "new" }));
   expect(await dataOf(copy, deeper)).toHaveLength(7);
 });
@@ -77,7 +76,7 @@ test("one log comes from its own shard, though logs of other shards have the sam
   const original = await lived(4);
   const file = await backedUp(original);
   for (const name of [a, b, deeper, orphan])
-    expect(await dataOf(await restore(clusterWith(2), [file], name), "copy")).toEqual(
+    expect(await dataOf(await restore(clusterWith(2), file, name), "copy")).toEqual(
       await dataOf(original, name),
     );
 });
@@ -105,13 +104,13 @@ test("archived records come from the archive of their own shard", async () => {
     return archive;
   });
   const file = await fileOfShards(archives);
-  const { logs } = await contentsOf(sectionsIn([file]));
+  const { logs } = await contentsOf(sectionsIn(file));
   expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
-  const copy = await restore(clusterWith(4), [file]);
+  const copy = await restore(clusterWith(4), file);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
   expect(await fillsOf(copy, gone)).toEqual([10, 11, 12, 13, 14, 15]);
   expect(await fillsOf(copy, `${gone}-fork`)).toEqual([10, 11, 12]);
-  expect(await fillsOf(await restore(copy, [file], `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
+  expect(await fillsOf(await restore(copy, file, `${gone}-fork`), "copy")).toEqual([10, 11, 12]);
 });
 
 test.each([
@@ -124,7 +123,7 @@ test.each([
     run(storage, made, { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]));
+  const { logs } = await contentsOf(sectionsIn(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
 });
 
@@ -134,7 +133,7 @@ test("of forks with one name in other shards than the name's, the newest keeps i
     run(storage, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
     return new SmallArchive(storage);
   });
-  const { logs } = await contentsOf(sectionsIn([await fileOfShards(archives)]));
+  const { logs } = await contentsOf(sectionsIn(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
@@ -144,7 +143,7 @@ test("of two logs with one name, one that was deleted later does not keep the ot
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
   const file = await fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
-  const { logs } = await contentsOf(sectionsIn([file]));
+  const { logs } = await contentsOf(sectionsIn(file));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
 
@@ -164,7 +163,7 @@ describe("a log that another log of its name hides", () => {
   }
 
   test("still gives its records to its forks, although it is deleted", async () => {
-    const copy = await restore(clusterWith(4), [await fileWith(a, [{ kind: "delete", name: a }])]);
+    const copy = await restore(clusterWith(4), await fileWith(a, [{ kind: "delete", name: a }]));
     expect([await fillsOf(copy, a), await fillsOf(copy, deep)]).toEqual([[3], [1, 2]]);
     expect((await copy.send("GET", "/v1/logs")).json.logs).toHaveLength(3);
   });
@@ -173,7 +172,7 @@ describe("a log that another log of its name hides", () => {
     ["short", a],
     ["long", `${`${a}~`.padEnd(199, "x")}/${"y".repeat(55)}`],
   ])("is restored under a second name if its name is %s", async (_, name) => {
-    const copy = await restore(clusterWith(4), [await fileWith(name)]);
+    const copy = await restore(clusterWith(4), await fileWith(name));
     const { logs } = (await copy.send("GET", "/v1/logs?contains=~hidden-8-")).json;
     expect(await fillsOf(copy, logs[0].name)).toEqual([1, 2]);
     expect(await fillsOf(copy, name)).toEqual([3]);
@@ -183,7 +182,7 @@ describe("a log that another log of its name hides", () => {
     const file = await fileWith(a);
     const { stdout } = await new Program(dirname(file)).run("restore", file, "--verify");
     const [, second = ""] = /are renamed.*: (.*)\./.exec(stdout) ?? [];
-    expect(await fillsOf(await restore(clusterWith(1), [file], second), "copy")).toEqual([1, 2]);
+    expect(await fillsOf(await restore(clusterWith(1), file, second), "copy")).toEqual([1, 2]);
   });
 });
 
@@ -191,18 +190,17 @@ describe("a backup of several shards", () => {
   test("is not whole after any of its sections but the last, and goes on from each", async () => {
     const original = await lived(4);
     const path = await backedUp(original);
-    const { logs } = await contentsOf(sectionsIn([path]));
-    const sections: Uint8Array[] = [];
-    for await (const payload of framesOf(inPieces([readFileSync(path)]))) sections.push(frame(payload));
+    const { logs } = await contentsOf(sectionsIn(path));
+    const sections = await framesIn(path);
     expect(sections).toHaveLength(25);
     const isFirstPage = ({ request }: (typeof original.nodes.asked)[number]): boolean =>
       request.kind === "query" && request.query.kind === "rows" && request.query.after === 0;
     for (let count = 1; count < sections.length; count += 1) {
       const cut = fileOf(Buffer.concat(sections.slice(0, count)));
-      await expect(shardsInFile(cut)).rejects.toThrow("end is missing");
+      await expect(contentsOf(sectionsIn(cut))).rejects.toThrow("end is missing");
       original.nodes.asked.length = 0;
-      await backedUp(original, [], cut);
-      expect((await contentsOf(sectionsIn([cut]))).logs).toEqual(logs);
+      await backedUp(original, cut);
+      expect((await contentsOf(sectionsIn(cut))).logs).toEqual(logs);
       // The server may have to repeat an end, but no earlier section is written again.
       const kept = Buffer.concat(sections.slice(0, count - 1));
       expect(readFileSync(cut).subarray(0, kept.length).equals(kept)).toBe(true);
@@ -212,21 +210,18 @@ describe("a backup of several shards", () => {
     }
   });
 
-  test("goes on from an earlier one in each shard, but not from one of another cluster", async () => {
+  test("gets the changes of each shard in later rounds, but not those of another cluster", async () => {
     const original = await lived(4);
     const monday = await backedUp(original);
     for (const name of [orphan, fork]) await done(original.appendRecords(name, { data: "tuesday" }));
-    const tuesday = await backedUp(original, await shardsInFile(monday));
+    const tuesday = await resumed(original, monday);
     await done(original.send("DELETE", `/v1/logs/${b}`));
-    const wednesday = await backedUp(original, await shardsInFile(tuesday));
-    expect(await seen(await restore(clusterWith(2), [monday, tuesday, wednesday]))).toEqual(
-      await seen(original),
-    );
-    for (const wrong of [[tuesday], [monday, wednesday]])
-      await expect(stepsIn(wrong)).rejects.toThrow("It continues a backup");
+    const wednesday = await resumed(original, tuesday);
+    expect(await seen(await restore(clusterWith(2), wednesday))).toEqual(await seen(original));
     const other = clusterWith(4);
     other.cluster.pass(original.elapsedMs + 1);
-    await expect(backedUp(other, await shardsInFile(monday))).rejects.toThrow("another backup");
+    await done(other.send("GET", "/v1/logs"));
+    await expect(resumed(other, monday)).rejects.toThrow("another backup");
   });
 });
 

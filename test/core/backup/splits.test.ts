@@ -1,20 +1,17 @@
-import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
-import { frame, framesOf } from "../../../src/core/backup/frames.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
-import { sectionsIn, shardsInFile } from "../../../src/tools/cli/backup/sections-in.ts";
+import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { stepOf } from "../../node/splitting.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import { newIsolate, runningNodes } from "../../routing/running-nodes.ts";
 import type { Harness } from "../../worker/api/harness.ts";
-import { backedUp, clusterWith, dataOf, done, fileOf, nameIn, restore, stepsIn } from "./files.ts";
-import { inPieces } from "./rounds.ts";
+import { backedUp, clusterWith, dataOf, done, nameIn, restore, resumed, stepsIn } from "./files.ts";
 
 const [low, middle, high] = [nameIn(0, "low"), nameIn(1, "middle"), nameIn(3, "high")];
 /** Forks whose names belong to the other half. The last name had a plain log before. */
@@ -70,11 +67,11 @@ async function seen(api: Harness): Promise<unknown> {
   return all;
 }
 
-async function expectWhole(api: Harness, files: readonly string[], shards: readonly string[]): Promise<void> {
-  const contents = await contentsOf(sectionsIn(files));
+async function expectWhole(api: Harness, file: string, shards: readonly string[]): Promise<void> {
+  const contents = await contentsOf(sectionsIn(file));
   expect(contents.shards.map(({ head }) => head.shard)).toEqual(shards);
   expect(contents.logs.map(({ name }) => name).sort()).toEqual(names.toSorted());
-  expect(await seen(await restore(clusterWith(1), files))).toEqual(await seen(api));
+  expect(await seen(await restore(clusterWith(1), file))).toEqual(await seen(api));
 }
 
 function nameAt(slot: number): string {
@@ -101,9 +98,9 @@ describe("a backup", () => {
       command: { kind: "metadata", name: "_tenants", key: "t", value: null, expectedVersion: null },
     });
     const file = await backedUp(api);
-    await expectWhole(api, [file], ["main", "main~4", "main~8"]);
-    expect(await dataOf(await restore(clusterWith(1), [file], ofHigh), "copy")).toEqual([high, ofHigh]);
-    const { logs, limits } = await contentsOf(sectionsIn([file]));
+    await expectWhole(api, file, ["main", "main~4", "main~8"]);
+    expect(await dataOf(await restore(clusterWith(1), file, ofHigh), "copy")).toEqual([high, ofHigh]);
+    const { logs, limits } = await contentsOf(sectionsIn(file));
     expect(logs.find(({ name }) => name === high)).toMatchObject({
       shard: "main~8",
       tail: 2,
@@ -120,39 +117,37 @@ describe("a backup", () => {
     api.cluster.ask("main/1", { kind: "split", cancel: 0x8000 });
     split(api);
     for (const name of sides) await done(api.appendRecords(name, { data: name }));
-    const files = [await backedUp(api)];
-    const { logs } = await contentsOf(sectionsIn(files));
+    const file = await backedUp(api);
+    const { logs } = await contentsOf(sectionsIn(file));
     expect(logs.map(({ shard }) => shard)).toEqual(["main", "main~8001"]);
-    const restored = await restore(clusterWith(2), files);
+    const restored = await restore(clusterWith(2), file);
     for (const name of sides) expect(await dataOf(restored, name)).toEqual([name]);
   });
 
   test("follows a split between two of its pages", async () => {
     const api = await lived();
     ahead(api, "rows", 4, () => split(api));
-    await expectWhole(api, [await backedUp(api)], ["main", "main~8"]);
+    await expectWhole(api, await backedUp(api), ["main", "main~8"]);
   });
 
   test("that was cut off goes on after a split", async () => {
     const api = await lived();
-    const sections: Uint8Array[] = [];
-    for await (const payload of framesOf(inPieces([readFileSync(await backedUp(api))])))
-      sections.push(frame(payload));
+    const begun = await backedUp(api);
     split(api);
     await done(api.appendRecords(ofHigh, { data: "after" }));
-    const file = await backedUp(api, [], fileOf(Buffer.concat(sections.slice(0, -1))));
-    await expectWhole(api, [file], ["main", "main~8"]);
+    const file = await resumed(api, begun);
+    await expectWhole(api, file, ["main", "main~8"]);
   });
 
-  test("goes on from an earlier one in the shards that it had, and has new shards whole", async () => {
+  test("continues each round in the shards that it had, and has new shards whole", async () => {
     const api = await lived();
-    const files = [await backedUp(api)];
+    let file = await backedUp(api);
     for (const shard of ["main", "main", "main~8"]) {
       split(api, shard);
       for (const name of [middle, high, ofLow]) await done(api.appendRecords(name, { data: shard }));
-      files.push(await backedUp(api, await shardsInFile(files.at(-1) ?? "")));
+      file = await resumed(api, file);
     }
-    await expectWhole(api, files, ["main", "main~4", "main~8", "main~c"]);
+    await expectWhole(api, file, ["main", "main~4", "main~8", "main~c"]);
   });
 
   test("does not bring back an old log whose name now has a fork in the other half", async () => {
@@ -164,7 +159,7 @@ describe("a backup", () => {
     split(api);
     for (const id of [1, 2, 3]) api.cluster.machine(`main~8/${id}`).jumpClock(-900_000);
     await done(api.send("DELETE", `/v1/logs/${middle}`));
-    const { logs } = await contentsOf(sectionsIn([monday, await backedUp(api, await shardsInFile(monday))]));
+    const { logs } = await contentsOf(sectionsIn(await resumed(api, monday)));
     expect(logs.filter(({ name }) => name === middle)).toMatchObject([{ shard: "main~8", deleted: true }]);
   });
 
@@ -190,7 +185,7 @@ describe("a backup", () => {
       api.cluster.ask("main~8/1", { kind: "command", command: { kind: "delete", name: high } });
       bucket.objects.clear();
     });
-    const { logs } = await contentsOf(sectionsIn([await backedUp(api)]));
+    const { logs } = await contentsOf(sectionsIn(await backedUp(api)));
     expect(logs).toMatchObject([{ name: high, shard: "main~8", deleted: true }]);
   });
 
@@ -200,10 +195,10 @@ describe("a backup", () => {
     await done(api.send("DELETE", `/v1/logs/${ofHigh}`));
     await done(api.send("PUT", `/v1/logs/${ofHigh}`));
     const stateIn = async (file: string) =>
-      (await contentsOf(sectionsIn([file]))).logs.find(({ name }) => name === ofHigh);
+      (await contentsOf(sectionsIn(file))).logs.find(({ name }) => name === ofHigh);
     const file = await backedUp(api);
     expect(await stateIn(file)).toMatchObject({ shard: "main~8", state: { slot: slotOf(high) } });
-    const copy = await stateIn(await backedUp(await restore(clusterWith(2), [file])));
+    const copy = await stateIn(await backedUp(await restore(clusterWith(2), file)));
     expect([copy?.shard, copy?.state.slot]).toEqual(["main", undefined]);
   });
 });
@@ -215,7 +210,7 @@ describe("a restore", () => {
   test("follows splits that come between its calls", async () => {
     const original = await lived();
     const steps: RestoreCommand[] = [];
-    for await (const step of await stepsIn([await backedUp(original)])) steps.push(step);
+    for await (const step of await stepsIn(await backedUp(original))) steps.push(step);
     const expected = await seen(original);
     for (const number of [1, 3]) {
       const copy = withSmallPages();

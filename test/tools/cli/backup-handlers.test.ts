@@ -76,12 +76,12 @@ beforeAll(async () => {
   await run("backup", first);
   await handler.pause();
   await client.log("in/new").append({ data: "out" });
-  await run("backup", second, "--since", first);
+  await run("backup", second);
 }, 90_000);
 
 test("a handler keeps its start, pause, cursors, letters and ids in fewer shards", async () => {
   await using copy = await start({ TIMBERLINE_SHARDS: "1", FIXED: "yes" });
-  await copy.run("restore", first, second);
+  await copy.run("restore", second);
   await copy.reaches({ status: "paused", lag: 1, deadLetters: 3 });
   await copy.client.log("closed").delete();
   await copy.client.log("closed").create();

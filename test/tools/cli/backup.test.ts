@@ -158,30 +158,18 @@ describe("a backup", () => {
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("exists") });
   });
 
-  test("goes on from an earlier one, and both together are restored as one", async () => {
-    const log = client.log("days");
-    await log.create();
-    for (const day of ["monday", "tuesday", "wednesday"]) {
-      await log.append({ data: day });
-      const since = { monday: [], tuesday: ["monday"], wednesday: ["tuesday"] }[day]?.map(path) ?? [];
-      await run("backup", path(day), ...since.flatMap((file) => ["--since", file]));
-    }
-    const files = ["monday", "tuesday", "wednesday"].map(path);
-    await run("restore", ...files, "--log", "days", "--as", "all-days");
-    expect(await run("read", "all-days")).toBe("monday\ntuesday\nwednesday\n");
-    const monday = JSON.parse(await run("restore", path("monday"), "--verify", "--json"));
-    const rest = JSON.parse(await run("restore", ...files, "--verify", "--json"));
-    expect(rest.records).toBe(monday.records + 2);
-    for (const wrong of [files.slice(1), [files[0], files[2]], files.toReversed()])
-      expect(await program.run("restore", ...wrong.map(String), "--verify")).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(/can't be used\. .* ends at index \d+/),
-      });
-    const foreign = await another();
-    expect(
-      await program.run("backup", path("thursday"), "--since", path("monday"), ...foreign.at),
-    ).toMatchObject({ code: 1, stderr: expect.stringContaining("from another cluster") });
-    expect(existsSync(path("thursday.partial"))).toBe(false);
+  test("is not resumed with another cluster", async () => {
+    writeFileSync(path("foreign.partial"), readFileSync(path("whole")).subarray(0, -1));
+    expect(await program.run("backup", path("foreign"), ...(await another()).at)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("is the beginning of another backup"),
+    });
+    expect(existsSync(path("foreign"))).toBe(false);
+  });
+
+  test("that gets no section leaves no partial file", async () => {
+    const wrong = await program.run("backup", path("nothing"), "--url", `${cluster.url}/elsewhere`);
+    expect([wrong.code, existsSync(path("nothing.partial"))]).toEqual([1, false]);
   });
 
   test("is written by one program at a time, and goes on after one that was killed", async () => {
@@ -322,17 +310,15 @@ describe("a backup", () => {
     await four.log(source).fork(fork);
     await four.log("wakes").create({ contentType: "application/json" });
     await four.cluster().limit("acme:", { logs: 7 });
-    const files = [path("four"), path("four-later")] as const;
-    await run("backup", files[0], ...from.at);
     await four.log(fork).append({ data: "three" });
     await four.log(source).delete();
-    const later = await run("backup", files[1], "--since", files[0], ...from.at, "--json");
-    expect(JSON.parse(later)).toMatchObject({ cluster: "four", shards: 4 });
-    await run("restore", ...files, ...into.at);
+    const report = await run("backup", path("four"), ...from.at, "--json");
+    expect(JSON.parse(report)).toMatchObject({ cluster: "four", shards: 4 });
+    await run("restore", path("four"), ...into.at);
     expect(await exported(fork, into.url)).toBe(await exported(fork, from.url));
     await expect(two.log(source).describe()).rejects.toThrow("log-gone");
     expect((await two.cluster().tenant("acme:")).limits).toMatchObject({ logs: 7 });
-    await run("restore", ...files, "--log", fork, "--as", "of-four");
+    await run("restore", path("four"), "--log", fork, "--as", "of-four");
     expect(await run("read", "of-four")).toBe("one\ntwo\nthree\n");
   });
 });

@@ -17,25 +17,15 @@ import { healthOf, lacksMajority } from "../../../wording/health.ts";
 import { size } from "../../../wording/text.ts";
 import { takeFileLock } from "../../local/data-lock.ts";
 import { type ClusterAddress, connect, tryStatus } from "../connect.ts";
-import { CliError, misuse } from "../failure.ts";
-import { assertRegularFile } from "../files/inputs.ts";
+import { CliError } from "../failure.ts";
 import { assertDirectoryOf } from "../files/write-out.ts";
 import { type ProgressReporter, printOutput, resumable, say, withProgress } from "../output.ts";
 import { reportOn } from "./salvage.ts";
-import { momentOf, shardsInFile, timeOf } from "./sections-in.ts";
-
-interface BackupOptions {
-  /** The path of an earlier backup, which makes this one incremental. */
-  readonly since?: string;
-  readonly salvage?: true;
-}
+import { momentOf, timeOf } from "./sections-in.ts";
 
 /** Backs up the cluster that the global options select. */
-export async function backUp(path: string, { since, salvage }: BackupOptions): Promise<void> {
-  if (salvage && since !== undefined)
-    throw misuse("--salvage reads the whole cluster, so it can't be used with --since.");
+export async function backUp(path: string, salvage?: true): Promise<void> {
   await assertDirectoryOf(path);
-  if (since !== undefined) await assertRegularFile(since);
   const lockPath = `${path}.lock`;
   const lock = takeFileLock(lockPath);
   if (lock === null)
@@ -43,8 +33,7 @@ export async function backUp(path: string, { since, salvage }: BackupOptions): P
   try {
     if (existsSync(path) && !(salvage && (await stat(path)).isFile()))
       throw new CliError(`${path} exists. Choose another name, or delete it.`);
-    const earlier = since === undefined ? [] : await shardsInFile(since);
-    const shards = await (salvage ? writeSalvage(path) : writeBackup(path, earlier));
+    const shards = await (salvage ? writeSalvage(path) : writeBackup(path));
     await printResult(path, shards, salvage);
   } finally {
     lock.close();
@@ -65,14 +54,12 @@ function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeShard[]
 
 const isOther = (error: unknown): boolean => error instanceof BackupError && error.fault === "other";
 
-async function writeBackup(path: string, earlier: readonly WholeShard[]): Promise<readonly WholeShard[]> {
+async function writeBackup(path: string): Promise<readonly WholeShard[]> {
   const partial = `${path}.partial`;
-  const file = await BackupFile.open(partial, earlier);
+  const file = await BackupFile.open(partial);
   const shards = await resumable(() => fill(file, false)).catch(async (error: unknown) => {
-    const { isEmpty, head } = file.position;
-    if (isEmpty) await rm(partial, { force: true });
+    if (file.position.isEmpty) await rm(partial, { force: true });
     if (!isOther(error)) throw error;
-    if (earlier.length > 0 && head === null) throw new CliError(OTHER_CLUSTER);
     throw new CliError(`${partial} is the beginning of another backup. Delete it, and run this again.`);
   });
   await rename(partial, path);
@@ -88,7 +75,7 @@ async function writeSalvage(path: string): Promise<readonly WholeShard[]> {
   for (let attempt = 1; attempt <= SALVAGES_MAX; attempt += 1) {
     await rm(partial, { force: true });
     try {
-      const shards = await fill(await BackupFile.open(partial, []), true);
+      const shards = await fill(await BackupFile.open(partial), true);
       await setAside(path);
       await rename(partial, path);
       return shards;
@@ -131,26 +118,23 @@ async function reasonOf(error: unknown, target: ClusterAddress, isSalvage: boole
     : "The backup has stalled.";
 }
 
-const OTHER_CLUSTER = "The earlier backup is from another cluster.";
-
-/** A backup that is being written. It may continue an earlier backup. */
+/** A backup that is being written. */
 export class BackupFile implements Destination {
   readonly #file: FileHandle;
-  readonly position: BackupPosition;
+  readonly position = new BackupPosition();
 
-  private constructor(file: FileHandle, earlier: readonly WholeShard[]) {
+  private constructor(file: FileHandle) {
     this.#file = file;
-    this.position = new BackupPosition(earlier);
   }
 
   /**
    * Opens a file to resume after its last complete section, or creates it. Throws `CliError` if the file is
    * not a backup.
    */
-  static async open(path: string, earlier: readonly WholeShard[]): Promise<BackupFile> {
+  static async open(path: string): Promise<BackupFile> {
     // The file has all records, so only its owner may read it.
     const handle = await open(path, "a+", 0o600);
-    const file = new BackupFile(handle, earlier);
+    const file = new BackupFile(handle);
     try {
       const length = await file.#readWholeSections(path);
       if (length === 0 && (await handle.stat()).size > 0)
@@ -178,7 +162,6 @@ export class BackupFile implements Destination {
           length = read;
         }
         if (!position.isNext(section)) break;
-        if (section.kind === "head" && !position.continuesEarlier(section)) throw new CliError(OTHER_CLUSTER);
         // If the file stops with an `end` section, drop it and fetch it again. That way its shard confirms
         // that this run is talking to the same cluster as the last one.
         end = section.kind === "end" ? section : null;

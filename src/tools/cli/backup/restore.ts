@@ -1,5 +1,5 @@
 /**
- * `timberline restore`. The files are read and verified in full before anything is sent. Each restored log
+ * `timberline restore`. The file is read and verified in full before anything is sent. Each restored log
  * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
  */
 
@@ -23,23 +23,22 @@ interface RestoreOptions {
 }
 
 /** Restores a whole backup, or the log that the options select. */
-export async function restoreBackup(paths: readonly string[], options: RestoreOptions): Promise<void> {
+export async function restoreBackup(path: string, options: RestoreOptions): Promise<void> {
   const { log, as = log, verify, keepAll = false } = options;
   if (as !== undefined && log === undefined) throw misuse("--as needs --log, which names the log.");
-  for (const path of paths) await assertRegularFile(path);
-  const contents = await contentsOf(sectionsIn(paths));
-  const files = paths.join(" with ");
+  await assertRegularFile(path);
+  const contents = await contentsOf(sectionsIn(path));
   const selection = log === undefined || as === undefined ? allLogs(contents) : oneLog(contents, log, as);
-  if (selection === null) throw new CliError(`${files} has no log ${log} as of ${timeOf(contents.shards)}.`);
+  if (selection === null) throw new CliError(`${path} has no log ${log} as of ${timeOf(contents.shards)}.`);
   const found = summaryOf(contents, selection);
   const warnings = warningsOf(found, selection, options);
   const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
-  if (verify) return printOutput(found, () => `${files} is intact. ${text()}`);
+  if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
   const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
-  const steps = stepsOf(() => sectionsIn(paths), selection, { from, keepsAll: keepAll, tails });
+  const steps = stepsOf(() => sectionsIn(path), selection, { from, keepsAll: keepAll, tails });
   const controls = log === undefined ? contents.controls : [];
   await resumable(async () => {
     await sendControls(connection, controls, "begin");

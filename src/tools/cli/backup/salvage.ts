@@ -6,7 +6,7 @@ import { sectionsIn } from "./sections-in.ts";
 
 /** Describes what a salvaged file contains and what it is missing, both as JSON and as text. */
 export async function reportOn(path: string) {
-  const contents = await contentsOf(sectionsIn([path]));
+  const contents = await contentsOf(sectionsIn(path));
   const shards = contents.shards.map((shard) => factsOf(shard, contents));
   const lines = shards.flatMap(linesOf);
   if (shards.every(({ from }) => from === "leader"))

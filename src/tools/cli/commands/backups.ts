@@ -16,21 +16,17 @@ export const backup = command({
       "<file>",
       "the file to create; run the same command again to resume an interrupted backup",
     ),
-    since: option(
-      "--since <FILE>",
-      "back up only the changes since this earlier backup; `restore` needs both files",
-    ),
     salvage: option("--salvage", "recover what the surviving nodes hold after a majority is lost"),
   },
-  run: async ({ file, ...options }) => (await import("../backup/back-up.ts")).backUp(file, options),
+  run: async ({ file, salvage }) => (await import("../backup/back-up.ts")).backUp(file, salvage),
 });
 
 export const restore = command({
   about: "Restore a backup into an empty cluster. If it is interrupted, run it again to resume.",
   example: "monday.backup",
   takes: {
-    files: argument("<files...>", "a full backup, followed by its incremental (--since) backups in order"),
-    verify: option("--verify", "check the files and summarize them, without restoring anything"),
+    file: argument("<file>", "the backup to restore"),
+    verify: option("--verify", "check the file and summarize it, without restoring anything"),
     log: option("--log <LOG>", "restore only this log; the cluster doesn't have to be empty", name),
     as: option("--as <NAME>", "restore the log under a new name (requires --log)", name),
     keepAll: option(
@@ -38,7 +34,7 @@ export const restore = command({
       "leave out retention and expiry settings, which could delete old records immediately",
     ),
   },
-  run: async ({ files, ...options }) => (await import("../backup/restore.ts")).restoreBackup(files, options),
+  run: async ({ file, ...options }) => (await import("../backup/restore.ts")).restoreBackup(file, options),
 });
 
 export const exportLog = command({

@@ -21,7 +21,7 @@ import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survi
  * log's last term, so every page must report the same last term.
  */
 export class SalvageSource extends BackupSource {
-  #survivors: Survivors = { nodes: [], silent: [] };
+  #survivors: Survivors = { newest: null, silent: [] };
   #isLed = true;
   /** The node of the last page. */
   #node: NodeId = 0;
@@ -30,7 +30,7 @@ export class SalvageSource extends BackupSource {
 
   /** Null if the shard has a leader, or no node has a log. */
   get #survivor(): Status | null {
-    return this.#survivors.nodes[0] ?? null;
+    return this.#survivors.newest;
   }
 
   /** Where the rows come from. Call `firstAfter` first. */
@@ -67,28 +67,10 @@ export class SalvageSource extends BackupSource {
       this.#node = this.#survivor.identity.id;
       this.#last = await this.#ask({ kind: "salvage", after, ...sectionLimits });
       if (this.#last.lastTerm !== this.#survivor.lastTerm) throw this.#changed();
-      this.#last = await this.#completed(this.#last);
     }
     const { entries = [], upTo = toIndex(0), lastIndex: index = toIndex(0) } = this.#last ?? {};
     const result = { kind: "rows", entries, upTo, isArchived: true, slots: this.#firstSlots } as const;
     return { result, index, node: this.#node };
-  }
-
-  /**
-   * Repairs a page's damaged row from another survivor, if one is certain to have the same entry (Log
-   * Matching, paper §5.3).
-   */
-  async #completed(page: Salvaged): Promise<Salvaged> {
-    if (page.damaged === null) return page;
-    const { index } = page.damaged;
-    const request = { kind: "salvage", after: toIndex(index - 1), bytesMax: 0, countMax: 1 } as const;
-    for (const { identity, commitIndex } of this.#survivors.nodes.slice(1)) {
-      const other = await this.#ask(request, identity.id);
-      const isSame = commitIndex >= index || (other.lastTerm === page.lastTerm && other.lastIndex >= index);
-      const copy = other.entries.find((entry) => entry.index === index);
-      if (isSame && copy !== undefined) return { ...page, entries: [...page.entries, copy], damaged: null };
-    }
-    return page;
   }
 
   #changed(): ProblemError {
@@ -98,13 +80,10 @@ export class SalvageSource extends BackupSource {
     );
   }
 
-  #ask<R extends SalvageRequest | SalvageBlockRequest>(
-    request: R,
-    node = this.#node,
-  ): Promise<DoneAnswer<R>> {
+  #ask<R extends SalvageRequest | SalvageBlockRequest>(request: R): Promise<DoneAnswer<R>> {
     const { api, call, shard } = this.context();
     this.queries += 1;
-    return api.router.toNode(call, shard, node, request);
+    return api.router.toNode(call, shard, this.#node, request);
   }
 
   protected override async *sectionsOf(page: RowsPage, after: Index): AsyncGenerator<Section, void> {

@@ -29,26 +29,26 @@ const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
 /** A node of a new shard has a log of its own only once it is initialized. */
 const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
 
-/** The nodes of a shard that have a log, the newest log first, and the nodes that don't answer. */
+/** The node with a shard's newest log, if any has one, and the nodes that don't answer. */
 export interface Survivors {
-  readonly nodes: readonly Status[];
+  readonly newest: Status | null;
   readonly silent: readonly NodeId[];
 }
 
 /**
- * The survivors of the request's shard. Of equal logs, one that is not damaged comes first. Throws the
+ * The survivors of the request's shard. Of equal logs, one that is not damaged is chosen. Throws the
  * problem `no-leader` if no reachable node has a log but some node is unreachable, because that node may
  * still have one.
  */
 export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
   const { statuses, found } = await shardStatusOf(ctx);
   const damage = (status: Status): number => Number(status.damage !== undefined);
-  const nodes = statuses
+  const [newest = null] = statuses
     .filter(hasLog)
     .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
   const silent = [...found.keys()].filter((id) => found.get(id) === "unreachable");
-  if (nodes.length === 0 && silent.length > 0) throw failureProblem("not-leader", ctx.shard.name);
-  return { nodes, silent };
+  if (newest === null && silent.length > 0) throw failureProblem("not-leader", ctx.shard.name);
+  return { newest, silent };
 }
 
 /** A split that may have happened. */
