@@ -7,11 +7,11 @@ import type { RecordFailure } from "../core/handlers/invocation.ts";
 
 /**
  * Throw this in a handler if the record can never succeed. The record becomes a dead letter without retries.
- * The error of the same name from `cloudflare:workflows` works too.
+ * A subclass works too, and so does the error of the same name from `cloudflare:workflows`.
  * @example throw new NonRetryableError("The customer does not exist.");
  */
 export class NonRetryableError extends Error {
-  override readonly name = "NonRetryableError";
+  override name = "NonRetryableError";
 }
 
 const DELAY_MS_MAX = 86_400_000;
@@ -22,7 +22,7 @@ const DELAY_MS_MAX = 86_400_000;
  * @example throw new RetryAfterError("The API is rate limited.", "30s");
  */
 export class RetryAfterError extends Error {
-  override readonly name = "RetryAfterError";
+  override name = "RetryAfterError";
   /** The delay, up to one day. It is null if the delay was invalid, and the usual backoff applies. */
   readonly delayMs: number | null;
 
@@ -36,16 +36,24 @@ export class RetryAfterError extends Error {
 }
 
 /**
- * Classifies a thrown value. `NonRetryableError` is matched by name, so that the one from Workflows counts.
- * An invalid argument would be the same in a retry. Any other `TypeError` may be a failed `fetch`.
+ * Classifies a thrown value. An invalid argument would be the same in a retry. Any other `TypeError` may be a
+ * failed `fetch`.
  */
 export function failureOf(thrown: unknown): RecordFailure {
   const isPermanent =
     thrown instanceof ArgumentError ||
     isProblem(thrown, "call-deadlock") ||
-    (thrown instanceof Error && thrown.name === "NonRetryableError");
+    (thrown instanceof Error && isNonRetryable(thrown));
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
   return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };
+}
+
+/** The class from Workflows can't be imported everywhere, so it is recognized by its name. */
+function isNonRetryable(error: Error): boolean {
+  if (error instanceof NonRetryableError || error.name === "NonRetryableError") return true;
+  for (let type = error.constructor; type; type = Object.getPrototypeOf(type))
+    if (type.name === "NonRetryableError") return true;
+  return false;
 }
 
 const SUMMARY_LENGTH_MAX = 1_000;

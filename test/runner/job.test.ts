@@ -35,6 +35,21 @@ describe("a record that fails", () => {
     expect(valuesIn(result.outputs)).toEqual([1]);
   });
 
+  it("with a subclass of NonRetryableError is skipped, whatever its name", async () => {
+    class CardDeclined extends NonRetryableError {
+      override name = "CardDeclined";
+    }
+    const { skipped } = await runner().run(throwing(new CardDeclined("no")), jobOf(["bad"]));
+    expect(skipped).toMatchObject([{ error: expect.stringContaining("CardDeclined: no") }]);
+  });
+
+  it("with a renamed NonRetryableError from Workflows is skipped", async () => {
+    const workflows = { NonRetryableError: class extends Error {} };
+    class CardDeclined extends workflows.NonRetryableError {}
+    const { skipped } = await runner().run(throwing(new CardDeclined("no")), jobOf(["bad"]));
+    expect(skipped).toMatchObject([{ seq: 10 }]);
+  });
+
   it("while the cluster is unavailable is not to blame", async () => {
     let outages = 0;
     const handler = eachRecord(() => {
