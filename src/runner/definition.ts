@@ -115,12 +115,18 @@ export interface HandlerRecord<Json = unknown> extends LogRecord<Json> {
 /** When an emitted record is appended: after a `delay` or `at` a time, up to a year ahead. */
 export type EmitOptions =
   | {
-      /** Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. */
+      /**
+       * Milliseconds, or a string such as `"1d"`. It counts from the commit of the handler's position. A
+       * negative delay is due at once.
+       */
       readonly delay: Duration;
       readonly at?: never;
     }
   | {
-      /** A date, or ms since the epoch. A time in the past is due at once. */
+      /**
+       * A date, or ms since the epoch. A time in the past is due at once. One before 1971 is refused,
+       * because it is probably in seconds.
+       */
       readonly at: Date | number;
       readonly delay?: never;
     };

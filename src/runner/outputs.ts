@@ -5,11 +5,11 @@
  */
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { aDate, aDuration, anAmount, checkedOptions, either } from "../client/arguments.ts";
+import { aDate, aName, checkedOptions, either, type TypeRule } from "../client/arguments.ts";
 import type { LogRecord as ClientRecord, RecordInput } from "../client/codec.ts";
 import { jsonTextOf } from "../client/json-text.ts";
 import type { LogDefinition } from "../client/log-definition.ts";
-import { toMs } from "../client/options.ts";
+import { type Duration, toMs } from "../client/options.ts";
 import { describeIssues, storedTextSync } from "../client/schema.ts";
 import { CALL_HEADER } from "../core/handlers/app-state.ts";
 import type { Handled } from "../core/handlers/invocation.ts";
@@ -161,7 +161,15 @@ const toOutput = ({ envelope: { log, seq }, records, isJson }: OpenBatch): Outpu
   isJson,
 });
 
-const timerRules = { delay: aDuration, at: either(aDate, anAmount) };
+const aNumber: TypeRule = ["a number", (value) => typeof value === "number" && !Number.isNaN(value)];
+const timerRules = { delay: either(aNumber, aName), at: either(aDate, aNumber) };
+
+/** A Unix time in seconds looks like a day in 1970, and its timer would fire at once. */
+const AT_MIN = Date.UTC(1971, 0);
+
+/** A delay such as `deadline - Date.now()` is negative if the record is handled late. */
+const signedMs = (delay: Duration): number =>
+  typeof delay === "string" && delay.startsWith("-") ? -toMs(delay.slice(1) as Duration) : toMs(delay);
 
 /** Checks the options of `emit`. Times are rounded up, so that a timer is never early. */
 export function dueOf(options: EmitOptions, now: number): Due {
@@ -169,7 +177,9 @@ export function dueOf(options: EmitOptions, now: number): Due {
   // Suppose that `delay` comes from a field that a record lacks. The output must not be appended at once.
   if ((delay === undefined) === (at === undefined))
     throw invalid("a timer needs exactly one of delay and at");
-  const ms = Math.ceil(delay === undefined ? Math.max(0, Number(at)) : toMs(delay));
+  const ms = Math.ceil(delay === undefined ? Number(at) : Math.max(0, signedMs(delay)));
+  if (delay === undefined && ms < AT_MIN)
+    throw invalid(`at is ${ms}, which is before 1971. Use milliseconds since the epoch, not seconds`);
   if ((delay === undefined ? ms - now : ms) > TIMER_MS_MAX)
     throw invalid("a timer can be at most a year ahead");
   return delay === undefined ? { at: ms } : { delayMs: ms };

@@ -73,7 +73,9 @@ describe("emit", () => {
     ],
     ["a missing delay", (emit) => emit("out", { json: 1 }, { delay: undefined as never }), "exactly one"],
     ["two due times", (emit) => emit("out", { json: 1 }, { delay: 1, at: 1 as never }), "exactly one"],
-    ["a negative delay", (emit) => emit("out", { json: 1 }, { delay: -1 }), "delay must be"],
+    ["a delay of NaN", (emit) => emit("out", { json: 1 }, { delay: Number.NaN }), "delay must be"],
+    ["a time in seconds", (emit) => emit("out", { json: 1 }, { at: 1_900_000_000 }), "not seconds"],
+    ["a date from seconds", (emit) => emit("out", { json: 1 }, { at: new Date(1.9e9) }), "not seconds"],
     ["an unknown unit", (emit) => emit("out", { json: 1 }, { delay: "1w" as never }), "not a duration"],
     ["an invalid date", (emit) => emit("out", { json: 1 }, { at: new Date("") }), "at must be"],
     ["a long delay", (emit) => emit("out", { json: 1 }, { delay: "367d" }), "a year"],
@@ -154,7 +156,7 @@ describe("a job whose records each emit 100 times", () => {
 
   it("ends when it has many logs or timers", async () => {
     const { outputs } = await fanOut((emit, at, seq) => emit(`feeds/${seq}/${at}`, { json: 1 }));
-    const { timers } = await fanOut((emit, at, seq) => emit(`feeds/${seq}`, { json: 1 }, { at }));
+    const { timers } = await fanOut((emit, at, seq) => emit(`feeds/${seq}`, { json: 1 }, { delay: at }));
     expect([outputs.length, timers.length]).toEqual([300, 200]);
   });
 });
@@ -188,6 +190,11 @@ describe("timers", () => {
       [{ at: now }, 10, [0]],
       [{ at: now + 1 }, 11, [1]],
     ]);
+  });
+
+  it.each([-5, "-5s"] as const)("with a delay of %s are due at once", async (delay) => {
+    const { timers } = await emitting((emit) => emit("out", { json: 1 }, { delay }));
+    expect(timers).toMatchObject([{ due: { delayMs: 0 } }]);
   });
 
   it("are dropped in a replay that does not emit", async () => {
