@@ -89,6 +89,19 @@ export const timerOrigin = ({ output, id }: Timer): string => `~${sortable(outpu
 /** The id in an origin from `timerOrigin`, or null for any other. */
 export const timerIdIn = (origin: string): string | null => origin.split(".timer.")[1] ?? null;
 
+/** This letter has no output. A retry could only append it to a new log, whose state never set that timer. */
+export function expiredTimerLetter(timer: Timer, error: string, failedAt: number): Letter {
+  const { log, output } = timer;
+  return {
+    ...withoutRecord,
+    log,
+    seq: output.seq,
+    origin: `~${sortable(output.seq)}.${timer.id}`,
+    error,
+    failedAt,
+  };
+}
+
 /** The letter for an output that can't be appended. */
 export function outputLetter(
   place: Pick<Letter, "log" | "origin" | "failedAt">,

@@ -16,6 +16,7 @@ import type { NewEntry, ProposeResult } from "../propose.ts";
 import type { Cursors } from "./cursors.ts";
 import { changeLetters } from "./letters.ts";
 import type { HandlerStore } from "./store.ts";
+import { expiredTimers } from "./timer-operations.ts";
 
 /** Changes a handler's cursor in memory. Returns the letters to open, or null if nothing has to be stored. */
 type Rule = (cursors: Cursors, source: HandlerSource) => readonly LetterChange[] | null;
@@ -78,7 +79,7 @@ const finishRestore: Rule = (cursors, source) => {
   return [];
 };
 
-/** Records that expire unhandled get a dead letter. Those of a log that is deleted on purpose don't. */
+/** Records and timers that expire get a dead letter. Those of a log that is deleted on purpose don't. */
 const endLog: Rule = (cursors, source) => {
   const { logs, host } = cursors.store.deps;
   const { incarnation } = source;
@@ -95,6 +96,7 @@ const endLog: Rule = (cursors, source) => {
     const { position, replay } = cursors.peek(source);
     const place = placeOf(incarnation, Math.max(position, replay?.until ?? 0), now);
     if (place.seq < source.tail) letters.push(opening(gapLetter(place, source.tail, "expired")));
+    letters.push(...expiredTimers(cursors, incarnation));
   }
   if (cursors.explicit(name) === null) return letters.length > 0 ? letters : null;
   const item = cursors.load(name, source);

@@ -32,8 +32,8 @@ export class HandlerStore extends HandlerMetadata {
     return super.writeControl(handler, control);
   }
 
-  sleep(): StoreHints {
+  sleep(timers: DueHints["timers"]): StoreHints {
     const cursors = Array.from(this.#cursors, ([name, { hints }]) => [name, hints] as const);
-    return { cursors, timers: this.timers.head, results: this.results.head };
+    return { cursors, timers, results: this.results.head };
   }
 }

@@ -168,6 +168,6 @@ export class HandlerTerm implements TermContext {
     const declared = this.#running.map(({ handler: { name, pattern, hasState }, isCalling: wasCalling }) => {
       return { name, pattern, hasState, wasCalling };
     });
-    return { store: this.store.sleep(), declared };
+    return { store: this.store.sleep(this.#timers.hint), declared };
   }
 }

@@ -1,10 +1,12 @@
-/** Lists a handler's timers, and makes them due early. `timers.ts` then fires them as usual. */
+/** Lists a handler's timers, reports those that an expiry ends, and makes them due early for `timers.ts`. */
 
 import { dueKey, queues, timeIn } from "../../core/handlers/due.ts";
+import { expiredTimerLetter, type LetterChange, opening } from "../../core/handlers/letters.ts";
 import { keys, type Timer } from "../../core/handlers/state.ts";
+import type { Incarnation } from "../../core/log/view.ts";
 import type { HandlerOperation, HandlerResults } from "../../protocol/transport/handlers.ts";
 import type { Cursors } from "./cursors.ts";
-import { rescheduleTimer } from "./timers.ts";
+import { isToOwnLog, rescheduleTimer } from "./timers.ts";
 
 type Fire = HandlerOperation & { readonly kind: "fire" };
 
@@ -27,6 +29,23 @@ export function waitingTimers(
     if (key === page[limit - 1] || bytes >= STEP_BYTES_MAX) return { timers, next: key.slice(all.length) };
   }
   return { timers, next: null };
+}
+
+/**
+ * The dead letter for a log that expires before its timers to itself, if it has any. A log can have any
+ * number of timers, so they share one letter, and only one page of them is read.
+ */
+export function expiredTimers(cursors: Cursors, { name: log, state }: Incarnation): LetterChange[] {
+  if (cursors.progress.counts.timers === 0) return [];
+  const { timers, next } = waitingTimers(cursors, { kind: "timers", log, after: null, limit: STEP_MAX });
+  const own = timers.find((timer) => isToOwnLog(timer) && timer.createdAt === state.createdAt);
+  const timer = own ?? (next === null ? undefined : timers.at(-1));
+  if (timer === undefined) return [];
+  const due = new Date(timer.at).toISOString();
+  const error = own
+    ? `The log expired before its timer for ${due} fired. All its timers to itself are dropped.`
+    : `The log expired with many timers waiting. Any to itself from ${due} on are dropped.`;
+  return [opening(expiredTimerLetter(timer, error, cursors.store.deps.host.now()))];
 }
 
 /**

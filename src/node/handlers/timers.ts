@@ -4,6 +4,10 @@
  *
  * Suppose that one tenant has 10,000 timers that are due at midnight. Reading their keys is much faster than
  * firing them. So the leader reads ahead, and tenants take turns.
+ *
+ * Suppose that the storage is full when a log's timer to itself is due. If that timer were rescheduled, the
+ * log's next one could overtake it. So it keeps its place in the index, and the leader passes over that log's
+ * own timers until it reads the index again from the start. A new leader starts there too.
  */
 
 import { dueKey, timeIn } from "../../core/handlers/due.ts";
@@ -27,9 +31,14 @@ const FIRED_BYTES_MAX = 1_048_576;
 /** The most transactions in flight. A burst of timers must leave room for appends. */
 const TRANSACTIONS_MAX = 4;
 
+/** A key before all timers in the index by due time. */
+const START = dueKey("timers", 0);
+
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
 export const timerKey = ({ handler, log, id }: Timer): string => keys.timer(handler, `${log} ${id}`);
+
+export const isToOwnLog = ({ log, output }: Timer): boolean => output.log === log;
 
 /** Stores a new timer. Like the next two functions, it must be called in a transaction of the handler. */
 export function writeTimer(cursors: Cursors, timer: Timer): void {
@@ -63,6 +72,9 @@ export class Timers {
   readonly #unsent = new Map<number, FairQueue>();
   /** The last entries of the transactions in flight. */
   #inFlight: readonly number[] = [];
+  /** The logs whose own timers are passed over until `#retryAt`. At `timersMax` of them, all logs count. */
+  readonly #blocked = new Set<string>();
+  #retryAt = Infinity;
 
   constructor(term: TermContext) {
     this.#term = term;
@@ -72,12 +84,19 @@ export class Timers {
   get dueAt(): number {
     if (this.#taken.size > 0) return 0;
     const { head } = this.#term.store.timers;
-    return head === null ? Infinity : timeIn(head);
+    return Math.min(this.#retryAt, head === null ? Infinity : timeIn(head));
+  }
+
+  /** Where the leader must go on reading the index if it is evicted in its sleep. */
+  get hint(): string | null {
+    return this.#blocked.size > 0 ? START : this.#term.store.timers.head;
   }
 
   /** Fires some timers. Returns whether more can be done immediately. */
   run(): boolean {
     const { store, deps } = this.#term;
+    // A timer that is already in the queue would overtake those that are read again.
+    if (this.#retryAt <= deps.host.now() && this.#ready.size === 0) this.#unblock();
     const hasTaken = this.#takeDue();
     this.#inFlight = this.#inFlight.filter((index) => index > deps.raft.state.commitIndex);
     const mayFire = this.#ready.size > 0 && this.#inFlight.length < TRANSACTIONS_MAX;
@@ -85,6 +104,12 @@ export class Timers {
     if (hasFired) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
     return hasTaken || hasFired;
+  }
+
+  #unblock(): void {
+    this.#blocked.clear();
+    this.#retryAt = Infinity;
+    this.#term.store.timers.add(START);
   }
 
   #takeDue(): boolean {
@@ -130,9 +155,12 @@ export class Timers {
       if (timer !== undefined) {
         const verdict = answer ?? this.#appendHere(timer) ?? this.#sendLater(key, timer);
         if (verdict === null) continue;
-        const cursors = store.cursorsOf(timer.handler);
-        this.#finish(cursors, timer, verdict);
-        changed.add(cursors);
+        if (verdict.kind === "delayed" && isToOwnLog(timer)) this.#block(timer);
+        else {
+          const cursors = store.cursorsOf(timer.handler);
+          this.#finish(cursors, timer, verdict);
+          changed.add(cursors);
+        }
       }
       this.#taken.delete(key);
     }
@@ -167,23 +195,39 @@ export class Timers {
     const { store, deps } = this.#term;
     const now = deps.host.now();
     // A reminder to an order that was deleted must not reach a new order of the same name.
-    const own = timer.output.log === timer.log ? deps.logs.incarnation(timer.log) : null;
-    if (own && (own.state.createdAt !== timer.createdAt || isOver(own, deps.logs, now)))
-      return { kind: "stored" };
+    const own = isToOwnLog(timer) ? deps.logs.incarnation(timer.log) : null;
+    if (own && (own.state.createdAt !== timer.createdAt || own.deleted)) return { kind: "stored" };
+    // The deletion of an expired log must still find this timer, and leave a dead letter for it.
+    if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
+    if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
     const verdict = appendHere(store, commandOf(timer));
     return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }
 
-  #finish(cursors: Cursors, timer: Timer, verdict: Verdict): void {
+  #isBlocked(log: string): boolean {
+    return this.#blocked.has(log) || this.#blocked.size >= this.#term.deps.options.discovery.timersMax;
+  }
+
+  #block(timer: Timer): void {
+    if (this.#isBlocked(timer.log)) return;
+    this.#blocked.add(timer.log);
+    this.#retryAt = Math.min(this.#retryAt, this.#nextAttemptAt(timer));
+  }
+
+  #nextAttemptAt({ at }: Timer): number {
     const { host } = this.#term.deps;
-    const { log, at, output } = timer;
     const now = host.now();
+    return Math.max(at, now + outageDelayMs(now - at, host.random()));
+  }
+
+  #finish(cursors: Cursors, timer: Timer, verdict: Verdict): void {
+    const { log, output } = timer;
     if (verdict.kind === "delayed") {
-      rescheduleTimer(cursors, timer, Math.max(at, now + outageDelayMs(now - at, host.random())));
+      rescheduleTimer(cursors, timer, this.#nextAttemptAt(timer));
       return;
     }
     removeTimer(cursors, timerKey(timer));
-    const place = { log, origin: timerOrigin(timer), failedAt: now };
+    const place = { log, origin: timerOrigin(timer), failedAt: this.#term.deps.host.now() };
     if (verdict.kind === "refused")
       changeLetters(cursors, [opening(outputLetter(place, output, verdict.why))]);
   }

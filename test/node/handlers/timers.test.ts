@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../../src/core/log/state.ts";
+import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
-import { newNodes } from "../splitting.ts";
-import { deployed, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+import { doing, newNodes } from "../splitting.ts";
+import { appending, deployed, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
 
 const source = nameIn("main", "in/");
 const near = nameIn("main", "in/target-");
@@ -124,6 +124,72 @@ it("a timer for its own log ends with that log", async () => {
   app.do(createCommand(source));
   await app.untilIdle();
   expect([app.read(source), app.letters(), app.keys("timer ")]).toEqual([[], [], []]);
+});
+
+describe("a log with a time to live", () => {
+  async function expiring(...timers: readonly (readonly [string, number])[]): Promise<HandlerApp> {
+    const app = await deploy(new HandlerApp());
+    app.do(createCommand(source, { settings: { ...plainSettings, ttlS: 3 } }));
+    app.append(source, ...timers);
+    await app.pass(500);
+    return app;
+  }
+
+  it.each([3_400, 6_000, minuteMs])("leaves a dead letter for its own timer of %i ms", async (delay) => {
+    const app = await expiring([near, 3_350], [source, delay]);
+    await app.untilIdle(5 * minuteMs);
+    const error = expect.stringContaining("expired before its timer");
+    expect(app.letters()).toMatchObject([{ log: source, seq: 1, error }]);
+    expect([app.read(near), app.status()?.timers]).toEqual([[3_350], 0]);
+  });
+
+  it("leaves one if it has too many timers to check", async () => {
+    const app = await expiring(...range(5_000, 5_250).map((ms) => [near, ms] as const), [source, minuteMs]);
+    await app.untilIdle(5 * minuteMs);
+    expect(app.letters()).toMatchObject([{ error: expect.stringContaining("expired") }]);
+  });
+
+  it("passes no timer on to a new log of its name, even if the letter is retried", async () => {
+    const app = await expiring([source, 6_000]);
+    await app.pass(3_000);
+    app.do(createCommand(source));
+    app.redrive();
+    await app.untilIdle(5 * minuteMs);
+    expect([app.read(source), app.letters().length]).toEqual([[], 1]);
+  });
+
+  it("leaves no letter if it is deleted first, or if its timers are for other logs", async () => {
+    const deleted = await expiring([source, 6_000]);
+    deleted.do({ kind: "delete", name: source });
+    for (const app of [deleted, await expiring([near, minuteMs])]) {
+      await app.untilIdle(5 * minuteMs);
+      expect(app.letters()).toEqual([]);
+    }
+  });
+});
+
+it.each<[string, (app: HandlerApp) => unknown, number]>([
+  ["the leader stays", () => {}, 1_000],
+  ["all nodes are evicted", (app) => app.untilAsleep().then(() => app.restart()), 1_000],
+  ["the leader is lost", (app) => app.down.add(app.leader()), 1_000],
+  ["more logs wait than the leader remembers", () => {}, 2],
+])("a log's own timers keep their order after the storage was full, if %s", async (_, fault, timersMax) => {
+  const options = { storageBytesMax: 2_000_000, discovery: { ...deployed.discovery, timersMax } };
+  const app = await deploy(new HandlerApp({ options }));
+  const logs = range(0, 4).map((at) => `in/${at}`);
+  const delays = [10, 11, 12, 13, 301, 303, 306, 310].map((seconds) => seconds * 1_000);
+  for (const log of logs) app.append(log, ...delays.map((delay) => [log, delay]));
+  await app.pass(1_000);
+  const fill = (bytes: number) => app.ask(doing(appending("filler", ["x".repeat(bytes)])));
+  for (const bytes of [200_000, 5_000]) while (fill(bytes).kind === "outcome");
+  await app.pass(235_000);
+  const fired = () => logs.map((log) => app.read(log).slice(delays.length));
+  expect(fired().flat()).toEqual([]);
+  await fault(app);
+  await app.pass(minuteMs);
+  app.do({ kind: "delete", name: "filler" });
+  await app.pass(3 * minuteMs);
+  expect(fired()).toEqual(logs.map(() => delays));
 });
 
 it("timers that are due next week wake no node until then", async () => {
