@@ -2,15 +2,30 @@
  * How outputs are appended. Those that can't be in their position's transaction have a producer, so that any
  * leader may send them again. Its id contains spaces, so no client can use it.
  */
+import { sha256 } from "@noble/hashes/sha2.js";
+import { bytesToHex } from "@noble/hashes/utils.js";
 import { JSON_TYPE } from "../log/decide-append.ts";
 import { PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import type { Outcome } from "../log/outcome.ts";
+import { slotOfLog } from "../log/slot.ts";
 import { appendCommand } from "../log/state.ts";
 import type { AppendCommand } from "../log/types.ts";
+import type { Incarnation } from "../log/view.ts";
 import type { Outbox, Output } from "./state.ts";
 
 /** The producer epochs reserved for each outbox. No job has this many outputs. */
 const EPOCHS_PER_OUTBOX = 1_024;
+
+/**
+ * The producer of a handler's outputs from one source. It stays the same when the source begins again.
+ * Suppose that an erasure removes an output that is in flight, and the next incarnation emits another. If the
+ * first one arrives last, its stale epoch keeps it out. The name is hashed, because the target outlives it.
+ * The slot is included because epochs from different shards can't be compared.
+ */
+export function outboxProducer(handler: string, nonce: string, source: Incarnation): string {
+  const digest = sha256(new TextEncoder().encode(source.name)).subarray(0, 16);
+  return `handler ${handler} ${nonce}.${slotOfLog(source)}.${bytesToHex(digest)}`;
+}
 
 /**
  * `producer` stands for the handler and the source log. Each output is batch 0 of a new epoch, which avoids

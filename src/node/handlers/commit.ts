@@ -4,11 +4,10 @@
  */
 
 import { type LetterChange, opening, outputLetter } from "../../core/handlers/letters.ts";
-import { appendOf, outboxOf } from "../../core/handlers/outputs.ts";
+import { appendOf, outboxOf, outboxProducer } from "../../core/handlers/outputs.ts";
 import type { JobEffects } from "../../core/handlers/results.ts";
 import { type Output, sortable } from "../../core/handlers/state.ts";
 import { coalesce, groupsOf } from "../../core/log/decide-append.ts";
-import { slotOfLog } from "../../core/log/slot.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { writeAppState } from "./app-state.ts";
 import { appendHere } from "./courier.ts";
@@ -94,7 +93,7 @@ function appendOutputs({ store }: Cursors, decided: readonly Decided[]): void {
 function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refused }: Decided): void {
   const { handler, store, progress } = cursors;
   const { host, raft } = store.deps;
-  const { name: log, id, state } = incarnation;
+  const { name: log, state } = incarnation;
   const now = host.now();
   for (const { output, due, id: oldId } of effects.timers) {
     const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
@@ -103,7 +102,7 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   }
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);
-  const producer = () => `handler ${handler} ${progress.nonce}.${slotOfLog(incarnation)}.${id}`;
+  const producer = () => outboxProducer(handler, progress.nonce, incarnation);
   const outbox = delayed.length > 0 ? outboxOf(delayed, producer(), raft.state.lastIndex, now) : null;
   cursors.set(item, { ...effects.cursor, outbox: outbox ?? effects.cursor.outbox });
 }

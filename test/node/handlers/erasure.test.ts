@@ -172,6 +172,23 @@ describe("with several shards", () => {
     expect(app.read(farAnna)).toEqual([2]);
   });
 
+  it("an erased output in flight does not follow a newer one, even if its source has begun again", async () => {
+    const { app, sends } = await withSlowLink();
+    app.append(bob, [farAnna, 1]);
+    await app.until(() => sends.length === 1);
+    app.do({ kind: "delete", name: bob });
+    app.do(createCommand(bob));
+    // The erasure has cleared this shard, but the other one has no fence yet.
+    erase(app);
+    app.append(bob, [farAnna, 2]);
+    await app.until(() => sends.length === 2);
+    for (const send of sends.toReversed()) {
+      send();
+      await app.pass(1_000);
+    }
+    expect(app.read(farAnna)).toEqual([2]);
+  });
+
   it("an output that waits for the courier is not sent", async () => {
     const { app, nodes, sends, deliver } = await withSlowLink();
     for (const at of range(0, 33)) app.append(nameIn("main", `in/${at}/`), [farAnna]);
