@@ -13,6 +13,7 @@ import { drawHandlerPlan } from "../cluster/handlers/plan.ts";
 import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
 import { type Simulation, simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
+import { drawSplitPlan } from "../splits/plan.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { bankMutants } from "./bank-mutants.ts";
@@ -74,7 +75,9 @@ function mutantsOf(seed: number): readonly Mutant[] {
 function* seedsFor(mutant: HandlerMutant): Generator<number> {
   const { suits = () => true, needs } = mutant;
   const isOfItsKind = (seed: number): boolean =>
-    !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
+    "needsRelays" in mutant
+      ? drawSplitPlan(seed).hasRelays
+      : !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
     if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
 }

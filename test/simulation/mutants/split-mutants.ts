@@ -4,6 +4,8 @@ import type { Mutant } from "./mutant.ts";
 export interface SplitMutant extends Mutant {
   /** A seed that has found it. The search begins there. */
   readonly seed: number;
+  /** Set if only a plan with relays can find it. */
+  readonly needsRelays?: true;
 }
 
 const bootstrapping = "src/node/splits/bootstrapping.ts";
@@ -150,6 +152,7 @@ export const splitMutants: readonly SplitMutant[] = [
     original: "Math.max(snapshot.index, snapshot.readableIndex)",
     fault: "snapshot.index",
     seed: 592,
+    needsRelays: true,
   },
   {
     name: "decay: the checksum of an entry is not checked",

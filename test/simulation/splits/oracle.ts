@@ -221,7 +221,9 @@ export class Oracle {
   #checkName(name: string): void {
     for (const ledger of this.ledgers) {
       const version = ledger.version(name);
-      if (version === null || this.#owner(version.slot) !== ledger) continue;
+      // A forgotten fork no longer ties its name to its source's slot, so the name may begin again elsewhere.
+      const slot = ledger.slotOfLog(name);
+      if (slot === undefined || this.#owner(slot) !== ledger) continue;
       require(this.find(name) === version, "names are found", () => `${name} of ${ledger.shard} is hidden`);
     }
   }
