@@ -229,4 +229,20 @@ export const testedMutants: readonly TestedMutant[] = [
     tests: "test/node/failure-detector.test.ts",
     named: "one false alarm",
   },
+  {
+    name: "commit: a job's effects are not in the transaction of its position",
+    file: "src/node/handlers/commit.ts",
+    original: "return store.save(cursors, () => {",
+    fault: "return ((write: () => void) => (write(), store.save(cursors)))(() => {",
+    tests: "test/node/handlers/commit.test.ts",
+    named: "stored once",
+  },
+  {
+    name: "commit: the entries of a job's effects are not marked",
+    file: "src/node/transactions.ts",
+    original: "continues ? markContinues(data) : data",
+    fault: "data",
+    tests: "test/node/handlers/commit.test.ts",
+    named: "stored once",
+  },
 ];
