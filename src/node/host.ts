@@ -106,13 +106,13 @@ export interface NodeDeps {
   /**
    * Runs `body`, whose proposals commit all or none (decision 42). Each but the last must set `continues`.
    * Raft refuses none of them, and reads see the earlier ones. Returns false, without running `body`, if this
-   * node can't take an entry now.
+   * node can't take an entry now. Pass `format` if an entry may need more than `TRANSACTION_FORMAT`.
    *
    * Must be called within a cycle, and not within another transaction. The entries travel in one message, so
    * keep them within about 4 MB and 2,500 entries. Never catch what it throws: the rows are rolled back, but
    * Raft's state is not, so the node has to restart.
    */
-  readonly transaction: (body: () => void) => boolean;
+  readonly transaction: (body: () => void, format?: number) => boolean;
   /** Runs an input in the next cycle, which starts immediately unless a write is in flight. */
   readonly enter: (input: () => void) => void;
   /** Raft's clock, in milliseconds. Unlike the wall clock, it never goes backwards. */

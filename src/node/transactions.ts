@@ -5,6 +5,7 @@
 // of them, and so does every later leader.
 
 import { markContinues } from "../core/log/entry-codec.ts";
+import { TRANSACTION_FORMAT } from "../core/log/format-of.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import { type Index, invariant } from "../core/raft/types.ts";
 import type { WriteBehind } from "./storage/write-behind.ts";
@@ -13,19 +14,23 @@ import type { WriteBehind } from "./storage/write-behind.ts";
 export class Transactions {
   readonly #raft: Raft;
   readonly #storage: WriteBehind;
+  readonly #write: () => void;
   #isOpen = false;
   /** The last entry of the open transaction, if it has any. */
   #last: { readonly index: Index; readonly continues: boolean } | null = null;
 
-  constructor(raft: Raft, storage: WriteBehind) {
+  constructor(raft: Raft, storage: WriteBehind, write: () => void) {
     this.#raft = raft;
     this.#storage = storage;
+    this.#write = write;
   }
 
   /** See `NodeDeps.transaction`. */
-  run(body: () => void): boolean {
+  run(body: () => void, format = TRANSACTION_FORMAT): boolean {
     invariant(!this.#isOpen, "transactions don't nest");
     if (!this.#raft.admitsTransaction) return false;
+    if (!this.#raft.allowFormat(Math.max(format, TRANSACTION_FORMAT))) return false;
+    this.#write();
     this.#isOpen = true;
     this.#storage.transaction(() => {
       body();

@@ -55,8 +55,8 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
   counters.watchLeader(raft.state);
-  const transactions = new Transactions(raft, storage);
-  const transaction = (body: () => void): boolean => transactions.run(body);
+  const transactions = new Transactions(raft, storage, loop.write);
+  const transaction: NodeDeps["transaction"] = (body, format) => transactions.run(body, format);
   // Proposals need the quotas and the growth task, which are created below. No constructor proposes.
   const proposeAlone = (entry: NewEntry): ProposeResult =>
     proposeEntry({ raft, transactions, splits, logs, quotas, growth, write: loop.write }, entry);

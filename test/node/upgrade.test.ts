@@ -1,15 +1,26 @@
-import { describe, expect, it, vi } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import type { LogEntry } from "../../src/core/log/types.ts";
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../../src/core/raft/format.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
+import { HandlerApp } from "./handlers/handler-app.ts";
 import { append, create, Leader } from "./leader.ts";
+import { doing } from "./splitting.ts";
 
-// The program of these tests is a later one, whose deletions need a second format.
+// The program of these tests is a later one, whose deletions need a second format. In one test, so
+// does what handlers write.
+const formats = vi.hoisted(() => ({ metadata: 1 }));
 vi.mock("../../src/core/raft/format.ts", () => ({ FIRST_FORMAT: 1, NEWEST_FORMAT: 2 }));
 vi.mock("../../src/core/log/format-of.ts", () => ({
-  formatOf: ({ kind }: LogEntry) => (kind === "delete" ? 2 : 1),
+  formatOf: ({ kind }: LogEntry) => (kind === "metadata" ? formats.metadata : kind === "delete" ? 2 : 1),
+  get TRANSACTION_FORMAT() {
+    return formats.metadata;
+  },
 }));
+
+beforeEach(() => {
+  formats.metadata = 1;
+});
 
 const deletion: Request = { kind: "command", command: { kind: "delete", name: "a" } };
 
@@ -50,5 +61,50 @@ describe("while a node knows only the first format,", () => {
     leader.acknowledge();
     expect(answers).toMatchObject([[{ kind: "outcome" }], [{ kind: "outcome" }]]);
     expect(leader.node.status()?.configuration.format).toBe(FIRST_FORMAT);
+  });
+});
+
+describe("with a handler,", () => {
+  /** Node 3 reports the first format until the test calls `upgrade`. */
+  async function withOldNode() {
+    const app = new HandlerApp();
+    const machine = app.cluster.machine(3);
+    const receive = machine.receive.bind(machine);
+    machine.receive = (messages, reply) =>
+      receive(messages, (answers) =>
+        reply(answers.map((one) => ("format" in one ? { ...one, format: FIRST_FORMAT } : one))),
+      );
+    await app.deploy({}, ({ json }, { emit }) => emit("later", { json }, { delay: 5_000 }));
+    app.append("in/a", 1);
+    await app.pass(1_000);
+    const upgrade = async (): Promise<void> => {
+      machine.receive = receive;
+      app.append("other", 0);
+      await app.pass(10_000);
+    };
+    return { app, upgrade, format: () => app.cluster.node(1).configuration?.format };
+  }
+
+  it("a deletion is refused until all nodes know its format", async () => {
+    const { app, upgrade, format } = await withOldNode();
+    const request = doing({ kind: "delete", name: "in/a" });
+    expect(app.ask(request)).toMatchObject({ reason: "upgrade-in-progress" });
+    await upgrade();
+    expect(format()).toBe(FIRST_FORMAT);
+    expect(app.ask(request)).toMatchObject({ outcome: { kind: "deleted" } });
+    expect(format()).toBe(NEWEST_FORMAT);
+  });
+
+  it("outputs and timers wait until all nodes know their format, and are then stored once", async () => {
+    const { app, upgrade, format } = await withOldNode();
+    formats.metadata = 2;
+    app.append("in/a", 2);
+    const alarms = (): number => app.cluster.node(1).status()?.counters.alarms ?? 0;
+    const before = alarms();
+    await app.pass(10_000);
+    expect(alarms() - before).toBeLessThan(100);
+    expect([app.read(), app.read("later"), format()]).toEqual([[1], [], FIRST_FORMAT]);
+    await upgrade();
+    expect([app.read(), app.read("later"), format()]).toEqual([[1, 2], [1, 2], NEWEST_FORMAT]);
   });
 });

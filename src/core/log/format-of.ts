@@ -18,3 +18,9 @@ const formats: Readonly<Record<LogEntry["kind"], number>> = {
  * for a new setting, which an older version would preserve but not enforce.
  */
 export const formatOf = (entry: LogEntry): number => formats[entry.kind];
+
+/**
+ * The format that every transaction needs. The format can't be raised between its entries, and those are not
+ * known in advance. So this must cover all that handlers and the forgetter write, new fields included.
+ */
+export const TRANSACTION_FORMAT = Math.max(formats.create, formats.append, formats.metadata);

@@ -185,12 +185,16 @@ export function appendConfiguration(
  * a node with older code stops at it before it sees one. Returns false if a member has not reported that it
  * understands the format, or if a membership change is in progress.
  */
-export function raiseFormat(state: State, { peers }: Leader, format: number): boolean {
+export function raiseFormat(state: State, leader: Leader, format: number): boolean {
+  if (!mayRaiseFormat(state, leader, format)) return false;
+  appendEntry(state, "configuration", encodeConfiguration({ ...state.configuration, format }));
+  return true;
+}
+
+export function mayRaiseFormat(state: State, { peers }: Leader, format: number): boolean {
   const { configuration, configurationIndex, commitIndex } = state;
   const isUnderstood = Array.from(peers.values()).every((peer) => peer.format >= format);
-  if (!isUnderstood || isJoint(configuration) || configurationIndex > commitIndex) return false;
-  appendEntry(state, "configuration", encodeConfiguration({ ...configuration, format }));
-  return true;
+  return isUnderstood && !isJoint(configuration) && configurationIndex <= commitIndex;
 }
 
 /**

@@ -21,6 +21,7 @@ import {
   appendConfiguration,
   type ChangeRefusal,
   type ConfigurationChange,
+  mayRaiseFormat,
   nextConfiguration,
   raiseFormat,
 } from "./membership.ts";
@@ -87,10 +88,25 @@ export class Raft {
     this.#expectAwake();
     if (state.role.name !== "leader" || state.role.transfer !== null) return "not-leader";
     if (!hasRoom(state.role.proposals, data.byteLength, state.options.uncommittedBytesMax)) return "busy";
-    if (format > state.configuration.format && !raiseFormat(state, state.role, format))
-      return "upgrade-in-progress";
+    if (!this.allowFormat(format)) return "upgrade-in-progress";
     const index = appendProposal(state, state.role, data);
     return { index, term: state.currentTerm };
+  }
+
+  /** Raises the shard's format to `format` if necessary. Returns false if that is not possible now. */
+  allowFormat(format: number): boolean {
+    const state = this.#state;
+    if (format <= state.configuration.format) return true;
+    this.#expectTaken();
+    this.#expectAwake();
+    return state.role.name === "leader" && raiseFormat(state, state.role, format);
+  }
+
+  /** Whether `allowFormat` would succeed. */
+  mayAllowFormat(format: number): boolean {
+    const { role, configuration } = this.#state;
+    if (format <= configuration.format) return true;
+    return role.name === "leader" && mayRaiseFormat(this.#state, role, format);
   }
 
   /** Whether a transaction may begin now. It may then exceed `uncommittedBytesMax` by its own size. */
@@ -102,7 +118,7 @@ export class Raft {
 
   /**
    * Appends an entry of an admitted transaction. The host must write all its entries atomically, before any
-   * other input. The format can't be raised here, because that would put a configuration between them.
+   * other input. Call `allowFormat` before the first one, as no configuration may come between them.
    */
   proposeAdmitted(data: Uint8Array, format: number): Proposed {
     const state = this.#state;

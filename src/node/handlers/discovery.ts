@@ -8,6 +8,7 @@ import { delayIn } from "../../core/handlers/due.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
 import { handles } from "../../core/handlers/plan.ts";
 import { keys, type Scan } from "../../core/handlers/state.ts";
+import { TRANSACTION_FORMAT } from "../../core/log/format-of.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import type { LogId } from "../../core/log/types.ts";
 import { toIndex } from "../../core/raft/types.ts";
@@ -78,7 +79,9 @@ export class Discovery {
   }
 
   get #hasRows(): boolean {
-    if (this.#rowsBehind <= 0 || (this.#isFull && !this.#deps.raft.admitsTransaction)) return false;
+    const { raft } = this.#deps;
+    const mayMakeRoom = raft.admitsTransaction && raft.mayAllowFormat(TRANSACTION_FORMAT);
+    if (this.#rowsBehind <= 0 || (this.#isFull && !mayMakeRoom)) return false;
     // A paused handler's watermark stands still. The node would read all rows since then at each wake.
     return !this.#control.isPaused || (this.#rowsBehind < this.#pageSize && !this.#isFull);
   }

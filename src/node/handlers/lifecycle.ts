@@ -9,6 +9,7 @@ import { gapLetter, type LetterChange, opening } from "../../core/handlers/lette
 import { handles } from "../../core/handlers/plan.ts";
 import { type HandlerSource, isReadable, withoutLog } from "../../core/handlers/position.ts";
 import { placeOf } from "../../core/handlers/results.ts";
+import { formatOf } from "../../core/log/format-of.ts";
 import { isExpired, isIncomplete } from "../../core/log/state.ts";
 import type { LogEntry, LogState } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
@@ -29,7 +30,9 @@ export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): Pr
   const rule = before && !before.deleted && store.owns(name) ? ruleFor(entry, before) : null;
   if (rule === null) return propose(proposal);
   const { role } = raft.state;
-  let result: ProposeResult = role.name === "leader" && role.transfer === null ? "busy" : "not-leader";
+  if (!raft.admitsTransaction)
+    return role.name === "leader" && role.transfer === null ? "busy" : "not-leader";
+  let result: ProposeResult = "upgrade-in-progress";
   store.transaction(() => {
     const changed = new Map<Cursors, readonly LetterChange[]>();
     for (const handler of store.handlers) {
@@ -40,7 +43,7 @@ export function proposeWithHandlers(store: HandlerStore, proposal: NewEntry): Pr
     result = propose({ ...proposal, continues: changed.size > 0 });
     for (const [cursors, letters] of changed) changeLetters(cursors, letters);
     return changed.keys();
-  });
+  }, formatOf(entry));
   return result;
 }
 

@@ -136,7 +136,7 @@ export class HandlerMetadata {
    * Commits what `body` writes together with the cursors and the progress of the handlers that it returns.
    * If it returns none, it must not write through this store.
    */
-  transaction(body: () => Iterable<Unsettled>): boolean {
+  transaction(body: () => Iterable<Unsettled>, format?: number): boolean {
     return this.deps.transaction(() => {
       this.#continues = true;
       const changed = [...body()];
@@ -148,7 +148,7 @@ export class HandlerMetadata {
       }
       this.#continues = false;
       if (hasProgressed) this.progressIndex = this.deps.raft.state.lastIndex;
-    });
+    }, format);
   }
 
   /** A transaction for one handler. */
