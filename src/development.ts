@@ -7,7 +7,7 @@
 import "./node/sessions/sockets.ts";
 import "./worker/api/consumers.ts";
 import "./worker/api/handlers/idle.ts";
-import "./worker/api/handlers/state.ts";
+import "./worker/api/handlers/status.ts";
 import "./worker/api/logs/append.ts";
 import "./worker/api/logs/logs.ts";
 import "./worker/api/logs/read.ts";

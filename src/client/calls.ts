@@ -23,7 +23,7 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
 
 /** A handler's state in one log. */
 export interface StateAtPosition<State = unknown> {
-  /** Top-level fields that were never stored have their initial values. */
+  /** The state, migrated to the version of the deployed code. */
   readonly state: State;
   /** The state reflects the records before this sequence number. It is 0 if there is no such log. */
   readonly position: number;

@@ -100,6 +100,8 @@ interface Facts {
   trimmed: { readonly earliest: number; readonly tail: number };
   "content-type-mismatch": { readonly contentType: string | null };
   "writer-sequence-regression": { readonly writerSeq: string };
+  "unhandled-records": { readonly handler: string; readonly position: number };
+  "handler-behind": { readonly handler: string };
   "version-mismatch": { readonly version: number };
   "lease-held": { readonly holder: string | null; readonly until: number | null };
   "stale-producer-epoch": { readonly epoch: number };

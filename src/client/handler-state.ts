@@ -6,9 +6,13 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly pattern: string | null;
   /**
    * `removed` if the handler is no longer in the code, and `missing` if the code of a shard's leader lacks
-   * it, as during a deployment. Otherwise `paused`, or the status of its worst log.
+   * it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst log.
    */
-  readonly status: HandlerLog["status"] | "paused" | "missing" | "removed";
+  readonly status: HandlerLog["status"] | "paused" | "blocked" | "missing" | "removed";
+  /** Why a `blocked` handler gets no records, as after a rename, and what to do. */
+  readonly blockedBy: string | null;
+  /** One of the logs whose retention waits for the handler. */
+  readonly heldBack: HeldBack | null;
   /** The newest call that the handler gave up on. It is shown for a day, or until its log is deleted. */
   readonly lastFailedCall: FailedCall | null;
   /** How many dead letters are open. */
@@ -45,6 +49,16 @@ export interface HandlerLog {
   readonly lagAgeMs: number;
   /** The newest failure that still holds up a log. */
   readonly lastError: HandlerError | null;
+}
+
+/** A log that keeps records beyond its retention, because a handler still needs them. */
+export interface HeldBack {
+  /** The log's name. */
+  readonly log: string;
+  /** How many of its records are past their retention. */
+  readonly records: number;
+  /** Whether that is so much that the log refuses appends, with `handler-behind`. */
+  readonly refusesAppends: boolean;
 }
 
 /** A log that is behind because its records are handled in order, and each takes time. */

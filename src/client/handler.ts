@@ -1,7 +1,15 @@
 // The client's API for operating handlers. The server does large operations one page at a time, so several
 // methods here send more than one request, and are not atomic.
 
-import { aCount, aDuration, checkedOptions } from "./arguments.ts";
+import {
+  ArgumentError,
+  aCount,
+  aDuration,
+  aSignal,
+  aString,
+  checkedOptions,
+  checkedValue,
+} from "./arguments.ts";
 import { type CallOptions, type StateAtPosition, sendCall } from "./calls.ts";
 import {
   decode,
@@ -13,11 +21,13 @@ import {
 } from "./codec.ts";
 import { type Connection, logPath, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
+import { whyNotJson } from "./exact-json.ts";
 import type { HandlerState } from "./handler-state.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
+import type { ListedState, SetStateOptions, StateSet, StatesOptions } from "./states.ts";
 
 /**
  * A record that a handler has given up on, or an output that its log refused. It stays open until a retry
@@ -95,8 +105,6 @@ export interface ReplayCount {
   readonly records: number;
   /** False if counting stopped after about 100,000 logs. The replay still covers all logs. */
   readonly complete: boolean;
-  /** Whether the handler has state, which a replay rebuilds with the current code. */
-  readonly rebuildsState: boolean;
 }
 
 /** Selects dead letters. */
@@ -159,6 +167,32 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   }
 
   /**
+   * Lists the states of the handler's logs in all shards, sorted by log. It is no snapshot of one moment.
+   * @example for await (const { log, state } of client.handler("ledger").states()) console.log(log, state);
+   */
+  async *states(options: StatesOptions = {}): AsyncGenerator<ListedState<State>, void, undefined> {
+    for await (const text of this.#list("states", "states", options)) yield JSON.parse(text);
+  }
+
+  /**
+   * Replaces a log's whole state with up to 128 KiB of JSON, in the shape of the deployed code. The position,
+   * the results of calls and the timers stay. Throws `state-changed` unless `revision` is still current, and
+   * a `TypeError` for a value that JSON would change. After an `OutcomeUnknownError`, send the same request
+   * again: at most one of the two takes effect.
+   * @example
+   * const ledger = client.handler("ledger");
+   * for await (const { log, revision } of ledger.states({ log: "accounts/anna" }))
+   *   await ledger.setState(log, { balance: 25 }, { revision });
+   */
+  async setState(log: string | LogDefinition, state: State, options: SetStateOptions): Promise<StateSet> {
+    const { revision, signal } = checkedOptions(options, { revision: aString, signal: aSignal });
+    checkedValue("revision", revision, aString);
+    const flaw = whyNotJson("state", state);
+    if (flaw !== null) throw new ArgumentError(flaw);
+    return this.#connection().ask("PUT", this.#logPath(log, "state"), { json: { state, revision }, signal });
+  }
+
+  /**
    * Returns the handler's status and progress.
    * @example const { status, lag, deadLetters } = await client.handler("invoicing").get();
    */
@@ -188,6 +222,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   /**
    * Delivers records to the handler again, with the same ids. A paused handler stays paused. If the response
    * is lost, this throws an `OutcomeUnknownError` instead of retrying, which could replay the records twice.
+   * A handler with state can only skip the record at which a log fails. Anything else throws `conflict`.
    * @example const { records } = await client.handler("invoicing").replay({ from: new Date("2026-01-31") });
    */
   async replay(options: ReplayOptions = {}): Promise<ReplayCount> {
@@ -195,18 +230,16 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     const path = `${this.#path}/replay`;
     const start = from instanceof Date ? { timestamp: from.getTime() } : from !== "earliest" && { seq: from };
     let records = 0;
-    let rebuildsState = false;
     let cursor: string | undefined;
     for (let pages = 0; pages < COUNT_PAGES_MAX; pages += 1) {
       const call = { query: { log, ...start, cursor }, signal };
       const page = await this.#connection().ask<Page<Omit<ReplayCount, "complete">>>("GET", path, call);
       records += page.records;
-      rebuildsState ||= page.rebuildsState;
       cursor = page.cursor ?? undefined;
       if (cursor === undefined) break;
     }
-    if (!dryRun) await this.#change("replay", { log, ...start, emit }, signal);
-    return { records, complete: cursor === undefined, rebuildsState };
+    if (!dryRun) await this.#connection().ask("POST", path, { json: { log, ...start, emit }, signal });
+    return { records, complete: cursor === undefined };
   }
 
   /**
@@ -317,9 +350,9 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     do {
       // Once a page has changed something, a later refusal must not suggest that nothing happened.
       const call = { json: { ...body, cursor }, signal, history: { isUncertain: count > 0 } };
-      const page = await connection.ask<Page<{ count?: number }> | undefined>("POST", path, call);
-      count += page?.count ?? 0;
-      cursor = page?.cursor ?? undefined;
+      const page = await connection.ask<Page<{ count: number }>>("POST", path, call);
+      count += page.count;
+      cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);
     return { count };
   }

@@ -52,13 +52,14 @@ export type {
   HandlerLog,
   HandlerState,
   HandlerSummary,
+  HeldBack,
   SlowLog,
 } from "./handler-state.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";
 export type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
-export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource } from "./options.ts";
+export type { Attempt, Duration, Signalled, TimberlineOptions, TokenSource, TrimOptions } from "./options.ts";
 export type { Producer, ProducerOptions } from "./producer.ts";
 export type {
   FromSnapshot,
@@ -70,5 +71,6 @@ export type {
   SnapshotOrRecord,
   Start,
 } from "./reading.ts";
+export type { ListedState, SetStateOptions, StateSet, StatesOptions, UnmigratedState } from "./states.ts";
 export type { LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";

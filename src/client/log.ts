@@ -47,7 +47,7 @@ import {
   signalIn,
   tailRules,
 } from "./option-rules.ts";
-import type { Signalled } from "./options.ts";
+import type { Signalled, TrimOptions } from "./options.ts";
 import { Producer, type ProducerOptions } from "./producer.ts";
 import {
   consistencyParameters,
@@ -260,14 +260,15 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes all records before this sequence number. This can't be undone.
+   * Deletes all records before this sequence number. This can't be undone. Throws `unhandled-records` if a
+   * handler with state still needs some of them, unless you set `force`.
    * @example await log.trim(1_000);
    */
-  async trim(before: number, options: Signalled = {}): Promise<LogChanged> {
+  async trim(before: number, options: TrimOptions = {}): Promise<LogChanged> {
     checkedValue("before", before, aCount);
-    const signal = signalIn(options);
+    const { force, signal } = checkedOptions(options, { force: aBoolean, signal: aSignal });
     return this.#connection().ask("POST", this.#path("trim"), {
-      json: { before },
+      json: { before, force },
       signal,
       isRepeatable: true,
     });

@@ -97,3 +97,13 @@ export function toMs(duration: Duration): number {
   if (ms === null) throw new ArgumentError(`${duration} is not a duration like 500 (ms) or "30s".`);
   return ms;
 }
+
+/** The options of a trim. */
+export interface TrimOptions extends Signalled {
+  /**
+   * Drops even records that a handler with state has not handled. Its state then lacks them, and it gets a
+   * dead letter for the gap.
+   * @default false
+   */
+  readonly force?: boolean | undefined;
+}

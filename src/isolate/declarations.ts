@@ -1,16 +1,20 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
+import type { StoredState } from "../core/handlers/app-state.ts";
 import type { Declaration } from "../core/handlers/invocation.ts";
 
-/** The option `state`, with the names of its top-level fields. */
-export interface InitialState {
-  readonly json: string;
-  readonly fields: readonly string[];
+/** What a handler's options `state`, `version` and `migrate` make of states. */
+export interface StateShape {
+  readonly initial: StoredState;
+  /** A state as this code uses it. Throws if it is from a newer version, or its migration fails. */
+  migrated(stored: StoredState | null): StoredState;
+  /** Throws if the value can't be a state. */
+  toJson(value: unknown): string;
 }
 
 /** A declaration, with what the Worker needs to serve calls and reads of the state. */
 export interface WorkerDeclaration extends Declaration {
   readonly schema: StandardSchemaV1 | undefined;
-  readonly initialState: InitialState | null;
+  readonly stateShape: StateShape | null;
   readonly expose: readonly ("call" | "state")[];
 }
 

@@ -10,14 +10,19 @@ import { Placement } from "./tasks/placement.ts";
 import { Replacer } from "./tasks/replacer.ts";
 import { Scrubber } from "./tasks/scrubber.ts";
 import { StorageLimit } from "./tasks/storage-limit.ts";
-import { Sweeper } from "./tasks/sweeper.ts";
+import { Sweeper, type TrimPermit } from "./tasks/sweeper.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 
 /**
  * Creates a node's background tasks, in the order in which they run. Tasks that other code calls directly are
  * also returned by name.
  */
-export function createTasks(deps: NodeDeps, hints: object, splitter: Splitter, quotas: Quotas) {
+export function createTasks(
+  deps: NodeDeps & { readonly permitted: TrimPermit },
+  hints: object,
+  splitter: Splitter,
+  quotas: Quotas,
+) {
   const { archive } = deps.host;
   const placement = new Placement(deps);
   const storageLimit = new StorageLimit(deps, hints);

@@ -23,6 +23,7 @@ import { RecentEntries, RecentLogs } from "./storage/recent.ts";
 import { WriteBehind } from "./storage/write-behind.ts";
 import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
+import type { TrimPermit } from "./tasks/sweeper.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 import { Transactions } from "./transactions.ts";
 
@@ -84,7 +85,8 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   });
   const quotas = new Quotas(node, logs, limiter, hints);
   const splitter = new Splitter(node);
-  const background = createTasks(node, hints, splitter, quotas);
+  const permitted: TrimPermit = (log, before) => handlers.store?.retention.permitted(log, before) ?? 0;
+  const background = createTasks({ ...node, permitted }, hints, splitter, quotas);
   const { storageLimit, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector(node);

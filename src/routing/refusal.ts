@@ -22,6 +22,7 @@ function membersOf(refusal: Refusal): Readonly<Record<string, unknown>> {
     return { holder: refusal.lease?.holder ?? null, until: refusal.lease?.until ?? null };
   // A client can't use a slot: it names the log, and the Worker finds the shard.
   if (refusal.reason === "moved") return {};
+  if (refusal.reason === "handler-blocked") return {};
   const { reason: _, ...fields } = refusal;
   const snakeCase = (name: string): string => name.replace(/[A-Z]/g, "_$&").toLowerCase();
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [snakeCase(name), value]));
@@ -63,6 +64,13 @@ const details: { readonly [R in Refusal as R["reason"]]: Detail<R> } = {
     fencingToken === null
       ? "The log has no fencing token."
       : "The log has a different fencing token: another writer has taken over.",
+  "unhandled-records": ({ handler, position }, log) =>
+    `The handler ${handler} has not handled the records of ${log} from ${position} on, so its state would ` +
+    "lack them. Wait for it, or force the trim.",
+  "handler-behind": ({ handler }, log) =>
+    `The handler ${handler} holds back too many records of ${log} that are past their retention. ` +
+    "Append again when it has caught up.",
+  "handler-blocked": ({ why }) => why,
   "version-mismatch": ({ version }) => `The consumer's version is ${version}, not the expected one.`,
   "lease-held": ({ lease }) =>
     lease === null ? "The lease has ended. Acquire it again." : `${lease.holder} holds the lease.`,

@@ -15,7 +15,7 @@ import type { Command } from "../core/log/types.ts";
 import { type NodeId, toIndex } from "../core/raft/types.ts";
 import { ProblemError } from "../protocol/http/problem.ts";
 import { type DoneAnswer, isMissing, type ResultOf } from "../protocol/transport/answers.ts";
-import type { StateRequest } from "../protocol/transport/handlers.ts";
+import type { SetStateRequest, StateRequest } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -91,15 +91,15 @@ export class Shards {
     return this.#toShard(call, cluster, command.name, send, canRepeat(command));
   }
 
-  /** Sends a handler's call, or a read of its state, to the leader of the log `name`. Throws as `command`. */
-  async toLeader<R extends CommandRequest | StateRequest>(
+  /** Sends a call, or a request about a state, to the leader of the log `name`. Throws as `command`. */
+  async toLeader<R extends CommandRequest | StateRequest | SetStateRequest>(
     call: Call,
     cluster: Shard,
     name: string,
     request: R,
   ): Promise<DoneAnswer<R>> {
     const send = (at: Call, shard: Shard) => this.#router.toLeader(at, shard, request);
-    const isRepeatable = request.kind === "state" || canRepeat(request.command);
+    const isRepeatable = request.kind === "command" ? canRepeat(request.command) : request.kind === "state";
     return (await this.#toShard(call, cluster, name, send, isRepeatable)).answer;
   }
 

@@ -17,7 +17,12 @@ import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
 import { NoSqliteError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
-import type { HandlerRequest, IdleRequest, StateRequest } from "../protocol/transport/handlers.ts";
+import type {
+  HandlerRequest,
+  IdleRequest,
+  SetStateRequest,
+  StateRequest,
+} from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -46,7 +51,8 @@ export type RoutedRequest =
   | EraseRequest
   | HandlerRequest
   | IdleRequest
-  | StateRequest;
+  | StateRequest
+  | SetStateRequest;
 
 /**
  * A request that can't be repeated waits at least this many hedge delays, even if another node leads by now.
@@ -322,6 +328,7 @@ function mayRepeat(request: RoutedRequest): boolean {
   if (request.kind === "commands") return request.commands.every(canRepeat);
   if (request.kind === "handler" || request.kind === "idle" || request.kind === "state") return true;
   if (request.kind === "erase") return true;
+  if (request.kind === "set-state") return false;
   if (request.kind === "split") return request.cancel !== undefined;
   return request.kind === "transfer" || request.change.add.length + request.change.remove.length === 0;
 }

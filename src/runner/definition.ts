@@ -6,6 +6,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import {
   aBoolean,
+  aCount,
   aDuration,
   aFunction,
   anAmount,
@@ -22,7 +23,7 @@ import { type Duration, toMs } from "../client/options.ts";
 import { handlerNamePattern } from "../core/handlers/state.ts";
 import { BATCH_RECORDS_MAX } from "../core/log/limits.ts";
 import type { WorkerDeclaration } from "../isolate/declarations.ts";
-import { stateJson } from "./state.ts";
+import { stateJson, stateShapeOf } from "./state.ts";
 
 /** Which records a handler receives, and what happens when it fails. */
 export interface HandlerOptions<
@@ -41,17 +42,32 @@ export interface HandlerOptions<
    * Where a new handler starts: at the earliest records, at a time in the past, or at the `tail`. The tail
    * means one minute before the cluster first runs the handler, so that it misses no append after the
    * deployment.
-   * @default "earliest"
+   * @default "earliest", but a handler with state stops in a log whose first records are trimmed
    */
   readonly from?: "earliest" | "tail" | Date;
   /** Validates each record's JSON. An invalid record fails without retries. @default no check */
   readonly schema?: StandardSchemaV1<In, Json>;
   /**
-   * Gives each log a state, which starts as a copy of this JSON object. A stored state that lacks one of its
-   * top-level fields gets that field from here, so new code can add fields. Nested objects are not merged.
+   * Gives each log a state, which starts as a copy of this JSON object. If you add a top-level field here,
+   * each old state gets it once. For any other change, use `version` and `migrate`.
    * @default no state
    */
   readonly state?: State;
+  /**
+   * The version of the state's shape, a whole number. Raise it together with `migrate`. Code never touches a
+   * state with a higher version, so after a rollback such logs wait.
+   * @default 0
+   */
+  readonly version?: number;
+  /**
+   * Turns a state of any older `version` into the current shape. The result is stored with the log's next
+   * record. Until then each read runs this too, so it must be synchronous and depend only on its arguments.
+   * If it throws, the state stays as it is, and its log waits.
+   * @example
+   * const migrate = (old: { euros: number }) => ({ cents: 100 * old.euros });
+   * handle("totals", { logs: "payments/*", state: { cents: 0 }, version: 1, migrate }, () => {});
+   */
+  migrate?(state: unknown, version: number): NoInfer<State>;
   /**
    * What your users' tokens may do. With `"call"`, a token that may append to a log can call the handler
    * there, and sees what the function returns. With `"state"`, one that may read a log can read its state.
@@ -189,6 +205,8 @@ const optionRules = {
   from: notNull,
   schema: aSchema,
   state: notNull,
+  version: aCount,
+  migrate: aFunction,
   expose: anArray,
   maxBatchSize: anAmount,
   maxConcurrency: anAmount,
@@ -206,9 +224,21 @@ function checkTypes(name: string, options: HandlerOptions, run: unknown): void {
     checkedOptions(options, optionRules);
     checkedValue("the third argument", run, aFunction);
     if (options.state !== undefined) stateJson(options.state);
+    checkMigration(options);
   } catch (error) {
     throw new TypeError(`The handler "${name}": ${(error as Error).message}`);
   }
+}
+
+function checkMigration({ state, version = 0, migrate }: HandlerOptions): void {
+  if (version > 0 && state === undefined) throw new TypeError("version needs the option state.");
+  if (version > 0 && migrate === undefined) throw new TypeError("a version above 0 needs migrate.");
+  if (version === 0 && migrate !== undefined) throw new TypeError("migrate needs a version above 0.");
+}
+
+function startOf(from: HandlerOptions["from"]): Definition["from"] {
+  if (from instanceof Date) return from.getTime();
+  return from === "earliest" ? 0 : (from ?? null);
 }
 
 /** Checks a handler's options, and fills in the defaults. Throws a `TypeError`. */
@@ -243,7 +273,7 @@ export function define(
   return {
     name,
     pattern: logs,
-    from: from === "tail" ? from : from === "earliest" ? 0 : from.getTime(),
+    from: startOf(options.from),
     maxBatchSize: whole("maxBatchSize", batchSize, 1, BATCH_RECORDS_MAX),
     maxConcurrency: maxConcurrency === undefined ? null : whole("maxConcurrency", maxConcurrency, 1, 1_000),
     maxRetries: whole("maxRetries", options.maxRetries ?? 20, 0, Number.POSITIVE_INFINITY),
@@ -256,7 +286,7 @@ export function define(
     expose,
     failsFast: options.maxRetries === undefined && onFailure !== "stop",
     hasState: state !== undefined,
-    initialState: state === undefined ? null : { json: stateJson(state), fields: Object.keys(state) },
+    stateShape: state === undefined ? null : stateShapeOf(state, options.version ?? 0, options.migrate),
     paramsOf: (log) =>
       Object.fromEntries(params.map(([param, at]) => [param, decodeId(log.split("/")[at] ?? "")])),
     run,

@@ -74,7 +74,7 @@ export class RunningJob {
   readonly #params: HandlerContext["params"];
   readonly #controller = new AbortController();
   readonly #outputs: Outputs;
-  readonly #state: JobState | null;
+  #state: JobState | null = null;
   readonly #results: Handled["results"][number][] = [];
   readonly #skipped: Handled["skipped"][number][] = [];
   readonly #running: { readonly handler: string; readonly log: string; isOver: boolean };
@@ -90,7 +90,6 @@ export class RunningJob {
     this.#outputs = new Outputs(handler.name);
     this.#running = { handler: handler.name, log: job.log, isOver: false };
     this.#params = handler.paramsOf(job.log);
-    this.#state = handler.initialState === null ? null : new JobState(handler.initialState, job.state);
     this.#first = job.batches[0]?.start ?? 0;
     this.#next = this.#first;
   }
@@ -98,12 +97,12 @@ export class RunningJob {
   /** The approximate size of what the job has to report so far. */
   get bytes(): number {
     const errors = this.#skipped.reduce((sum, { error }) => sum + error.length, 0);
-    return this.#outputs.bytes + this.#resultBytes + byteLength(this.#state?.changed ?? "") + errors;
+    return this.#outputs.bytes + this.#resultBytes + byteLength(this.#state?.changed?.json ?? "") + errors;
   }
 
   async run(): Promise<Handled> {
     const { version } = this.#deps.host;
-    await runAs(this.#running, () => this.#handleAll());
+    if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
     this.#running.isOver = true;
     return {
       kind: "handled",
@@ -116,6 +115,20 @@ export class RunningJob {
       failure: this.#failure,
       ...(version && { version }),
     };
+  }
+
+  /** Returns whether this code can use the log's state. */
+  #loadState(): boolean {
+    const { name, stateShape } = this.#handler;
+    try {
+      this.#state = stateShape && new JobState(stateShape, this.#job.state);
+      return true;
+    } catch (error) {
+      const { message } = error as Error;
+      this.#deps.host.logError(`The handler ${name} can't use the state of ${this.#job.log}:`, message);
+      this.#failure = { error: message, cause: "state", delayMs: null };
+      return false;
+    }
   }
 
   get #hasRoom(): boolean {

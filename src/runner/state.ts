@@ -3,46 +3,80 @@
  * is refused. A `Date` in the state, for example, would be a string at the next record, despite its type.
  */
 
-import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../core/handlers/app-state.ts";
-import type { InitialState } from "../isolate/declarations.ts";
-import { JSON_DEPTH_MAX } from "../protocol/http/json-scanner.ts";
-import { NonRetryableError } from "./errors.ts";
+import { whyNotJson } from "../client/exact-json.ts";
+import { RESULT_BYTES_MAX, STATE_BYTES_MAX, type StoredState } from "../core/handlers/app-state.ts";
+import type { StateShape } from "../isolate/declarations.ts";
+import { describeThrown, NonRetryableError } from "./errors.ts";
+
+type Migrate = (state: unknown, version: number) => unknown;
+
+/** The runner and the Worker's reads both use this, so they always see the same state (decision 49). */
+export function stateShapeOf(state: object, version: number, migrate: Migrate | undefined): StateShape {
+  const json = stateJson(state);
+  const initial = { json, version, fields: Object.keys(JSON.parse(json)) };
+  return {
+    initial,
+    migrated: (stored) => (stored ? withNewFields(atVersion(stored, version, migrate), initial) : initial),
+    toJson: stateJson,
+  };
+}
+
+function atVersion(stored: StoredState, version: number, migrate: Migrate | undefined): StoredState {
+  if (stored.version === version) return stored;
+  if (stored.version > version)
+    throw new Error(
+      `The state has version ${stored.version}, but the code has only ${version}. Deploy the newer code.`,
+    );
+  try {
+    return { ...stored, version, json: stateJson(migrate?.(JSON.parse(stored.json), stored.version)) };
+  } catch (cause) {
+    const [summary] = describeThrown(cause).split("\n");
+    throw new Error(`The migration from version ${stored.version} to ${version} failed: ${summary}`);
+  }
+}
+
+/** Adds the initial fields that a state has never got. It keeps a value that it already has. */
+function withNewFields(stored: StoredState, initial: StoredState): StoredState {
+  const known = new Set(stored.fields);
+  if (initial.fields.every((field) => known.has(field))) return stored;
+  const added = Object.entries(JSON.parse(initial.json)).filter(([field]) => !known.has(field));
+  const json = stateJson({ ...Object.fromEntries(added), ...JSON.parse(stored.json) });
+  return { ...stored, json, fields: [...known, ...added.map(([field]) => field)] };
+}
 
 /**
  * A log's state during a job. It is kept as text, and each run gets its own copy. So a run that fails, or
  * goes on after its timeout, can only change an object that nobody reads.
  */
 export class JobState {
-  readonly #initial: InitialState;
-  /** The state that the first run saw. A new default field alone is no reason for a write. */
-  #before: string | null = null;
-  #json: string;
+  readonly #stored: StoredState | null;
+  readonly #migrated: StoredState;
+  /** What the last successful run has left. */
+  #saved: string | null = null;
 
-  constructor(initial: InitialState, stored: string | null) {
-    this.#initial = initial;
-    this.#json = stored ?? initial.json;
+  /** Throws the errors of `StateShape.migrated`. */
+  constructor(shape: StateShape, stored: StoredState | null) {
+    this.#stored = stored;
+    this.#migrated = shape.migrated(stored);
   }
 
-  /** The state as JSON, or null if it is unchanged. */
-  get changed(): string | null {
-    return this.#before === null || this.#json === this.#before ? null : this.#json;
+  /**
+   * The state to store, or null if it is stored already. Initial values count as a change. Suppose that a
+   * customer chooses the plan that is the default. They must keep it when the default changes.
+   */
+  get changed(): StoredState | null {
+    const json = this.#saved;
+    const isStored = this.#migrated === this.#stored && json === this.#stored.json;
+    return json === null || isStored ? null : { ...this.#migrated, json };
   }
 
-  /** A new object, in which each missing top-level field has its initial value. */
   copy(): object {
-    let state: object = JSON.parse(this.#json);
-    const isComplete = this.#initial.fields.every((field) => Object.hasOwn(state, field));
-    if (!isComplete) state = { ...JSON.parse(this.#initial.json), ...state };
-    if (this.#before === null) {
-      if (!isComplete) this.#json = JSON.stringify(state);
-      this.#before = this.#json;
-    }
-    return state;
+    return JSON.parse(this.#saved ?? this.#migrated.json);
   }
 
   /** Throws `NonRetryableError` and keeps the old state, if the new one is invalid. */
   save(state: unknown): void {
-    this.#json = stateJson(state);
+    this.#saved = stateJson(state);
   }
 }
 
@@ -64,45 +98,11 @@ export const byteLength = (text: string): number =>
   /[\u0080-\uffff]/.test(text) ? utf8.encode(text).length : text.length;
 
 function exactJson(name: string, value: unknown, bytesMax: number): string {
-  const flaw = flawIn(value, []);
-  if (flaw !== null) throw new NonRetryableError(`${name}${flaw}, which can't be stored as JSON.`);
+  const flaw = whyNotJson(name, value);
+  if (flaw !== null) throw new NonRetryableError(flaw);
   const json = JSON.stringify(value);
   // A UTF-16 code unit takes at most three bytes, so a short text needs no count.
   if (3 * json.length > bytesMax && byteLength(json) > bytesMax)
     throw new NonRetryableError(`${name} has ${byteLength(json)} bytes of JSON. The limit is ${bytesMax}.`);
   return json;
-}
-
-/** The first part of a value that JSON would change, such as `.items[2] is NaN`. Null if there is none. */
-function flawIn(value: unknown, parents: object[]): string | null {
-  if (typeof value === "string" || typeof value === "boolean" || value === null) return null;
-  if (typeof value === "number" || value === undefined) return Number.isFinite(value) ? null : ` is ${value}`;
-  if (typeof value !== "object") return ` is a ${typeof value}`;
-  if (parents.includes(value)) return " is a circular reference";
-  if (parents.length === JSON_DEPTH_MAX) return ` is more than ${JSON_DEPTH_MAX} levels deep`;
-  parents.push(value);
-  const flaw = Array.isArray(value) ? flawInItems(value, parents) : flawInFields(value, parents);
-  parents.pop();
-  return flaw;
-}
-
-function flawInItems(items: readonly unknown[], parents: object[]): string | null {
-  for (let at = 0; at < items.length; at += 1) {
-    const flaw = flawIn(items[at], parents);
-    if (flaw !== null) return `[${at}]${flaw}`;
-  }
-  return Object.values(items).length === items.length ? null : " is an array with named fields";
-}
-
-function flawInFields(object: object, parents: object[]): string | null {
-  const prototype: object | null = Object.getPrototypeOf(object);
-  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
-    return ` is an instance of ${prototype.constructor?.name}`;
-  for (const field of Object.keys(object)) {
-    const member = (object as Record<string, unknown>)[field];
-    // JSON leaves out a field that is undefined, which is how optional fields work anyway.
-    const flaw = member === undefined ? null : flawIn(member, parents);
-    if (flaw !== null) return `.${field}${flaw}`;
-  }
-  return null;
 }

@@ -17,12 +17,6 @@ export const letterRange = ({ seq, count }: DeadLetter): string =>
 export const replaySize = ({ records, complete }: ReplayCount): string =>
   `${complete ? "" : "at least "}${count(records, "record")}`;
 
-/** What a replay does to the state, with a space in front. It is empty if no state changes. */
-export const rebuildWarning = ({ records, rebuildsState }: ReplayCount): string =>
-  rebuildsState && records > 0
-    ? " The replay rebuilds the state with the current code, while new calls wait."
-    : "";
-
 /** The line above a state. A mistyped log has the initial state, which must not pass for a stored one. */
 export const stateCaption = (position: number): string =>
   position === 0

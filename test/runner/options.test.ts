@@ -6,7 +6,7 @@ const run = (): void => {};
 
 it("a handler has the documented defaults", () => {
   expect(eachRecord(run)).toMatchObject({
-    from: 0,
+    from: null,
     maxBatchSize: 1_000,
     maxConcurrency: null,
     hasState: false,

@@ -25,31 +25,61 @@ function callsTo(...handlers: readonly string[]) {
   return jobOf({ count: handlers.length, records: encodeRecords(records) });
 }
 
+/** A state that code with these initial fields has stored. */
+const stored = (state: object, fields = ["seen"], version = 0) => ({
+  json: JSON.stringify(state),
+  fields,
+  version,
+});
+
 describe("the state", () => {
   it("goes from record to record, and never to another log", async () => {
-    const jobs = [jobOf([1, 2]), jobOf([3], { emits: false }), jobOf([5], { state: '{"seen":[4]}' })];
-    const states = [[1, 2], [3], [4, 5]].map((seen, at) => [at, { state: JSON.stringify({ seen }) }]);
+    const jobs = [jobOf([1, 2]), jobOf([3], { emits: false }), jobOf([5], { state: stored({ seen: [4] }) })];
+    const states = [[1, 2], [3], [4, 5]].map((seen, at) => [at, { state: stored({ seen }) }]);
     expect(await runner().reports(collecting(), jobs)).toMatchObject([states]);
   });
 
-  it("gets new fields and keeps unknown ones, but is not written for that alone", async () => {
-    const old = jobOf([1], { state: '{"old":1}' });
-    expect((await runner().run(collecting(), old)).state).toBe('{"seen":[1],"old":1}');
-    for (const job of [old, jobOf([1])])
-      expect(
-        await runner().run(
-          eachRecord(() => {}, options),
-          job,
-        ),
-      ).toMatchObject({ next: 11, state: null });
+  it("gets new fields, and keeps unknown ones", async () => {
+    const { state } = await runner().run(collecting(), jobOf([1], { state: stored({ old: 1 }, ["old"]) }));
+    expect(state).toEqual(stored({ seen: [1], old: 1 }, ["old", "seen"]));
   });
 
-  it("gets a deleted field back at the next record, as it would in the next job", async () => {
-    const handler = collecting(
-      (json, { state }) => json === 0 && Reflect.set(Object(state), "seen", undefined),
-    );
-    expect(await runner().run(handler, jobOf([0, 1]))).toMatchObject({ state: '{"seen":[1]}', skipped: [] });
+  it("keeps its own value of a field that the initial state gains", async () => {
+    const { state } = await runner().run(collecting(), jobOf([1], { state: stored({ seen: [0] }, []) }));
+    expect(state).toEqual(stored({ seen: [0, 1] }));
   });
+
+  it.each([
+    ["deletes", (stock: object) => Reflect.deleteProperty(stock, "lamp")],
+    ["sets to undefined", (stock: object) => Reflect.set(stock, "lamp", undefined)],
+  ])("never gets back a field that its function %s, even across a rollback", async (_, remove) => {
+    let sold = 0;
+    const sell = (_: unknown, { state }: HandlerContext) => {
+      const stock = state as { lamp?: number };
+      if (stock.lamp === undefined) return;
+      sold += 1;
+      stock.lamp -= 1;
+      if (stock.lamp === 0) remove(stock);
+    };
+    let state = null;
+    for (const initial of [{ lamp: 2 }, { chair: 1 }, { lamp: 2 }]) {
+      const job = jobOf([0, 1, 2], { state });
+      state = (await runner().run(eachRecord(sell, { state: initial }), job)).state ?? job.state;
+    }
+    expect(sold).toBe(2);
+  });
+
+  it.each([null, stored({}, [])])(
+    "keeps a default that a record has seen, beginning with %j",
+    async (old) => {
+      const planBy = (plan: string) => eachRecord((_, { state }) => state, { state: { plan } });
+      const { state } = await runner().run(planBy("basic"), jobOf([0], { state: old }));
+      expect(await runner().run(planBy("trial"), { ...callsTo("bill"), state })).toMatchObject({
+        results: [{ json: '{"plan":"basic"}' }],
+        state: null,
+      });
+    },
+  );
 
   it.each([
     ["throws", () => Promise.reject(new Error("503")), [0]],
@@ -57,7 +87,7 @@ describe("the state", () => {
     ["times out", () => new Promise(() => {}), [0]],
   ])("is not changed by a call that %s", async (_, fail, seen) => {
     const handler = collecting((json) => json === 1 && fail());
-    expect((await runner().run(handler, jobOf([0, 1, 2]))).state).toBe(JSON.stringify({ seen }));
+    expect((await runner().run(handler, jobOf([0, 1, 2]))).state).toEqual(stored({ seen }));
   });
 
   it("is not changed through the object of an earlier call", async () => {
@@ -66,7 +96,7 @@ describe("the state", () => {
       kept.push("late");
       kept = seenIn(context);
     });
-    expect((await runner().run(handler, jobOf([0, 1]))).state).toBe('{"seen":[0,1]}');
+    expect((await runner().run(handler, jobOf([0, 1]))).state).toEqual(stored({ seen: [0, 1] }));
   });
 
   const circular: Record<string, unknown> = {};
@@ -95,6 +125,52 @@ describe("the state", () => {
   });
 });
 
+describe("a migration", () => {
+  const old = stored({ euros: 3 }, ["euros"], 1);
+  const toCents = ({ euros }: { euros: number }, from: number) => ({ cents: 100 * euros, from });
+  const inCents = (migrate: (state: never, version: number) => unknown, run = () => {}) =>
+    eachRecord(run, { state: { cents: 0, limit: 9 }, version: 3, migrate: migrate as () => object });
+
+  it("runs once, and is stored with the next record", async () => {
+    const { state } = await runner().run(inCents(toCents), jobOf([0, 1], { state: old }));
+    expect(state).toEqual(stored({ cents: 300, limit: 9, from: 1 }, ["euros", "cents", "limit"], 3));
+    expect(await runner().run(inCents(toCents), jobOf([2], { state }))).toMatchObject({
+      next: 11,
+      state: null,
+    });
+  });
+
+  it("is not stored if no record succeeds, so a rollback can still use the state", async () => {
+    const handler = inCents(toCents, () => Promise.reject(new NonRetryableError("no")));
+    expect(await runner().run(handler, jobOf([0], { state: old }))).toMatchObject({ next: 11, state: null });
+  });
+
+  it.each([
+    ["from version 1 to 3 failed: SyntaxError", () => JSON.parse("{"), old],
+    ["state must be a plain object", () => {}, old],
+    ["state is an instance of Promise", async () => ({}), old],
+    ["state.cents is NaN", toCents, stored({}, [], 1)],
+    ["has version 4, but the code has only 3", toCents, { ...old, version: 4 }],
+  ])("that is impossible changes nothing, and gives up no record: %s", async (text, migrate, state) => {
+    const overdue = { ...callsTo("bill"), overdueBefore: Infinity, state };
+    expect(await runner().run(inCents(migrate), overdue)).toMatchObject({
+      next: 10,
+      state: null,
+      skipped: [],
+      failure: { cause: "state", error: expect.stringContaining(text) },
+    });
+  });
+
+  it.each([
+    ["needs migrate", { state: {}, version: 1 }],
+    ["needs a version", { state: {}, migrate: toCents }],
+    ["needs the option state", { version: 1, migrate: toCents }],
+    ["version must be", { state: {}, version: 1.5, migrate: toCents }],
+  ])("is checked at startup: %s", (text, options) => {
+    expect(() => eachRecord(() => {}, options)).toThrow(text);
+  });
+});
+
 describe("a result", () => {
   it("is only kept for a call to this handler, which does not see the header", async () => {
     const handler = eachRecord(({ json, headers }) => [headers, new Map(), undefined, null][Number(json)]);
@@ -117,7 +193,7 @@ describe("a result", () => {
       callsTo("bill", "other"),
     );
     const skipped = [{ seq: 10, error: expect.stringContaining(text) }];
-    expect(result).toMatchObject({ state: '{"seen":[1]}', results: [], skipped });
+    expect(result).toMatchObject({ state: stored({ seen: [1] }), results: [], skipped });
     expect(valuesIn(result.outputs)).toEqual([1]);
   });
 
@@ -129,7 +205,7 @@ describe("a result", () => {
   it("of handleBatch comes from a batch with only that record", async () => {
     const handler = eachBatch((all, context) => seenIn(context).push(all.map(({ json }) => json)), options);
     expect(await runner().run(handler, callsTo("other", "other", "bill", "other"))).toMatchObject({
-      state: '{"seen":[[0,1],[2],[3]]}',
+      state: stored({ seen: [[0, 1], [2], [3]] }),
       results: [{ seq: 12, json: "2" }],
     });
   });

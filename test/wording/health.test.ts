@@ -258,6 +258,8 @@ describe("the health of handlers", () => {
     timers: 0,
     slowLog: null,
     lastFailedCall: null,
+    blockedBy: null,
+    heldBack: null,
     failingLogs: 0,
     stoppedLogs: 0,
     complete: true,

@@ -117,6 +117,8 @@ export function mergedControls(shards: Iterable<FoundHandlers>): ReadonlyMap<str
         from: Math.min(control.from, other.from),
         secrets: [...other.secrets, ...secretsWithin(control, slots)],
         isPaused: (control.changedAt > other.changedAt ? control : other).isPaused,
+        // A handler that still waits for a removed one in any shard must do so in all.
+        pattern: control.pattern && other.pattern,
         hasState: control.hasState || other.hasState,
         resumedAt: Math.max(control.resumedAt, other.resumedAt),
         changedAt: Math.max(control.changedAt, other.changedAt),

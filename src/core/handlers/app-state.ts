@@ -17,15 +17,33 @@ export const RESULT_MEMORY_MS = 25 * 3_600_000;
 /** A record is a call if this header names the handler. Only then is its result stored. */
 export const CALL_HEADER = "timberline-call";
 
+/** A log's state, with what later code must know to use it (decision 49). */
+export interface StoredState {
+  readonly json: string;
+  /** The handler's option `version` in the code that wrote the state. */
+  readonly version: number;
+  /**
+   * All fields of the initial state that this one has ever got. Suppose that a function deletes `lamp` when
+   * the last one is sold. Without this list, `lamp` would look like a new field, and come back.
+   */
+  readonly fields: readonly string[];
+}
+
+/** Roughly the size of a stored state. */
+export const stateBytes = (state: StoredState | null): number =>
+  state?.fields.reduce((sum, field) => sum + field.length, state.json.length) ?? 0;
+
 /** The value of `appKeys.state`. */
 export interface AppState {
-  /** The state as JSON, or null for the initial one. */
-  readonly state: string | null;
+  /** Null until the handler has applied a record. */
+  readonly state: StoredState | null;
+  /** How often the state has changed. */
+  readonly revision: number;
   /** The newest results, in order. All results in pages come before them. */
   readonly results: readonly CallResult[];
 }
 
-export const noAppState: AppState = { state: null, results: [] };
+export const noAppState: AppState = { state: null, revision: 0, results: [] };
 
 /** What the function returned as JSON (null for `undefined`), or why the handler gave up on the call. */
 export type CallResult = { readonly seq: number; readonly at: number } & (

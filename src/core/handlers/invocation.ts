@@ -3,7 +3,9 @@
  * (decision 36). The runner has no storage: an invocation carries the records, and a result only takes
  * effect once the leader commits it.
  */
+
 import type { StoredBatch } from "../log/types.ts";
+import type { StoredState } from "./app-state.ts";
 import type { Output } from "./state.ts";
 
 /**
@@ -14,8 +16,11 @@ export interface Declaration {
   readonly pattern: string;
   /** Whether the function takes one record or a list. */
   readonly form: "record" | "batch";
-  /** Where the handler starts. A number is a time in ms since the epoch, and 0 means the earliest record. */
-  readonly from: number | "tail";
+  /**
+   * Where the handler starts. A number is a time in ms since the epoch, and 0 means the earliest record. Null
+   * if the code does not say.
+   */
+  readonly from: number | "tail" | null;
   readonly maxBatchSize: number;
   /** Null if the pool grows by itself. */
   readonly maxConcurrency: number | null;
@@ -53,7 +58,7 @@ export interface Job {
   readonly log: string;
   /** At least one record, and no gaps. */
   readonly batches: readonly StoredBatch[];
-  /** Records that a replay must not apply. The runner moves past them without a call. */
+  /** The failed calls among replayed records. The runner moves past them. */
   readonly omitted: readonly number[];
   /** How often the first record has failed so far. */
   readonly attempts: number;
@@ -68,8 +73,8 @@ export interface Job {
   readonly skipsMax: number;
   /** The secret from which record ids are derived. */
   readonly secret: string;
-  /** The log's state as JSON, or null for the initial one. */
-  readonly state: string | null;
+  /** The log's state, or null for the initial one. */
+  readonly state: StoredState | null;
 }
 
 /** The results of some jobs, each with the job's index in its invocation. */
@@ -93,8 +98,8 @@ export interface Handled {
   readonly outputs: readonly Output[];
   /** What they emitted for later. */
   readonly timers: readonly NewTimer[];
-  /** The state after the completed records, as JSON. Null if it is unchanged. */
-  readonly state: string | null;
+  /** The state after the completed records. Null if it is unchanged. */
+  readonly state: StoredState | null;
   /** What the function returned for the completed records that are calls: JSON, or null for `undefined`. */
   readonly results: readonly { readonly seq: number; readonly json: string | null }[];
   readonly skipped: readonly { readonly seq: number; readonly error: string }[];
@@ -111,8 +116,9 @@ export interface RecordFailure {
    * - `permanent`: none can.
    * - `batch`: several records have failed together, and any of them may be the cause.
    * - `cluster`: the handler needed Timberline, which was unavailable.
+   * - `state`: this code can't use the log's state, so the function did not run.
    */
-  readonly cause: "record" | "permanent" | "batch" | "cluster";
+  readonly cause: "record" | "permanent" | "batch" | "cluster" | "state";
   /** The retry delay that the error asked for, if any. */
   readonly delayMs: number | null;
 }

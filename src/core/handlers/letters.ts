@@ -29,8 +29,6 @@ export interface Letter {
   readonly failedAt: number;
   /** False if the record failed in a replay that drops outputs. A retry then drops them too. */
   readonly emits: boolean;
-  /** Set if the record failed while its log's state was rebuilt. The old state may include it. */
-  readonly isInOldState?: true;
 }
 
 /** How many consecutive records share a page. */
@@ -70,13 +68,18 @@ export function changedPage(page: readonly Letter[], changes: readonly LetterCha
 
 const withoutRecord = { count: 1, timestamp: null, record: null, output: null, attempts: 0, emits: false };
 
+type GapCause = "were trimmed" | "expired";
+
+export const gapError = (seq: number, until: number, what: GapCause): string =>
+  `Records ${seq} to ${until - 1} ${what} before they were handled.`;
+
 /** The letter for the records from `seq` up to `until`, which are gone. */
 export function gapLetter(
   place: Pick<Letter, "log" | "origin" | "seq" | "failedAt">,
   until: number,
-  what: "were trimmed" | "expired",
+  what: GapCause,
 ): Letter {
-  const error = `Records ${place.seq} to ${until - 1} ${what} before they were handled.`;
+  const error = gapError(place.seq, until, what);
   return { ...withoutRecord, ...place, count: until - place.seq, error };
 }
 

@@ -63,6 +63,7 @@ export function verdictOn(answer: Outcome | string): Verdict {
       return { kind: "stored" };
     case "moved":
     case "overtaken":
+    case "handler-behind":
     case "log-incomplete":
       return { kind: "delayed", why };
     case "log-not-found":

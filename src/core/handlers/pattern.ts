@@ -28,6 +28,22 @@ export function matchesGlob(pattern: string, path: string): boolean {
   return wanted.slice(position).every((segment) => segment === "**");
 }
 
+/** Whether some path matches both patterns. */
+export function overlaps(one: string, other: string): boolean {
+  const left = one.split("/");
+  const right = other.split("/");
+  const tried = new Set<string>();
+  const restsOverlap = (l: number, r: number): boolean => {
+    if (l > left.length || r > right.length || tried.has(`${l} ${r}`)) return false;
+    if (l === left.length && r === right.length) return true;
+    tried.add(`${l} ${r}`);
+    // A `**` either ends here, or absorbs the other pattern's segment.
+    if (left[l] === "**" || right[r] === "**") return restsOverlap(l + 1, r) || restsOverlap(l, r + 1);
+    return (left[l] === right[r] || left[l] === "*" || right[r] === "*") && restsOverlap(l + 1, r + 1);
+  };
+  return restsOverlap(0, 0);
+}
+
 /** The prefix of all matching paths. */
 export function literalPrefix(pattern: string): string {
   const segments = pattern.split("/");

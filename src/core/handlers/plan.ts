@@ -40,8 +40,9 @@ export function firstControl({ from, hasState }: Declaration, secret: string, no
   const createdAt = Math.max(0, now - DEPLOYMENT_MS);
   return {
     createdAt,
-    from: from === "tail" ? createdAt : from,
+    from: from === "tail" ? createdAt : (from ?? 0),
     secrets: [[0, secret]],
+    pattern: null,
     hasState,
     isPaused: false,
     resumedAt: 0,
@@ -73,18 +74,11 @@ export function hasWork({ position, replay, outbox, redrives }: Cursor, tail: nu
   return position < tail || (replay !== null && tail > 0) || outbox !== null || redrives.length > 0;
 }
 
-/**
- * Suppose that a dead letter were retried while its log's state is rebuilt. It would change the old state,
- * which the replay then replaces. So the retry waits.
- */
-const mayRedrive = ({ redrives, replay }: Cursor, { hasState }: Control): boolean =>
-  redrives.length > 0 && !(hasState && replay !== null);
-
 /** How long the work in a log must wait, or null. Outputs are delivered even while the handler is paused. */
 export function waitOf(cursor: Cursor, control: Control): Delay | null {
   if (cursor.outbox !== null) return unlessResumed(cursor.outbox.retry, control)?.backoff ?? null;
   if (control.isPaused) return PARKED;
-  const retry = mayRedrive(cursor, control) ? null : unlessResumed(cursor.retry, control);
+  const retry = cursor.redrives.length > 0 ? null : unlessResumed(cursor.retry, control);
   return retry && (retry.backoff ?? PARKED);
 }
 
@@ -94,7 +88,7 @@ export function nextStep(cursor: Cursor, control: Control, records: Available, n
   const delay = waitOf(cursor, control);
   if (delay !== null && isInForce(delay, now)) return { kind: "wait", delay };
   if (cursor.outbox !== null) return { kind: "deliver" };
-  if (mayRedrive(cursor, control)) return { kind: "redrive" };
+  if (cursor.redrives.length > 0) return { kind: "redrive" };
   if (replay !== null && position >= replay.until) return { kind: "end-replay" };
   if (position >= records.tail) return { kind: "wait", delay: PARKED };
   if (position < records.earliest) return { kind: "gap" };

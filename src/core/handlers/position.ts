@@ -49,12 +49,13 @@ export function impliedCursor(source: HandlerSource, { watermarks }: Passes): Cu
 /**
  * Where a handler starts in a log that it has not seen before. It is owed all records of a log that is new
  * enough, and reports those that are already trimmed. A `from` of 0 means the earliest record that still
- * exists, so such a handler doesn't report what was lost before it was created.
+ * exists, so such a handler doesn't report what was lost before it was created. A state would lack those
+ * records, so a handler with state always meets the gap: see `afterGap`.
  */
 function firstCursor(source: HandlerSource): Cursor {
   const { id, state } = source.incarnation;
-  const { from, createdAt } = source.control;
-  const isOwedWhole = state.createdAt >= (from || createdAt);
+  const { from, createdAt, hasState } = source.control;
+  const isOwedWhole = state.createdAt >= (from || (hasState ? 0 : createdAt));
   const start = isOwedWhole ? { position: state.start } : startOf({ timestamp: from }, source);
   return { ...blankCursor, log: id, ...start };
 }
@@ -87,28 +88,41 @@ export function currentCursor(stored: Cursor | null, source: HandlerSource, pass
       : { ...blankCursor, position: state.start };
     cursor = { ...withoutLog(cursor), log: id, position, notBefore };
   }
+  if (source.control.hasState) return withoutReplay(cursor);
   const { replay } = passes;
   if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;
   // A replay of all logs only moves back. It must not skip the backlog of a log that is behind.
-  const movesBack = repeatedBy(replay.from, cursor, source) > 0 && canReplay(replay.from, source);
+  const movesBack = repeatedBy(replay.from, cursor, source) > 0;
   return movesBack ? replayed(cursor, replay, source) : { ...cursor, replayedAt: replay.at };
 }
+
+/** A handler can gain state during a replay. That ends the replay, or only some old records would count. */
+function withoutReplay(cursor: Cursor): Cursor {
+  if (cursor.replay === null) return cursor;
+  return { ...withoutLog(cursor), log: cursor.log, position: reachedBy(cursor) };
+}
+
+/** The first record that the handler has never got. */
+export const reachedBy = ({ position, replay }: Cursor): number => Math.max(position, replay?.until ?? 0);
 
 /** How many records a replay would repeat. */
 export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
   Math.max(0, position - startOf(from, source).position);
 
-/** State can only be rebuilt from a log's first record. Any later start would lose or double a record. */
-export function canReplay(from: Replay["from"], source: HandlerSource): boolean {
-  if (!source.control.hasState) return true;
-  const { position, notBefore } = startOf(from, source);
-  return position === source.incarnation.state.start && notBefore === 0;
+/** Whether a move passes just what a log fails at: one record, or a gap. A state allows no other move. */
+export function skipsFailure(
+  from: Replay["from"],
+  { position, retry }: Cursor,
+  source: HandlerSource,
+): boolean {
+  const next = Math.max(position + 1, source.incarnation.state.earliest);
+  return retry !== null && "seq" in from && from.seq === next;
 }
 
 /** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
 export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {
   const start = startOf(from, source);
   const until = cursor.position;
-  const replay = start.position < until ? { until, emits, state: null } : cursor.replay;
+  const replay = start.position < until ? { until, emits } : cursor.replay;
   return { ...cursor, ...start, suspects: null, lostCalls: 0, retry: null, replay, replayedAt: at };
 }

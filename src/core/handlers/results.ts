@@ -4,11 +4,13 @@
  * A handler may run more than once for a record, but only one run's effects are kept. The leader commits them
  * in one transaction (`node/handlers/commit.ts`).
  */
+
 import { sliceBatch } from "../log/records.ts";
 import type { Incarnation } from "../log/view.ts";
 import { type CallResult, isCallTo } from "./app-state.ts";
 import type { Declaration, Handled, Job, RecordFailure } from "./invocation.ts";
 import {
+  gapError,
   gapLetter,
   LETTER_COPY_BYTES_MAX,
   type Letter,
@@ -16,6 +18,7 @@ import {
   letterId,
   opening,
 } from "./letters.ts";
+import { handles } from "./plan.ts";
 import { type Control, type Cursor, type RetryState, sortable } from "./state.ts";
 
 /** A handler and its source log, plus what the leader knows when a result arrives. */
@@ -30,21 +33,19 @@ export interface ResultContext {
 }
 
 /** What is committed together for one log. */
-export interface JobEffects extends Pick<Handled, "outputs" | "timers"> {
+export interface JobEffects extends Pick<Handled, "outputs" | "timers" | "state"> {
   readonly cursor: Cursor;
   readonly letters: readonly LetterChange[];
-  /** The new state as JSON, or null for the initial one. Undefined leaves it unchanged. */
-  readonly state: string | null | undefined;
   readonly results: readonly CallResult[];
 }
 
 /** The effects of a step that changes nothing but the cursor. */
 export function onlyCursor(cursor: Cursor): JobEffects {
-  return { cursor, outputs: [], timers: [], letters: [], state: undefined, results: [] };
+  return { cursor, outputs: [], timers: [], letters: [], state: null, results: [] };
 }
 
 export const isOnlyCursor = ({ outputs, timers, letters, state, results }: JobEffects): boolean =>
-  state === undefined && outputs.length + timers.length + letters.length + results.length === 0;
+  state === null && outputs.length + timers.length + letters.length + results.length === 0;
 
 const BACKOFF_MS_MAX = 3_600_000;
 
@@ -99,29 +100,27 @@ export function afterJob(before: Cursor, job: Job, handled: Handled, context: Re
   const failedCalls = givenUp.filter(
     ({ seq }) => replay === null && isCallTo(context.handler.name, recordAt(job, seq).records),
   );
-  const rebuilt = keepsOldState(replay, context.control) && ({ isInOldState: true } as const);
   const letters = givenUp
     .filter((one) => !failedCalls.includes(one))
-    .map(({ seq, error }) => opening({ ...letterOf(job, seq, error, context), ...rebuilt }));
+    .map(({ seq, error }) => opening(letterOf(job, seq, error, context)));
   if (replay !== null) {
-    const rebuilding = { ...cursor, replay: { ...replay, state: state ?? replay.state } };
-    return { ...onlyCursor(rebuilding), outputs, timers, letters };
+    // Suppose that each tick of a monthly timer sets the next. A replay would begin one more series for each.
+    const outward = timers.filter(({ output }) => !handles(context.handler, output.log));
+    return { ...onlyCursor(cursor), outputs, timers: outward, letters };
   }
   const results = [...handled.results, ...failedCalls]
     .map((result) => ({ ...result, at: context.now }))
     .sort((a, b) => a.seq - b.seq);
-  return { cursor, outputs, timers, letters, state: state ?? undefined, results };
+  return { cursor, outputs, timers, letters, state, results };
 }
-
-/** Whether a log has an old state beside the one that a replay is building. */
-const keepsOldState = (replay: Cursor["replay"], { hasState }: Control): boolean =>
-  hasState && replay !== null && !replay.isRebuild;
 
 /** How often a batch is retried as a whole. Most failures pass, and have nothing to do with one record. */
 const WHOLE_RETRIES_MAX = 3;
 
 function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context: ResultContext): Cursor {
   const { error, cause, delayMs } = failure;
+  // Each later record would fail in the same way. If that used up attempts, all would become dead letters.
+  if (cause === "state") return { ...cursor, retry: unreachedAgain(cursor.retry, error, context) };
   const { retryDelayMs, maxRetries } = context.handler;
   const failed = failedAgain(cursor.retry, error, context);
   // Suppose that a handler takes its delay from a `Retry-After` header that is missing, and so asks for 0.
@@ -139,14 +138,10 @@ function afterFailure(cursor: Cursor, job: Job, failure: RecordFailure, context:
   }
   const counted = { ...retry, attempts: retry.attempts + 1 };
   const mayRetry = cause === "record" && counted.attempts <= maxRetries;
-  return mayRetry ? { ...cursor, retry: counted } : giveUp(cursor, counted, cursor.position + 1, context);
-}
-
-/** Gives up on the records before `next`. If the cursor moves past them, they need a dead letter. */
-function giveUp(cursor: Cursor, retry: RetryState, next: number, { handler }: ResultContext): Cursor {
-  return handler.onFailure === "stop"
-    ? { ...cursor, retry: { ...retry, backoff: null } }
-    : movedTo(cursor, next);
+  if (mayRetry) return { ...cursor, retry: counted };
+  return context.handler.onFailure === "stop"
+    ? { ...cursor, retry: { ...counted, backoff: null } }
+    : movedTo(cursor, cursor.position + 1);
 }
 
 /** The fields that the dead letters of a log's records share. */
@@ -164,37 +159,31 @@ export const placeOf = ({ name, state }: Incarnation, seq: number, failedAt: num
 export const isLetterOf = ({ origin }: Letter, { state }: Incarnation): boolean =>
   origin >= sortable(state.createdAt);
 
+/** Moves past records that are trimmed. The whole gap gets a single dead letter. */
+export function skipGap(before: Cursor, incarnation: Incarnation, until: number, now: number): JobEffects {
+  const letter = gapLetter(placeOf(incarnation, before.position, now), until, "were trimmed");
+  return { ...onlyCursor(movedTo(before, until)), letters: [opening(letter)] };
+}
+
 /**
- * Why a letter's record must not be applied to the log's state, or null if it may.
- *
- * Suppose that a record fails in a replay, and a trim then ends that replay. The log keeps its old state, so
- * a retry would apply the record twice. Such a trim always removes the record too.
+ * Handles records that were trimmed. A state would lack them, so it only goes on if someone has said so. An
+ * explicit `from` does that for the start of a log. A forced trim moves the cursor itself, and leaves no gap.
  */
-export function whyNotApplied(letter: Letter, incarnation: Incarnation): string | null {
-  if (incarnation.deleted || !isLetterOf(letter, incarnation))
-    return "The log is deleted, and its state with it. ";
-  const mayBeIncluded = letter.isInOldState && letter.seq < incarnation.state.earliest;
-  return mayBeIncluded ? "The record failed in a replay and is trimmed, so the state may include it. " : null;
-}
-
-/** Handles records that were trimmed. The whole gap gets a single dead letter. */
 export function afterGap(before: Cursor, context: ResultContext): JobEffects {
-  const { incarnation, control, now } = context;
-  const { earliest } = incarnation.state;
-  const letter = gapLetter(placeOf(incarnation, before.position, now), earliest, "were trimmed");
-  if (before.replay !== null && keepsOldState(before.replay, control)) {
-    const { until } = before.replay;
-    const error = "The log was trimmed during a replay, so it keeps its old state.";
-    const letters = [opening({ ...letter, count: Math.min(earliest, until) - letter.seq, error })];
-    return { ...onlyCursor({ ...movedTo(before, until), replay: null }), letters };
+  const { handler, incarnation, control, now } = context;
+  const { start, earliest, createdAt } = incarnation.state;
+  const stop = (advice: string): JobEffects => {
+    const error = `${gapError(before.position, earliest, "were trimmed")} ${advice}`;
+    return onlyCursor({ ...before, retry: { ...failedAgain(before.retry, error, context), backoff: null } });
+  };
+  const howToSkip = `To go on without them, replay this log from ${earliest}.`;
+  if (control.hasState) {
+    if (before.position > start) return stop(howToSkip);
+    if (handler.from === null)
+      return stop('To begin the state without them, set from: "earliest", and resume the handler.');
+    if (createdAt < control.createdAt) return onlyCursor(movedTo(before, earliest));
   }
-  const cursor = giveUp(before, failedAgain(before.retry, letter.error, context), earliest, context);
-  return { ...onlyCursor(cursor), letters: cursor.position < earliest ? [] : [opening(letter)] };
-}
-
-/** Ends a replay that has reached its last record, and puts the rebuilt state in place. */
-export function afterReplay(before: Cursor, { hasState }: Control): JobEffects {
-  return { ...onlyCursor({ ...before, replay: null }), state: hasState ? before.replay?.state : undefined };
+  return handler.onFailure === "stop" ? stop(howToSkip) : skipGap(before, incarnation, earliest, now);
 }
 
 /**
@@ -246,7 +235,7 @@ export function afterRedrive(before: Cursor, letter: Letter, result: RedriveResu
     return { ...onlyCursor(cursor), letters: [opening(failed)] };
   }
   const { outputs, timers, state } = result;
-  return { cursor, outputs, timers, state: state ?? undefined, letters: [[id, null]], results: [] };
+  return { cursor, outputs, timers, state, letters: [[id, null]], results: [] };
 }
 
 export const endOfJob = ({ batches }: Pick<Job, "batches">): number =>

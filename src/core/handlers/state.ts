@@ -23,6 +23,8 @@ export interface Control {
    * generates just one. A restore merges those of all shards, so that records keep their ids.
    */
   readonly secrets: readonly (readonly [slot: number, secret: string])[];
+  /** The pattern with which the handler last ran, or null if it has not begun: see `admission.ts`. */
+  readonly pattern: string | null;
   /** Set for good once the handler has run with the option `state`. Code without it then gets no records. */
   readonly hasState: boolean;
   readonly isPaused: boolean;
@@ -126,14 +128,10 @@ export interface Cursor {
   readonly redrives: readonly { readonly after: string; readonly last: string }[];
 }
 
-/** The records before `until` are being handled for the second time. */
+/** The records before `until` are being handled for the second time. Never with state. */
 export interface RunningReplay {
   readonly until: number;
   readonly emits: boolean;
-  /** The state so far, as JSON, or null for the initial one. It replaces the log's state only at the end. */
-  readonly state: string | null;
-  /** Set if a restore has dropped the log's state. Until the end, `state` is then the only true one. */
-  readonly isRebuild?: true;
 }
 
 export const blankCursor: Cursor = {

@@ -97,7 +97,10 @@ function timesAfter(change: Partial<LogState>, { incarnation, now }: Subject): C
 }
 
 /** The state change that trims the records before `before`. Only fully trimmed batches free their bytes. */
-export function trimmed({ incarnation: { id, state }, view }: Subject, before: number): Partial<LogState> {
+export function trimmed(
+  { incarnation: { id, state }, view }: Subject,
+  before: number,
+): Pick<LogState, "earliest" | "trimmedBytes"> {
   let whole = view.batchAt(id, before - 1);
   // One step back may not be enough. An archived batch can still have its row while earlier ones don't. The
   // step back then finds their whole segment, which also reaches past `before`.

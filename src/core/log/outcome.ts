@@ -165,6 +165,12 @@ export type Refusal =
       readonly producerSeq: number;
       readonly closed: boolean;
     }
+  /** A trim would drop records that a handler with state has not handled. `position` is the first of them. */
+  | { readonly reason: "unhandled-records"; readonly handler: string; readonly position: number }
+  /** The log keeps too much beyond its retention, because a handler still needs it. */
+  | { readonly reason: "handler-behind"; readonly handler: string }
+  /** The handler looks like a renamed one, and has not begun: see `core/handlers/admission.ts`. */
+  | { readonly reason: "handler-blocked"; readonly why: string }
   /** A batch or a metadata entry is too large. */
   | { readonly reason: "batch-too-large"; readonly bytes: number; readonly bytesMax: number }
   /** A position beyond the tail. */

@@ -10,11 +10,15 @@ import { expiryTime, isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, Incarnation, LogView } from "./view.ts";
 
-/** The entry that deletes an expired log or applies its retention, or null if there is nothing to do. */
-export function sweep(subject: Subject): LogEntry | null {
+/**
+ * The entry that deletes an expired log or applies its retention, or null if there is nothing to do now.
+ * `permitted` gets the position up to which retention would trim, and returns how far handlers allow that.
+ */
+export function sweep(subject: Subject, permitted: (before: number) => number): LogEntry | null {
   const { incarnation, tail, now } = subject;
   if (isExpired(incarnation.state, tail, now)) return deletion(subject);
-  const earliest = firstRetained(subject);
+  const wanted = firstRetained(subject);
+  const earliest = wanted > incarnation.state.earliest ? permitted(wanted) : wanted;
   if (earliest <= incarnation.state.earliest) return trimOfProducers(subject);
   // Retention does not count as a use of the log, so its time to live keeps running.
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
@@ -38,7 +42,7 @@ function trimOfProducers(subject: Subject): LogEntry | null {
  * The first record that retention keeps. The strictest limit wins. The limits on age and size only trim whole
  * batches, and round towards keeping more.
  */
-function firstRetained(subject: Subject): Seq {
+export function firstRetained(subject: Subject): Seq {
   const { incarnation, tail, now } = subject;
   const { ageMs, bytes, records } = incarnation.state.retention;
   const bounds: number[] = [incarnation.state.earliest];

@@ -226,6 +226,8 @@ export interface TrimCommand {
   readonly kind: "trim";
   readonly name: string;
   readonly before: number;
+  /** Drops even records that a handler with state has not handled. */
+  readonly force?: boolean | undefined;
 }
 
 /** Closes a log permanently. */

@@ -133,6 +133,7 @@ const changesOf: Readonly<Record<HandlerSummary["status"], readonly (typeof repl
   failing: [pause, retryNow, replay],
   stopped: [pause, resume, replay],
   paused: [resume, replay],
+  blocked: [],
   missing: [],
   removed: [remove],
 };

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import type { Handler, ReplayOptions } from "../../client/handler.ts";
-import { rebuildWarning, replaySize } from "../../wording/handlers.ts";
+import { replaySize } from "../../wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
 import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 
@@ -44,9 +44,7 @@ function ReplayFields({ handler, log }: { readonly handler: Handler; readonly lo
       <ErrorNotice of={error} />
       {error === undefined && (
         <p role="status" class="notice">
-          {value?.from === from
-            ? `This repeats ${replaySize(value.size)}.${rebuildWarning(value.size)}`
-            : "Counting the records …"}
+          {value?.from === from ? `This repeats ${replaySize(value.size)}.` : "Counting the records …"}
         </p>
       )}
     </>

@@ -6,6 +6,7 @@ import {
   type CallResult,
   noAppState,
   RESULT_MEMORY_MS,
+  stateBytes,
   unexpired,
 } from "../../core/handlers/app-state.ts";
 import { dueKey, timeIn } from "../../core/handlers/due.ts";
@@ -78,23 +79,24 @@ const keyBefore = (handler: string, seq: number): string | null =>
 export function writeAppState(
   cursors: Cursors,
   { id, name: log, state: { earliest } }: Incarnation,
-  effects: JobEffects,
+  effects: Pick<JobEffects, "state" | "results">,
 ): void {
   const { store, handler } = cursors;
-  if (effects.state === undefined && effects.results.length === 0) return;
+  if (effects.state === null && effects.results.length === 0) return;
   const now = store.deps.host.now();
   const failed = effects.results.findLast((result) => "error" in result);
   if (failed) cursors.update({ lastFailedCall: { log: id, seq: failed.seq, at: failed.at } });
   const before = readAppState(cursors, log);
-  const { state = before.state } = effects;
+  const state = effects.state ?? before.state;
+  const revision = before.revision + Number(effects.state !== null);
   let results = [...unexpired(before.results, earliest, now), ...effects.results];
   const last = results.at(-1);
-  if (last !== undefined && (state?.length ?? 0) + encodeValue(results).length > SHARED_BYTES_MAX) {
+  if (last !== undefined && stateBytes(state) + encodeValue(results).length > SHARED_BYTES_MAX) {
     writeResults(store, log, appKeys.results(handler, last.seq), results);
     results = [];
   }
   if (state !== before.state || results.length + before.results.length > 0)
-    store.write(appKeys.state(handler), { state, results }, null, log);
+    store.write(appKeys.state(handler), { state, revision, results }, null, log);
 }
 
 /** Writes or removes a page. One with old failures is looked at again once it is twice as old. */

@@ -1,17 +1,16 @@
 /**
- * The callers that wait at a leader for their results, and reads of a log's state (decision 44).
+ * The callers that wait at a leader for their results (decision 44).
  *
- * Both look at the leader's whole Raft log, and are answered once that much is committed. A waiting caller
- * costs no reads: its log is only looked at again when a cursor has moved, or the log itself has changed.
+ * An outcome follows from the leader's whole Raft log, and is reported once that much is committed. Waiting
+ * costs no reads: a log is only looked at again when a cursor has moved, or the log itself has changed.
  */
 
 import type { CallResult } from "../../core/handlers/app-state.ts";
 import { blockingRetry } from "../../core/handlers/plan.ts";
-import type { Cursor } from "../../core/handlers/state.ts";
-import { holds, movedTo } from "../../core/log/slot.ts";
-import { isIncomplete, isOver } from "../../core/log/state.ts";
-import type { CallOutcome, StateAnswer, StateRequest } from "../../protocol/transport/handlers.ts";
-import { readAppState, resultsAround } from "./app-state.ts";
+import { reachedBy } from "../../core/handlers/position.ts";
+import { holds } from "../../core/log/slot.ts";
+import type { CallOutcome } from "../../protocol/transport/handlers.ts";
+import { resultsAround } from "./app-state.ts";
 import type { HandlerStore } from "./store.ts";
 
 /** A call whose record is committed. */
@@ -94,9 +93,6 @@ export class Calls {
   }
 }
 
-/** The first record that the handler has never got. A replay repeats records, but gives no new results. */
-const reachedBy = ({ position, replay }: Cursor): number => Math.max(position, replay?.until ?? 0);
-
 /** Returns a function that gives the outcomes of a log's calls, which must be passed in order. */
 function outcomesIn(
   store: HandlerStore,
@@ -112,7 +108,7 @@ function outcomesIn(
   const cursor = cursors.peek(source);
   const obstacle = source.control.isPaused
     ? "The handler is paused."
-    : (blockingRetry(cursor)?.error ?? null);
+    : (store.whyBlocked(handler) ?? blockingRetry(cursor)?.error ?? null);
   let page: readonly CallResult[] = [];
   return ({ seq, incarnation: id }) => {
     if (incarnation.deleted || incarnation.id !== id) return { status: "gone" };
@@ -123,24 +119,4 @@ function outcomesIn(
     if ("error" in result) return { status: "failed", error: result.error };
     return { status: "returned", json: result.json, index: store.deps.raft.state.lastIndex };
   };
-}
-
-/** A log's state. Returns null if the leader can't accept an entry now. */
-export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
-  const { logs, host } = store.deps;
-  const slot = movedTo(name, logs.incarnation(name), logs, store.slots);
-  if (slot !== null) return { kind: "state-refused", refusal: { reason: "moved", slot } };
-  const source = store.livingControl(handler) && store.source(handler, name);
-  if (source === null || isOver(source.incarnation, logs, host.now()))
-    return { kind: "state", json: null, position: 0 };
-  if (isIncomplete(source.incarnation))
-    return { kind: "state-refused", refusal: { reason: "log-incomplete" } };
-  const cursors = store.cursorsOf(handler);
-  // A position without effects is stored lazily. The next leader would repeat those records, and they might
-  // change the state this time. Two reads would then give different states for the same position.
-  if (cursors.loaded.get(name)?.unsavedRecords && !store.save(cursors)) return null;
-  const cursor = cursors.peek(source);
-  if (cursor.replay?.isRebuild)
-    return { kind: "state", json: cursor.replay.state, position: cursor.position };
-  return { kind: "state", json: readAppState(cursors, name).state, position: reachedBy(cursor) };
 }

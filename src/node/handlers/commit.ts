@@ -3,6 +3,7 @@
  * position without its outputs, state and dead letters, or any of those without the position.
  */
 
+import { stateBytes } from "../../core/handlers/app-state.ts";
 import { type LetterChange, opening, outputLetter } from "../../core/handlers/letters.ts";
 import { appendOf, outboxOf, outboxProducer } from "../../core/handlers/outputs.ts";
 import type { JobEffects } from "../../core/handlers/results.ts";
@@ -14,6 +15,7 @@ import { appendHere } from "./courier.ts";
 import type { Cursors } from "./cursors.ts";
 import { changeLetters, rewrittenBytes } from "./letters.ts";
 import { carriedBytes, type LoadedCursor } from "./loaded-cursor.ts";
+import type { HandlerStore } from "./store.ts";
 import { writeTimer } from "./timers.ts";
 
 /** A step of a turn that waits for its transaction. */
@@ -39,8 +41,7 @@ const WEIGHT_MAX = 1_048_576;
 const ENTRY_WEIGHT = 4_096;
 
 /** Commits the first steps in `finished`, and removes them from it. Returns false if no entry is accepted. */
-export function commitSome(cursors: Cursors, finished: Set<Finished>): boolean {
-  const { store } = cursors;
+export function commitSome(store: HandlerStore, cursors: Cursors, finished: Set<Finished>): boolean {
   return store.save(cursors, () => {
     const decided: Decided[] = [];
     let weight = 0;
@@ -54,7 +55,7 @@ export function commitSome(cursors: Cursors, finished: Set<Finished>): boolean {
       weight += weightOf(effects) + rewrittenBytes(cursors, effects.letters);
       if (weight >= WEIGHT_MAX) break;
     }
-    appendOutputs(cursors, decided);
+    appendOutputs(store, decided);
     for (const one of decided) writeRest(cursors, one);
   });
 }
@@ -66,14 +67,14 @@ export function weightOf({ cursor, outputs, timers, letters, state, results }: J
     ),
     ...letters.map(([, letter]) => ENTRY_WEIGHT + ((letter?.record ?? letter?.output?.records)?.length ?? 0)),
     ...results.map((result) => ("json" in result ? result.json : result.error)?.length ?? 0),
-    state ? ENTRY_WEIGHT + state.length : 0,
+    state ? ENTRY_WEIGHT + stateBytes(state) : 0,
     carriedBytes(cursor),
   ];
   return sizes.reduce((sum, size) => sum + size, 0);
 }
 
 /** Outputs of several sources to the same log share an entry. They need no producer. */
-function appendOutputs({ store }: Cursors, decided: readonly Decided[]): void {
+function appendOutputs(store: HandlerStore, decided: readonly Decided[]): void {
   const appends = decided.flatMap((of) =>
     of.effects.outputs.map((output) => ({ of, output, command: appendOf(output, null) })),
   );

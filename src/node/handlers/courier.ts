@@ -6,11 +6,11 @@ import type { Outcome } from "../../core/log/outcome.ts";
 import { hasSlot, SHARDS_MAX, SLOTS, slotOf } from "../../core/log/slot.ts";
 import type { AppendCommand } from "../../core/log/types.ts";
 import { DELIVERY_MS } from "../host.ts";
-import type { HandlerDeps, HandlerMetadata } from "./metadata.ts";
-import type { Versions } from "./versions.ts";
+import type { HandlerDeps } from "./metadata.ts";
+import type { HandlerStore } from "./store.ts";
 
 /** Appends an output to a log of this shard. Returns null if the log belongs to another one. */
-export function appendHere(store: HandlerMetadata, command: AppendCommand): Verdict | null {
+export function appendHere(store: HandlerStore, command: AppendCommand): Verdict | null {
   const { logs, host, storageLimit } = store.deps;
   const { slots } = store;
   // A fork is in its source's shard, whatever the slot of its own name.
@@ -21,6 +21,8 @@ export function appendHere(store: HandlerMetadata, command: AppendCommand): Verd
     const verdict = verdictOn(decision.outcome);
     return verdict.kind === "delayed" && verdict.why === "moved" ? null : verdict;
   }
+  const refusal = store.retention.refusalOfAppend(command.name, "handler");
+  if (refusal !== null) return verdictOn({ kind: "refused", refusal });
   if (!storageLimit.takes(decision.entry, command.records.length, logs)) return verdictOn("storage-full");
   return store.propose(command.name, decision.entry) ? { kind: "stored" } : verdictOn("the leader is busy");
 }
@@ -35,7 +37,7 @@ export const rangeOf = (log: string): number => Math.floor((slotOf(log) * SHARDS
 /** See `TermContext`. */
 interface Term {
   readonly deps: HandlerDeps;
-  readonly store: HandlerMetadata & { readonly versions: Versions };
+  readonly store: HandlerStore;
   subrequestsLeft: number;
   readonly resume: () => void;
 }

@@ -227,7 +227,7 @@ class Step {
     );
   }
 
-  /** The rest of an erased log's cursor, with its error and a replay's state, ended with that log. */
+  /** The rest of an erased log's cursor, with its error, ended with that log. */
   #clearOutbox(cursors: Cursors, log: string, { outbox }: StoredCursor["cursor"]): void {
     const isErased = (output: Output): boolean => this.#isErased(output.log);
     if (!outbox?.outputs.some(isErased) && (!this.#isErased(log) || this.#store.owns(log))) return;

@@ -7,9 +7,12 @@
  * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
 
+import { isCallTo } from "../../core/handlers/app-state.ts";
 import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
 import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { isInForce } from "../../core/log/metadata.ts";
+import type { Refusal } from "../../core/log/outcome.ts";
+import type { Command } from "../../core/log/types.ts";
 import type { SleepState } from "../../core/raft/types.ts";
 import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure.ts";
 import type {
@@ -17,6 +20,8 @@ import type {
   HandlerRequest,
   HandlerStatus,
   IdleAnswer,
+  SetStateAnswer,
+  SetStateRequest,
 } from "../../protocol/transport/handlers.ts";
 import type { FailureDetector } from "../failure-detector.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
@@ -25,6 +30,8 @@ import type { Calls } from "./calls.ts";
 import { proposeWithHandlers } from "./lifecycle.ts";
 import type { HandlerDeps } from "./metadata.ts";
 import { operate } from "./operations.ts";
+import type { RetentionHints } from "./retention.ts";
+import { setState } from "./states.ts";
 import type { HandlerStore } from "./store.ts";
 import { HandlerTerm, type TermHints } from "./term.ts";
 
@@ -37,6 +44,7 @@ const KEEP_ALIVE_MS = 30_000;
 
 interface Hints {
   readonly handlers?: TermHints;
+  readonly heldBack?: RetentionHints;
 }
 
 export class Handlers implements BackgroundTask {
@@ -51,7 +59,9 @@ export class Handlers implements BackgroundTask {
   constructor(deps: HandlerDeps, detector: FailureDetector, hints: Hints) {
     this.#deps = deps;
     this.#detector = detector;
-    if (deps.raft.state.role.name === "leader") this.#term = new HandlerTerm(deps, hints.handlers);
+    if (deps.raft.state.role.name !== "leader") return;
+    this.#term = new HandlerTerm(deps, hints.handlers);
+    this.#term.store.retention.hints = hints.heldBack ?? [];
   }
 
   get #declared() {
@@ -79,13 +89,30 @@ export class Handlers implements BackgroundTask {
     return this.#current?.calls ?? null;
   }
 
-  /** See `operate` and `Erasures`. Returns null unless this node is the leader. */
-  operate(request: HandlerRequest | EraseRequest): HandlerAnswer | EraseAnswer | null {
+  /** See `operate`, `setState` and `Erasures`. Returns null unless this node is the leader. */
+  operate(
+    request: HandlerRequest | SetStateRequest | EraseRequest,
+  ): HandlerAnswer | SetStateAnswer | EraseAnswer | null {
     const term = this.#current;
     if (term === null) return null;
+    if (request.kind === "set-state") return setState(term.store, request);
     return request.kind === "erase"
       ? term.erasures.serve(request)
       : operate(term.store, term.cleanup, request);
+  }
+
+  /** Why handlers forbid a command that the rules of logs have accepted, or null if they don't. */
+  refusalOf(command: Command): Refusal | null {
+    const { store } = this;
+    if (store === null) return null;
+    if (command.kind === "trim") return store.retention.refusalOfTrim(command);
+    if (command.kind !== "append") return null;
+    // If the old name came back, it would apply a stored call, and the caller could never get its result.
+    for (const { name } of this.#declared) {
+      const why = store.whyNotAdmitted(name);
+      if (why !== null && isCallTo(name, command.records)) return { reason: "handler-blocked", why };
+    }
+    return store.retention.refusalOfAppend(command.name, command.sender ? "handler" : "client");
   }
 
   /** See `Versions.record`. Without handlers, no version is stored. */
@@ -246,7 +273,9 @@ export class Handlers implements BackgroundTask {
 
   sleep(): Hints {
     const term = this.#current;
-    return term === null || this.#declared.length === 0 ? {} : { handlers: term.sleep() };
+    if (term === null) return {};
+    const heldBack = term.store.retention.hints;
+    return this.#declared.length === 0 ? { heldBack } : { heldBack, handlers: term.sleep() };
   }
 
   /**

@@ -7,8 +7,8 @@
 
 import { gapLetter, type LetterChange, opening } from "../../core/handlers/letters.ts";
 import { handles } from "../../core/handlers/plan.ts";
-import { type HandlerSource, isReadable, withoutLog } from "../../core/handlers/position.ts";
-import { placeOf } from "../../core/handlers/results.ts";
+import { type HandlerSource, isReadable, reachedBy, withoutLog } from "../../core/handlers/position.ts";
+import { placeOf, skipGap } from "../../core/handlers/results.ts";
 import { formatOf } from "../../core/log/format-of.ts";
 import { isExpired, isIncomplete } from "../../core/log/state.ts";
 import type { LogEntry, LogState } from "../../core/log/types.ts";
@@ -16,6 +16,7 @@ import type { Incarnation } from "../../core/log/view.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
 import type { Cursors } from "./cursors.ts";
 import { changeLetters } from "./letters.ts";
+import { waitsFor } from "./retention.ts";
 import type { HandlerStore } from "./store.ts";
 import { expiredTimers } from "./timer-operations.ts";
 
@@ -56,7 +57,22 @@ function ruleFor(entry: LogEntry, before: Incarnation): Rule | null {
   if (isIncomplete(before)) return isIncomplete(entry) ? null : finishRestore;
   const until = firstRow(entry.state);
   const losesRows = until > firstRow(before.state) || entry.state.earliest > before.state.earliest;
-  return losesRows ? (cursors, source) => keepPosition(cursors, source, until) : null;
+  if (!losesRows) return null;
+  return (cursors, source) =>
+    skipTrimmed(cursors, source, entry.state.earliest) ?? keepPosition(cursors, source, until);
+}
+
+/** Only a forced trim passes a handler with state (`retention.ts`). So its operator has accepted the gap. */
+function skipTrimmed(cursors: Cursors, source: HandlerSource, earliest: number): ReturnType<Rule> {
+  const { store, handler } = cursors;
+  const { control, incarnation } = source;
+  const isTrim = earliest > incarnation.state.earliest;
+  if (!isTrim || !control.hasState || !waitsFor(store, handler, incarnation.name)) return null;
+  if (cursors.peek(source).position >= earliest) return null;
+  const item = cursors.load(incarnation.name, source);
+  const { cursor, letters } = skipGap(item.cursor, incarnation, earliest, store.deps.host.now());
+  cursors.move(item, cursor);
+  return letters;
 }
 
 const hasEverHandled = ({ progress }: Cursors, log: string): boolean =>
@@ -96,8 +112,7 @@ const endLog: Rule = (cursors, source) => {
     isReadable(incarnation) &&
     isExpired(state, logs.tail(id), now)
   ) {
-    const { position, replay } = cursors.peek(source);
-    const place = placeOf(incarnation, Math.max(position, replay?.until ?? 0), now);
+    const place = placeOf(incarnation, reachedBy(cursors.peek(source)), now);
     if (place.seq < source.tail) letters.push(opening(gapLetter(place, source.tail, "expired")));
     letters.push(...expiredTimers(cursors, incarnation));
   }

@@ -10,10 +10,10 @@ import {
 } from "../../core/handlers/state.ts";
 import type { Lane } from "./work-queue.ts";
 
-/** Roughly the size of a cursor's outputs, and of the state that its replay has rebuilt. */
-export function carriedBytes({ outbox, replay }: Cursor): number {
+/** Roughly the size of a cursor's outputs. */
+export function carriedBytes({ outbox }: Cursor): number {
   const sizes = outbox?.outputs.map(({ log, records }) => log.length + records.length) ?? [];
-  return sizes.reduce((sum, size) => sum + size, replay?.state?.length ?? 0);
+  return sizes.reduce((sum, size) => sum + size, 0);
 }
 
 /**

@@ -5,6 +5,7 @@
  * node writes, so it can cache values.
  */
 
+import { whyNotAdmitted, whyStateless } from "../../core/handlers/admission.ts";
 import { queues } from "../../core/handlers/due.ts";
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { firstControl } from "../../core/handlers/plan.ts";
@@ -193,15 +194,39 @@ export class HandlerMetadata {
     return this.write(keys.control(handler), control);
   }
 
-  /** Writes the first control of a handler, or records that it has gained state. Waits for a deletion. */
+  /** Writes the first control of a handler, or records its new pattern or state. Waits for a deletion. */
   register(handler: Declaration): boolean {
     const { host } = this.deps;
-    const { name, hasState } = handler;
-    const control = this.control(name)?.value;
-    if (control === undefined)
-      return this.writeControl(name, firstControl(handler, host.handlers.secret(), host.now()));
-    if (control.isDeleted) return false;
-    return control.hasState || !hasState || this.writeControl(name, { ...control, hasState });
+    const { name } = handler;
+    const stored = this.control(name)?.value;
+    if (stored?.isDeleted) return false;
+    const pattern = this.whyNotAdmitted(name) === null ? handler.pattern : (stored?.pattern ?? null);
+    const hasState = handler.hasState || stored?.hasState === true;
+    if (stored?.pattern === pattern && stored.hasState === hasState) return true;
+    const control = stored ?? firstControl(handler, host.handlers.secret(), host.now());
+    return this.writeControl(name, { ...control, pattern, hasState });
+  }
+
+  /** Undefined if the leader's code does not have the handler. */
+  declaration(handler: string): Declaration | undefined {
+    return this.deps.host.handlers.declarations.find(({ name }) => name === handler);
+  }
+
+  /** Why a handler in the code waits for a removed one, or null if it does not. */
+  whyNotAdmitted(name: string): string | null {
+    const handler = this.declaration(name);
+    const admitted = this.control(name)?.value.pattern ?? null;
+    if (handler === undefined || handler.pattern === admitted) return null;
+    const removed = this.handlers.filter((other) => this.declaration(other) === undefined);
+    const controls = removed.map((other) => [other, this.controlOf(other)] as const);
+    return whyNotAdmitted(handler, admitted, controls);
+  }
+
+  /** Why a handler in the code gets no records at all, or null if it does. */
+  whyBlocked(name: string): string | null {
+    const handler = this.declaration(name);
+    if (handler === undefined) return null;
+    return whyStateless(handler, this.livingControl(name)?.value) ?? this.whyNotAdmitted(name);
   }
 
   /** The control of a handler that is known to have one. */

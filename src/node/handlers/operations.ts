@@ -2,18 +2,18 @@
  * Serves an operator's requests about a handler, such as a pause, a replay or a redrive (a retry of dead
  * letters).
  */
+
 import type { Declaration } from "../../core/handlers/invocation.ts";
 import { type Letter, letterId, letterPrefix, logOfLetter } from "../../core/handlers/letters.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
 import { handles } from "../../core/handlers/plan.ts";
 import {
-  canReplay,
   type HandlerSource,
   isReadable,
   repeatedBy,
   replayed,
+  skipsFailure,
 } from "../../core/handlers/position.ts";
-import { restoredControl } from "../../core/handlers/restore.ts";
 import type { Control, Replay } from "../../core/handlers/state.ts";
 import type {
   HandlerAnswer,
@@ -26,6 +26,8 @@ import type { Cleanup } from "./cleanup.ts";
 import type { Cursors } from "./cursors.ts";
 import { changeLetters, lettersIn } from "./letters.ts";
 import { countsOf } from "./loaded-cursor.ts";
+import { writeRestoredControl } from "./restore.ts";
+import { pageOfStates } from "./states.ts";
 import type { HandlerStore } from "./store.ts";
 import { makeTimersDue, waitingTimers } from "./timer-operations.ts";
 
@@ -50,7 +52,7 @@ const written = (isWritten: boolean): Served => (isWritten ? result(null) : null
 /** Decides a request as of the leader's last entry. The caller must not answer before that is committed. */
 export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerRequest): Served {
   const { handler: name, operation } = request;
-  const handler = store.deps.host.handlers.declarations.find((declared) => declared.name === name);
+  const handler = store.declaration(name);
   if (handler !== undefined && !store.register(handler)) return null;
   if (operation.kind === "delete") {
     if (handler !== undefined) return refused("handler-in-use");
@@ -60,10 +62,7 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
   const mustDelete = operation.kind === "restore" && store.control(name)?.value.isDeleted;
   if (mustDelete && !cleanup.deleteSome(name)) return null;
   const control = store.control(name)?.value;
-  if (operation.kind === "restore") {
-    const restored = restoredControl(control, operation.control);
-    return written(restored === null || store.writeControl(name, restored));
-  }
+  if (operation.kind === "restore") return written(writeRestoredControl(store, name, operation.control));
   if (control === undefined) return refused("handler-not-found");
   // `at` orders operators' changes. Without this check, a delayed pause could undo a later resume.
   if ("at" in operation && operation.at < control.changedAt) return refused("overtaken");
@@ -88,6 +87,10 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
       return result(listLetters(cursors, operation));
     case "timers":
       return result(waitingTimers(cursors, operation));
+    case "states": {
+      const page = pageOfStates(cursors, operation);
+      return page && result(page);
+    }
     case "fire": {
       const fired = makeTimersDue(cursors, operation);
       return fired && result(fired);
@@ -118,14 +121,20 @@ function isReplaying(cursors: Cursors): boolean {
   return replaying > 0 || hasPass(cursors);
 }
 
-/** Why a log can't be moved back, if it can't. A move forward is always allowed, to skip a bad record. */
+/** Why a log can't be moved, if it can't. A failing record can always be skipped. */
 function whyNot(cursors: Cursors, source: HandlerSource, from: Replay["from"]): HandlerRefusal | null {
   const cursor = cursors.peek(source);
+  if (source.control.hasState) return skipsFailure(from, cursor, source) ? null : "replay-with-state";
   const { replay: running, retry } = cursor;
   const movesBack = repeatedBy(from, cursor, source) > 0;
   // Suppose that a replay is at record 9 of 52, and someone asks for the last two again. That is not a skip.
-  if (running !== null && (movesBack || retry === null)) return "replay-in-progress";
-  return movesBack && !canReplay(from, source) ? "state-needs-all-records" : null;
+  return running !== null && (movesBack || retry === null) ? "replay-in-progress" : null;
+}
+
+/** Why no replay can begin in one log or in all of them, whatever their positions. */
+function whyNoReplay(cursors: Cursors, log: string | null): HandlerRefusal | null {
+  if (log === null && cursors.store.controlOf(cursors.handler).hasState) return "replay-with-state";
+  return (log === null ? isReplaying(cursors) : hasPass(cursors)) ? "replay-in-progress" : null;
 }
 
 function countReplay(
@@ -139,7 +148,8 @@ function countReplay(
   const sources = names.flatMap((name) => sourceOf(cursors, handler, name) ?? []);
   const page = { logs: sources.length, next: names[PAGE_MAX - 1] ?? null };
   if (from === null) return result({ ...page, records: 0 });
-  if (log === null ? isReplaying(cursors) : hasPass(cursors)) return refused("replay-in-progress");
+  const obstacle = whyNoReplay(cursors, log);
+  if (obstacle !== null) return refused(obstacle);
   let records = 0;
   for (const source of sources) {
     const refusal = whyNot(cursors, source, from);
@@ -163,8 +173,7 @@ function replay(
     const isRepeat = JSON.stringify({ ...progress.replay, after: asked.after }) === JSON.stringify(asked);
     return isRepeat ? result(null) : refused("overtaken");
   }
-  if (source === null ? isReplaying(cursors) : hasPass(cursors)) return refused("replay-in-progress");
-  const refusal = source && whyNot(cursors, source, from);
+  const refusal = whyNoReplay(cursors, log) ?? (source && whyNot(cursors, source, from));
   if (refusal !== null) return refused(refusal);
   const isWritten = store.save(cursors, () => {
     store.writeControl(handler.name, { ...store.controlOf(handler.name), changedAt: at });

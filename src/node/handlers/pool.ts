@@ -8,6 +8,7 @@
  *   may share the leader's thread, and can't time itself: a Worker's clock stands still while code computes.
  */
 
+import { stateBytes } from "../../core/handlers/app-state.ts";
 import {
   type Declaration,
   invocationMs,
@@ -54,7 +55,7 @@ interface Runner {
 }
 
 export const bytesOf = ({ batches, state }: Job): number =>
-  batches.reduce((sum, { records }) => sum + records.length, state?.length ?? 0);
+  batches.reduce((sum, { records }) => sum + records.length, stateBytes(state));
 
 /** Times are on Raft's clock. */
 export class Pool {

@@ -20,9 +20,6 @@ const LISTED_MAX = 10;
 const CACHE_MS = 1_000;
 const LARGE_LOGS = 500;
 
-const LACKS_STATE =
-  "The handler has stored state, but its code has no state option. It waits for that option.";
-
 const severity = { stopped: 0, failing: 1, active: 2 } as const;
 
 /** What is known about a log without reading it. */
@@ -56,7 +53,9 @@ export class Reporter {
       const work = scheduler ? workOf(scheduler) : { ...noWork, isComplete: pattern === null };
       const lastFailedCall = control ? readLastFailedCall(store.cursorsOf(name)) : null;
       const isPaused = control?.isPaused ?? false;
-      return { name, pattern, isPaused, openLetters, timers, lastFailedCall, ...work };
+      const blockedBy = store.whyBlocked(name);
+      const heldBack = store.retention.heldBackBy(name);
+      return { name, pattern, isPaused, blockedBy, heldBack, openLetters, timers, lastFailedCall, ...work };
     });
     this.#last = isLarge ? { at: now(), report } : null;
     return report;
@@ -68,6 +67,8 @@ export class Reporter {
     for (const scheduler of schedulers) {
       const { name } = scheduler.handler;
       if (this.#store.controlOf(name).isPaused) continue;
+      const why = this.#store.whyBlocked(name);
+      if (why !== null) return { kind: "idle", state: "blocked", why };
       const { logs, isComplete } = workOf(scheduler);
       const log = logs.find(({ failure }) => failure !== null);
       if (log !== undefined) return { kind: "idle", state: "failed", handler: name, log };
@@ -79,7 +80,7 @@ export class Reporter {
 }
 
 function workOf(scheduler: Scheduler) {
-  const { cursors, discovery, lacksState } = scheduler;
+  const { cursors, discovery } = scheduler;
   // A paused handler reads no rows by itself.
   discovery.readRows();
   const stored = { ...cursors.progress.counts };
@@ -102,8 +103,8 @@ function workOf(scheduler: Scheduler) {
     // Each waiting log that was not read counts as one record.
     lag: all.reduce((sum, { lag }) => sum + lag, unseen),
     waitingSince: all.length === 0 ? null : oldest,
-    failingLogs: lacksState ? 0 : stored.failing + having("failing"),
-    stoppedLogs: lacksState ? all.length + unseen : stored.stopped + having("stopped"),
+    failingLogs: stored.failing + having("failing"),
+    stoppedLogs: stored.stopped + having("stopped"),
     logs,
     isComplete: discovery.isComplete && unseen === 0,
   };
@@ -140,10 +141,7 @@ const sinceOf = ({ replayedAt, outbox }: Cursor, { createdAt }: Control, timesta
   Math.min(now, Math.max(timestamp, replayedAt, createdAt), outbox?.decidedAt ?? now);
 
 /** Returns null if the log has no work. */
-function readStatus(
-  { cursors, term, handler, lacksState }: Scheduler,
-  name: string,
-): HandlerLogStatus | null {
+function readStatus({ cursors, term, handler }: Scheduler, name: string): HandlerLogStatus | null {
   const source = term.store.source(handler.name, name);
   if (source === null) return null;
   const { control, incarnation } = source;
@@ -155,18 +153,18 @@ function readStatus(
   const next = Math.max(position, incarnation.state.earliest);
   const oldest = next < tail ? term.deps.logs.batchAt(incarnation.id, next) : null;
   const retry = unlessResumed(blockingRetry(cursor), control);
-  const { error, at, attempts, backoff } = (!lacksState && retry) || {
-    error: LACKS_STATE,
-    at: now,
-    attempts: 0,
-  };
   return {
     name,
     position,
     lag: Math.max(0, tail - position),
     waitingSince: sinceOf(cursor, control, oldest?.timestamp ?? now, now),
     recordMs: cursors.loaded.get(name)?.recordMs ?? null,
-    status: lacksState ? "stopped" : retryStatus(retry),
-    failure: lacksState || retry ? { error, at, attempts, retryAt: backoff?.until ?? null } : null,
+    status: retryStatus(retry),
+    failure: retry && {
+      error: retry.error,
+      at: retry.at,
+      attempts: retry.attempts,
+      retryAt: retry.backoff?.until ?? null,
+    },
   };
 }

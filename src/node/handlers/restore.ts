@@ -2,9 +2,11 @@
  * Stores what a handler had in a log that is being restored. `core/backup/handler-steps.ts` makes the steps.
  * Each can be repeated. A timer that has fired in between is set again, and its target recognizes the repeat.
  */
+import { sharesLogs } from "../../core/handlers/admission.ts";
 import { type AppState, appKeys, type CallResult } from "../../core/handlers/app-state.ts";
 import { type Letter, opening } from "../../core/handlers/letters.ts";
-import { type Cursor, decodeValue, type Timer } from "../../core/handlers/state.ts";
+import { restoredControl } from "../../core/handlers/restore.ts";
+import { type Control, type Cursor, decodeValue, type Timer } from "../../core/handlers/state.ts";
 import type { HandlerStep } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { writeResults } from "./app-state.ts";
@@ -13,10 +15,27 @@ import { changeLetters, hasLetter } from "./letters.ts";
 import type { HandlerStore } from "./store.ts";
 import { timerKey, writeTimer } from "./timers.ts";
 
+/** Returns false if the leader can't accept an entry now. */
+export function writeRestoredControl(store: HandlerStore, handler: string, given: Control): boolean {
+  const present = store.control(handler)?.value;
+  const restored = restoredControl(present, given);
+  if (restored === null) return true;
+  if (present !== undefined || store.declaration(handler) !== undefined)
+    return store.writeControl(handler, restored);
+  // Suppose that the handler was renamed since the backup. Its new name has begun in the empty cluster, and
+  // would get all restored records. So that must be admitted again. A handler that is in the backup too gets
+  // its own control back at the end of the restore.
+  const rivals = store.handlers.filter(
+    (name) => store.declaration(name) && sharesLogs(store.controlOf(name).pattern, given.pattern),
+  );
+  const suspend = (name: string) => store.writeControl(name, { ...store.controlOf(name), pattern: null });
+  return rivals.every(suspend) && store.writeControl(handler, restored);
+}
+
 /** The log `name` must be incomplete. Returns false if the leader can't accept an entry now. */
 export function restoreHandler(store: HandlerStore, name: string, step: HandlerStep): boolean {
-  const { host, logs } = store.deps;
-  const declared = host.handlers.declarations.find((handler) => handler.name === step.handler);
+  const { logs } = store.deps;
+  const declared = store.declaration(step.handler);
   if (declared !== undefined && !store.register(declared)) return false;
   const log = logs.incarnation(name);
   // A single log may be restored into a cluster that does not have this handler.

@@ -89,9 +89,8 @@ export class Scheduler implements HandlerParts {
     return this.term.store.controlOf(this.handler.name);
   }
 
-  /** Code that was rolled back to before `state` would move past records without applying them. */
-  get lacksState(): boolean {
-    return this.#control.hasState && !this.handler.hasState;
+  get #isBlocked(): boolean {
+    return this.term.store.whyBlocked(this.handler.name) !== null;
   }
 
   get isCalling(): boolean {
@@ -100,12 +99,12 @@ export class Scheduler implements HandlerParts {
 
   /** Whether anything is in flight or not stored, or can begin without a delay. */
   get isWorking(): boolean {
-    return this.isCalling || this.dueAt === 0 || (this.cursors.changedAt !== null && !this.lacksState);
+    return this.isCalling || this.dueAt === 0 || (this.cursors.changedAt !== null && !this.#isBlocked);
   }
 
   /** The time until which the shard may sleep: 0 if it must stay awake, and Infinity if there is no work. */
   get dueAt(): number {
-    if (this.lacksState) return Infinity;
+    if (this.#isBlocked) return Infinity;
     if (this.cursors.fillsTransaction) return 0;
     if (this.discovery.hasNext || this.cursors.queue.next(this.pool.shares, !this.pool.isFull) !== null)
       return 0;
@@ -136,7 +135,7 @@ export class Scheduler implements HandlerParts {
    * stores each change at once.
    */
   run(isAwaited: boolean): boolean {
-    if (this.lacksState) return false;
+    if (this.#isBlocked) return false;
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
     this.#heldBytes = [...this.#turns.keys()].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
     const hasControl = this.#followControl();
@@ -213,7 +212,7 @@ export class Scheduler implements HandlerParts {
     this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
     const hasCallers = [...this.finished].some(({ hasResults }) => hasResults);
     const inFlightMax = hasCallers ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
-    if (this.#inFlight.length < inFlightMax && commitSome(this.cursors, this.finished))
+    if (this.#inFlight.length < inFlightMax && commitSome(this.term.store, this.cursors, this.finished))
       this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
   }
 
@@ -226,7 +225,8 @@ export class Scheduler implements HandlerParts {
     const { cursors, term } = this;
     const control = term.store.control(this.handler.name);
     if (control === null || control.version > term.deps.raft.state.commitIndex) return false;
-    if (control.value.hasState !== this.handler.hasState) return false;
+    const { hasState, pattern } = control.value;
+    if (hasState !== this.handler.hasState || pattern !== this.handler.pattern) return false;
     if (control.version === this.#controlVersion) return true;
     this.#controlVersion = control.version;
     this.#isLoadingDue = true;

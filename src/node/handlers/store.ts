@@ -1,6 +1,7 @@
 import type { Control } from "../../core/handlers/state.ts";
 import { type CursorHints, Cursors } from "./cursors.ts";
 import { type DueHints, type HandlerDeps, HandlerMetadata } from "./metadata.ts";
+import { RetentionGuard } from "./retention.ts";
 import { Versions } from "./versions.ts";
 
 /** What saves a leader reads after it was evicted in its sleep. */
@@ -11,6 +12,7 @@ export interface StoreHints extends DueHints {
 /** What a shard stores about its handlers, together with the cursors that its leader has in memory. */
 export class HandlerStore extends HandlerMetadata {
   readonly versions = new Versions(this);
+  readonly retention = new RetentionGuard(this);
   readonly #hints: Map<string, CursorHints>;
   readonly #cursors = new Map<string, Cursors>();
 

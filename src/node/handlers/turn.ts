@@ -15,7 +15,6 @@ import {
   afterJob,
   afterLostCall,
   afterRedrive,
-  afterReplay,
   CRASHED,
   endOfJob,
   isLetterOf,
@@ -24,7 +23,6 @@ import {
   onlyCursor,
   type RedriveResult,
   unreachedAgain,
-  whyNotApplied,
 } from "../../core/handlers/results.ts";
 import type { Cursor, Delay, Output } from "../../core/handlers/state.ts";
 import { clipBatch } from "../../core/log/records.ts";
@@ -127,7 +125,7 @@ function* work(turn: TurnContext, source: HandlerSource, step: PlannedStep): Cor
       yield* turn.finish((latest) => afterGap(resumed(latest, source), turn.resultContext(source)));
       return null;
     case "end-replay":
-      yield* turn.finish((latest) => afterReplay(latest, source.control));
+      yield* turn.finish((latest) => onlyCursor({ ...latest, replay: null }));
       return null;
     case "seek": {
       const { from } = readPage(turn, { at: "time", timestamp }, 0);
@@ -177,41 +175,25 @@ function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly Sto
   return {
     log: item.log,
     batches,
-    omitted: replay === null ? [] : omittedIn(turn, source, position, batches),
+    omitted: replay === null ? [] : failedCallsIn(turn, position, endOfJob({ batches })),
     attempts: retry?.attempts ?? 0,
     ...(replay === null && { overdueBefore: deps.host.now() - CALL_RETRY_MS }),
     emits: replay?.emits ?? true,
     skipsMax: handler.onFailure === "stop" ? 0 : SKIPS_MAX,
     secret: secretOf(source.control, source.incarnation),
-    state: replay === null ? stateOf(turn) : replay.state,
+    state: stateOf(turn),
   };
 }
 
-const stateOf = ({ handler, cursors, item }: TurnContext): string | null =>
+const stateOf = ({ handler, cursors, item }: TurnContext): Job["state"] =>
   handler.hasState ? readAppState(cursors, item.log).state : null;
 
-/**
- * The records that a replay must not apply. The caller of a failed call was told that it had no effect. And a
- * record with an open dead letter would be in the state twice once that letter is retried.
- */
-function omittedIn(
-  { handler, cursors, item }: TurnContext,
-  { incarnation }: HandlerSource,
-  from: number,
-  batches: readonly StoredBatch[],
-): readonly number[] {
-  const { log } = item;
-  const until = endOfJob({ batches });
-  const omitted: number[] = [];
-  for (const result of resultsIn(cursors, log, from, until)) if ("error" in result) omitted.push(result.seq);
-  if (!handler.hasState) return omitted;
-  for (const letter of lettersIn(cursors, letterPrefix(log), letterPrefix(log, from))) {
-    if (letterPrefix(log, letter.seq) > letterPrefix(log, until)) break;
-    // After an older backup of this log is restored, a letter can be for another record at the same position.
-    const batch = batches.findLast(({ start }) => start <= letter.seq);
-    if (letter.timestamp === batch?.timestamp && isLetterOf(letter, incarnation)) omitted.push(letter.seq);
-  }
-  return omitted;
+/** A replay must not run these records, because their callers were told that the handler had given up. */
+function failedCallsIn({ cursors, item }: TurnContext, from: number, until: number): readonly number[] {
+  const failed: number[] = [];
+  for (const result of resultsIn(cursors, item.log, from, until))
+    if ("error" in result) failed.push(result.seq);
+  return failed;
 }
 
 /** Retries the next dead letter that an operator has asked for. */
@@ -250,8 +232,8 @@ function* retryLetter(
   if (output !== null) return sentAgain(letter, output);
   // This letter stands for records that were trimmed or have expired, so there is nothing to retry.
   if (timestamp === null) return { error: letter.error };
-  const why = turn.handler.hasState ? whyNotApplied(letter, incarnation) : null;
-  if (why !== null) return impossible(why);
+  const hasEnded = incarnation.deleted || !isLetterOf(letter, incarnation);
+  if (turn.handler.hasState && hasEnded) return impossible("The log is deleted, and its state with it. ");
   if (turn.handler.hasState && !isReadable(incarnation)) return "unavailable";
   const batches = recordOf(turn, source, { ...letter, timestamp });
   if (batches.length === 0) return impossible(GONE);

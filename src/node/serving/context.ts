@@ -84,6 +84,7 @@ const ifLost: Readonly<Record<LeaderRequest["kind"], FailureReason>> = {
   split: "outcome-unknown",
   handler: "outcome-unknown",
   erase: "outcome-unknown",
+  "set-state": "outcome-unknown",
   idle: "timeout",
   state: "timeout",
   transfer: "timeout",

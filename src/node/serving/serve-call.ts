@@ -4,7 +4,7 @@
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { CallOutcome, CallTerms, StateRequest } from "../../protocol/transport/handlers.ts";
 import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
-import { readState } from "../handlers/calls.ts";
+import { readState } from "../handlers/states.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { confirmLeadership, failure, type ServeContext } from "./context.ts";
@@ -65,7 +65,7 @@ export function serveState(deps: Deps, request: RequestHeader & StateRequest, pe
   const answer = splits.hasMoved(request, raft.state.lastIndex)
     ? failure(deps, "moved")
     : handlers.store && readState(handlers.store, request);
-  if (answer?.kind === "state") charge(deps, request.tenant ?? "", answer.json);
+  if (answer?.kind === "state") charge(deps, request.tenant ?? "", answer.state?.json ?? null);
   if (answer === null) pending.answer(failure(deps, "not-leader"));
   else confirmLeadership(deps, raft.state.lastIndex, pending, () => pending.answer(answer));
 }

@@ -8,7 +8,7 @@
 import { decide, isOvertaken } from "../../core/log/decide.ts";
 import { canCoalesce, coalesce, groupsOf, partOf } from "../../core/log/decide-append.ts";
 import { isHandlerStep } from "../../core/log/decide-restore.ts";
-import type { Proposal } from "../../core/log/decision.ts";
+import { type Proposal, refuse } from "../../core/log/decision.ts";
 import { batchOf, encodeLogEntry } from "../../core/log/entry-codec.ts";
 import type { Quota } from "../../core/log/metadata.ts";
 import { isRefused, type Outcome } from "../../core/log/outcome.ts";
@@ -107,7 +107,9 @@ function serveAs(
 ): Answer | null {
   const { lastIndex } = deps.raft.state;
   const scope = { slots: deps.splits.slotsAt(lastIndex), slot: recipients[0]?.caller.slot };
-  const decision = decide(command, deps.logs, deps.host.now(), beganAt, scope);
+  const decided = decide(command, deps.logs, deps.host.now(), beganAt, scope);
+  const refusal = decided.kind === "propose" ? deps.handlers.refusalOf(command) : null;
+  const decision = refusal === null ? decided : refuse(refusal);
   if (decision.kind === "propose") return serveProposal(deps, command.name, decision, recipients);
   const lack = decision.unwritten
     ? lackOfSpace(deps, decision.unwritten, recipients[0]?.caller.quotas ?? [])

@@ -10,7 +10,7 @@ import type { Command } from "../../core/log/types.ts";
 import type { ConfigurationChange } from "../../core/raft/membership.ts";
 import { type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
 import type { EraseRequest } from "../../protocol/transport/erasure.ts";
-import type { HandlerRequest, IdleRequest } from "../../protocol/transport/handlers.ts";
+import type { HandlerRequest, IdleRequest, SetStateRequest } from "../../protocol/transport/handlers.ts";
 import type {
   Answer,
   CommandRequest,
@@ -119,6 +119,9 @@ function lead(deps: ServeDeps, request: LeaderRequest, context: ServeContext): v
       break;
     case "state":
       serveState(deps, request, pending);
+      break;
+    case "set-state":
+      serveSetState(deps, request, pending);
       break;
     case "idle":
       serveIdle(deps, request, pending);
@@ -268,7 +271,7 @@ function serveSplit(deps: ServeDeps, { cancel }: SplitRequest, pending: PendingR
  */
 function serveHandler(
   deps: ServeDeps,
-  request: RequestHeader & (HandlerRequest | EraseRequest),
+  request: RequestHeader & (HandlerRequest | SetStateRequest | EraseRequest),
   pending: PendingRequest,
 ): void {
   const { raft, handlers } = deps;
@@ -280,6 +283,18 @@ function serveHandler(
   const fail = (): void => pending.answer(pending.ifLate());
   if (answer === null) fail();
   else confirmLeadership(deps, lastIndex, { answer: fail }, () => pending.answer(answer));
+}
+
+function serveSetState(
+  deps: ServeDeps,
+  request: RequestHeader & SetStateRequest,
+  pending: PendingRequest,
+): void {
+  const { lastIndex } = deps.raft.state;
+  if (deps.splits.hasMoved(request, lastIndex))
+    confirmLeadership(deps, lastIndex, pending, () => pending.answer(failure(deps, "moved")));
+  else if (deps.storageLimit.isFull) pending.answer(failure(deps, "storage-full"));
+  else serveHandler(deps, request, pending);
 }
 
 /**

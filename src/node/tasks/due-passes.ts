@@ -1,5 +1,19 @@
 import type { DueRange, ScheduledLog } from "../storage/sweep-index.ts";
 
+/** The logs that were due and could not be swept. The earliest of their times in the index is `at`. */
+export interface Postponed {
+  readonly at: number;
+  /** When the first one was postponed, and how many of them a pass has met. */
+  readonly since: number;
+  readonly logs: number;
+  /** They are checked again by this time at the latest. */
+  readonly until: number;
+}
+
+/** The delay for each postponed log, and the longest one. */
+const POSTPONED_MS = 50;
+const POSTPONED_MS_MAX = 600_000;
+
 /**
  * The sweeper's position in the index by due time. A pass checks the logs that were due when it began.
  *
@@ -16,9 +30,15 @@ export class DuePasses {
   #floor: number;
   /** When the last pass began. */
   #begunAt = 0;
+  #postponed: Postponed | null;
 
-  constructor(floor = 0) {
+  constructor(floor = 0, postponed: Postponed | null = null) {
     this.#floor = floor;
+    this.#postponed = postponed;
+  }
+
+  get postponed(): Postponed | null {
+    return this.#postponed;
   }
 
   /** The time at which a later instance must begin. */
@@ -33,6 +53,7 @@ export class DuePasses {
   /** Begins a pass, unless two are running. `now` is the wall clock, which may have gone back. */
   begin(now: number): void {
     if (this.#ranges.length > 1) return;
+    if (!this.isRunning) this.#includePostponed(now);
     const at = Math.min(now, this.isRunning ? this.#begunAt : this.#floor);
     if (!this.isRunning) this.#floor = now;
     this.#begunAt = now;
@@ -44,7 +65,29 @@ export class DuePasses {
     this.#floor = Math.min(this.#floor, at);
   }
 
-  /** The next page. The caller must `include` the time of each log that it leaves in the index. */
+  /**
+   * Like `include`, but that pass may come later. Suppose that a paused handler holds back the retention of
+   * 10,000 logs. Reading them all in each pass would cost more than the rest of the shard's work.
+   */
+  postpone({ at, logs, until }: Omit<Postponed, "since">, now: number): void {
+    const known = this.#postponed ?? { at, since: now, logs: 0, until: now + POSTPONED_MS_MAX };
+    this.#postponed = {
+      at: Math.min(known.at, at),
+      since: known.since,
+      logs: known.logs + logs,
+      until: Math.min(known.until, until),
+    };
+  }
+
+  #includePostponed(now: number): void {
+    if (this.#postponed === null) return;
+    const { at, since, logs, until } = this.#postponed;
+    if (since <= now && now < Math.min(until, since + logs * POSTPONED_MS)) return;
+    this.include(at);
+    this.#postponed = null;
+  }
+
+  /** The next page. The caller must `include` or `postpone` each log that it leaves in the index. */
   next(limit: number, read: (range: DueRange) => readonly ScheduledLog[]): readonly ScheduledLog[] {
     const range = this.#ranges.shift();
     if (range === undefined) return [];

@@ -7,16 +7,22 @@
 // - A log's time in the index is never too late, unless the log has an append after the watermark.
 // - A log is moved only because of committed entries, and its new time never comes from this node's clock.
 
+import { expiryTime } from "../../core/log/state.ts";
 import { sweep, sweepTime } from "../../core/log/sweep.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
 import type { ScheduledLog } from "../storage/sweep-index.ts";
-import { DuePasses } from "./due-passes.ts";
+import { DuePasses, type Postponed } from "./due-passes.ts";
 import type { BackgroundTask } from "./task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "enter" | "now">;
+/** How far handlers let retention trim a log that it wants to trim up to `before`. */
+export type TrimPermit = (log: Incarnation, before: number) => number;
+
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "enter" | "now"> & {
+  readonly permitted: TrimPermit;
+};
 
 /** The time between two sweeps. */
 const INTERVAL_MS = 1_000;
@@ -35,7 +41,11 @@ const PAUSE_MS = 5;
 const LAG = 500;
 
 interface Hints {
-  readonly sweeper?: { readonly watermark: Index; readonly floor: number };
+  readonly sweeper?: {
+    readonly watermark: Index;
+    readonly floor: number;
+    readonly postponed: Postponed | null;
+  };
 }
 
 export class Sweeper implements BackgroundTask {
@@ -57,13 +67,14 @@ export class Sweeper implements BackgroundTask {
   constructor(deps: Deps, { sweeper }: Hints) {
     this.#deps = deps;
     this.#term = deps.raft.state.currentTerm;
-    this.#passes = new DuePasses(sweeper?.floor);
+    this.#passes = new DuePasses(sweeper?.floor, sweeper?.postponed);
     this.#savedWatermark = deps.storage.sweeps().watermark();
     this.#watermark = sweeper?.watermark ?? this.#savedWatermark;
   }
 
   sleep(): Hints {
-    return { sweeper: { watermark: this.#watermark, floor: this.#passes.floor } };
+    const { floor, postponed } = this.#passes;
+    return { sweeper: { watermark: this.#watermark, floor, postponed } };
   }
 
   /**
@@ -136,7 +147,7 @@ export class Sweeper implements BackgroundTask {
     if (commitIndex < Math.max(snapshot.readableIndex, this.#watermark, this.#proposed)) return;
     this.#saveWatermark();
     const due = this.#passes.next(STEP_SIZE, (range) => storage.sweeps().due(range, STEP_SIZE, commitIndex));
-    for (const log of due) this.#sweepOrMove(log);
+    for (const log of due) this.#sweepOrMove(log, "pass");
     if (this.#watermark < this.#target) this.#scanChanged();
     this.#saveWatermark();
     if (this.isBusy && !this.#isPausing) this.#pause();
@@ -146,31 +157,43 @@ export class Sweeper implements BackgroundTask {
     const { raft, storage } = this.#deps;
     const until = storage.sweeps().pageEnd(this.#watermark, STEP_SIZE, this.#target);
     for (const log of storage.sweeps().changed(this.#watermark, until, raft.state.commitIndex))
-      this.#sweepOrMove(log);
+      this.#sweepOrMove(log, "entry");
     this.#watermark = until;
   }
 
   /** Sweeps a log if it is due. Otherwise moves it, if its time in the index is too late or has passed. */
-  #sweepOrMove({ incarnation, at }: ScheduledLog): void {
+  #sweepOrMove({ incarnation, at }: ScheduledLog, foundBy: "pass" | "entry"): void {
     const { raft, storage, host } = this.#deps;
     const view = storage.view(raft.state.commitIndex);
     const now = host.now();
     const isCollected = () => storage.sweeps().isCollected(incarnation.index);
-    const time = sweepTime({ incarnation, tail: view.tail(incarnation.id), view }, isCollected);
+    const tail = view.tail(incarnation.id);
+    const time = sweepTime({ incarnation, tail, view }, isCollected);
     if (time <= now && this.#sweep(incarnation)) return;
     const mustMove = at <= now ? time > now : time < at;
     if (mustMove) storage.sweeps().move(incarnation, time);
-    this.#passes.include(mustMove ? time : at);
+    const indexedAt = mustMove ? time : at;
+    if (time > now || this.#isRefused) {
+      this.#passes.include(indexedAt);
+      return;
+    }
+    // The log waits for a handler, or at a follower for the leader. Its appends must not count it again.
+    const until = expiryTime(incarnation.state, tail);
+    this.#passes.postpone({ at: indexedAt, logs: Number(foundBy === "pass"), until }, now);
   }
 
   /** Returns whether the log has a newer state now, which has its own time in the index. */
   #sweep({ id, name, index }: Incarnation): boolean {
-    const { raft, storage, host, propose } = this.#deps;
+    const { raft, storage, host, propose, permitted } = this.#deps;
     if (raft.state.role.name !== "leader" || this.#isRefused) return false;
     const view = storage.view(raft.state.lastIndex);
     const incarnation = view.incarnation(name);
     const isPresent = incarnation?.id === id && !incarnation.deleted;
-    const entry = isPresent ? sweep({ incarnation, tail: view.tail(id), view, now: host.now() }) : null;
+    const entry = isPresent
+      ? sweep({ incarnation, tail: view.tail(id), view, now: host.now() }, (before) =>
+          permitted(incarnation, before),
+        )
+      : null;
     if (entry === null && incarnation?.index === index) return false;
     const result = entry && propose({ by: "task", name, entry });
     if (typeof result === "string") {

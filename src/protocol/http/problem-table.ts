@@ -43,6 +43,35 @@ export const logProblems = {
       "You asked to wait until the handlers are idle, but one of them is waiting to retry a record, " +
       "or has stopped on it. `detail` has the error.",
   },
+  "handler-blocked": {
+    status: 409,
+    title: "The deployed code does not fit the handler's data",
+    description:
+      "The handler looks like a renamed one, has lost its `state` option, or can't migrate this state. " +
+      "Nothing was written. `detail` or `timberline handlers get` says what to do. See " +
+      "docs/guides/maintaining-state.md.",
+  },
+  "handler-behind": {
+    status: 409,
+    title: "A handler holds back too much of the log",
+    description:
+      "Retention waits for `handler`, and the log has grown too far beyond it. Nothing was written. " +
+      "Appends work again once the handler has caught up, or the log is trimmed.",
+  },
+  "unhandled-records": {
+    status: 409,
+    title: "A handler with state still needs these records",
+    description:
+      "`handler` has not handled the records from `position` on. Nothing was trimmed. Wait for it, or " +
+      "force the trim if its state can do without them.",
+  },
+  "state-changed": {
+    status: 412,
+    title: "The state has changed since it was listed",
+    description:
+      "A record, another operator or a deployment has changed the state, so `revision` is no longer " +
+      "current. Nothing was written. List the state again, and base your change on that.",
+  },
   "call-failed": {
     status: 422,
     title: "The handler gave up on the call",

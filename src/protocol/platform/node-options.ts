@@ -85,8 +85,12 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly archive: ArchiveOptions;
   readonly split: SplitOptions;
   readonly discovery: DiscoveryOptions;
+  /** How much handlers may hold back in one log beyond its retention. After that, it refuses appends. */
+  readonly heldBackMax: { readonly records: number; readonly bytes: number };
   readonly pool: PoolOptions;
 }
+
+export const defaultHeldBackMax = { records: 100_000, bytes: 33_554_432 };
 
 export const defaultDiscovery: DiscoveryOptions = {
   rowsMax: 500,
@@ -184,6 +188,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
       afterMs: constant("TIMBERLINE_SPLIT_AFTER_MS", 180_000),
     },
     discovery: defaultDiscovery,
+    heldBackMax: defaultHeldBackMax,
     pool: isPaid ? pools.paid : pools.free,
   };
 }

@@ -34,6 +34,7 @@ const answerKinds = {
   handler: ["handler", "handler-refused"],
   idle: ["idle"],
   state: ["state", "state-refused"],
+  "set-state": ["state-set", "state-changed", "state-refused"],
   bootstrap: ["bootstrap"],
   salvage: ["salvaged"],
   "salvage-block": ["salvaged-block"],

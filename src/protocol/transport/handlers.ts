@@ -1,3 +1,4 @@
+import type { StoredState } from "../../core/handlers/app-state.ts";
 import type { Letter } from "../../core/handlers/letters.ts";
 import type { Control, Replay, Timer } from "../../core/handlers/state.ts";
 import type { Refusal } from "../../core/log/outcome.ts";
@@ -60,6 +61,13 @@ export type HandlerOperation =
       readonly setBy: number;
       readonly after: string | null;
     }
+  /** Lists the states of all logs or of one, by name. */
+  | {
+      readonly kind: "states";
+      readonly log: string | null;
+      readonly after: string | null;
+      readonly limit: number;
+    }
   /** Removes some state of a handler that is no longer in the code. */
   | { readonly kind: "delete" }
   /**
@@ -88,6 +96,7 @@ export interface HandlerResults {
   readonly dismiss: null;
   readonly timers: { readonly timers: readonly Timer[]; readonly next: string | null };
   readonly fire: { readonly count: number; readonly next: string | null };
+  readonly states: { readonly states: readonly StateOfLog[]; readonly next: string | null };
   readonly delete: { readonly isDone: boolean };
   readonly restore: null;
 }
@@ -108,8 +117,8 @@ export type HandlerRefusal =
   | "too-many-redrives"
   /** An earlier replay has not finished. */
   | "replay-in-progress"
-  /** The replay would not begin at a log's first record, so it can't rebuild the handler's state. */
-  | "state-needs-all-records"
+  /** The handler has state, and the replay would do more than skip a failing record. */
+  | "replay-with-state"
   /** A request with a later `at` came first. */
   | "overtaken";
 
@@ -137,10 +146,37 @@ export interface StateRequest {
   readonly name: string;
 }
 
+/** The state after the records before `position`, or null for the initial one. */
+export interface StateOfLog {
+  readonly log: string;
+  readonly state: StoredState | null;
+  readonly position: number;
+  /** No other state of this handler and this name has the same one. */
+  readonly revision: string;
+}
+
+export interface StateRefused {
+  readonly kind: "state-refused";
+  readonly refusal: Refusal;
+}
+
 export type StateAnswer =
-  /** The state after the records before `position`. `json` is null for the initial one. */
-  | { readonly kind: "state"; readonly json: string | null; readonly position: number }
-  | { readonly kind: "state-refused"; readonly refusal: Refusal };
+  | ({ readonly kind: "state" } & Pick<StateOfLog, "state" | "position">)
+  | StateRefused;
+
+/** Replaces a state if it still has this revision. A repeat is refused, so it must not be sent twice. */
+export interface SetStateRequest {
+  readonly kind: "set-state";
+  readonly handler: string;
+  readonly name: string;
+  readonly state: StoredState;
+  readonly revision: string;
+}
+
+export type SetStateAnswer =
+  | ({ readonly kind: "state-set" } & Pick<StateOfLog, "position" | "revision">)
+  | { readonly kind: "state-changed" }
+  | StateRefused;
 
 /** Waits at a leader until its handlers have nothing left that they can do now, or for `waitMs`. */
 export interface IdleRequest {
@@ -153,6 +189,7 @@ export type IdleAnswer = { readonly kind: "idle" } & (
   /** If two answers of a shard have the same `progressIndex`, its handlers had no work in between. */
   | { readonly state: "idle"; readonly progressIndex: number }
   | { readonly state: "failed"; readonly handler: string; readonly log: HandlerLogStatus }
+  | { readonly state: "blocked"; readonly why: string }
 );
 
 /** What the leader of a shard reports about a handler. Times are ms since the epoch, on its clock. */
@@ -161,6 +198,9 @@ export interface HandlerStatus {
   /** Null if the handler is no longer in the code. */
   readonly pattern: string | null;
   readonly isPaused: boolean;
+  /** Why the handler gets no records at all, or null: see `core/handlers/admission.ts`. */
+  readonly blockedBy: string | null;
+  readonly heldBack: HeldBackStatus | null;
   readonly openLetters: number;
   /** The timers that have not fired yet. */
   readonly timers: number;
@@ -176,6 +216,17 @@ export interface HandlerStatus {
   /** False if more logs may have work than were counted. */
   readonly isComplete: boolean;
 }
+
+/** A log whose retention waits for a handler. */
+export interface HeldBackStatus {
+  readonly log: string;
+  /** How many records are past their retention. */
+  readonly records: number;
+  readonly refusesAppends: boolean;
+}
+
+export const worstHeldFirst = (a: HeldBackStatus, b: HeldBackStatus): number =>
+  Number(b.refusesAppends) - Number(a.refusesAppends) || b.records - a.records;
 
 export interface FailedCallStatus {
   readonly log: string;

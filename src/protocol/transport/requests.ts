@@ -24,6 +24,8 @@ import type {
   HandlerRequest,
   IdleAnswer,
   IdleRequest,
+  SetStateAnswer,
+  SetStateRequest,
   StateAnswer,
   StateRequest,
 } from "./handlers.ts";
@@ -62,6 +64,7 @@ export type Request = RequestHeader &
     | HandlerRequest
     | IdleRequest
     | StateRequest
+    | SetStateRequest
     | BootstrapRequest
     | SalvageRequest
     | SalvageBlockRequest
@@ -365,6 +368,7 @@ export type Answer = AnswerHeader &
     | EraseAnswer
     | IdleAnswer
     | StateAnswer
+    | SetStateAnswer
     | BootstrapAnswer
     | Salvaged
     | SalvagedBlock

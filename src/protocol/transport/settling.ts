@@ -58,6 +58,9 @@ const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = 
   "log-incomplete": false,
   "source-not-found": false,
   "fork-too-deep": false,
+  "unhandled-records": false,
+  "handler-behind": false,
+  "handler-blocked": false,
 
   // If the first batch is a week old, a trim makes the log forget it, and its key is free again.
   "batch-mismatch": false,

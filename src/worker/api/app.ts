@@ -43,13 +43,17 @@ const modules = [
     listConsumers: `get ${LOG}/consumers`,
     deleteConsumer: `delete ${LOG}/consumers/{consumer}`,
   }),
-  routesIn(() => import("./handlers/state.ts"), "handlers", {
+  routesIn(() => import("./handlers/status.ts"), "handlers", {
     listHandlers: "get /v1/handlers",
     getHandler: `get ${HANDLER}`,
   }),
   routesIn(() => import("./handlers/calls.ts"), "handlers", {
     callHandler: `post ${HANDLER}/logs/{log}/calls`,
+  }),
+  routesIn(() => import("./handlers/states.ts"), "handlers", {
     getHandlerState: `get ${HANDLER}/logs/{log}/state`,
+    listStates: `get ${HANDLER}/states`,
+    setHandlerState: `put ${HANDLER}/logs/{log}/state`,
   }),
   routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
   routesIn(() => import("./handlers/control.ts"), "handlers", {

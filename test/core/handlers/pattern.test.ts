@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { literalPrefix, matchesGlob } from "../../../src/core/handlers/pattern.ts";
+import { literalPrefix, matchesGlob, overlaps } from "../../../src/core/handlers/pattern.ts";
 
 test.each([
   ["events/abc", "events/abc", true],
@@ -53,4 +53,21 @@ test("any pattern matches the same paths as its regular expression", () => {
     return matchesGlob(pattern.join("/"), path.join("/")) === expression.test(`${path.join("/")}/`);
   });
   fc.assert(holds, { numRuns: 2_000 });
+});
+
+test("two patterns overlap exactly if some name matches both", () => {
+  const upTo = (length: number, parts: readonly string[]): string[] =>
+    length === 0
+      ? []
+      : [...parts, ...upTo(length - 1, parts).flatMap((rest) => parts.map((part) => `${part}/${rest}`))];
+  const names = upTo(4, ["a", "b"]);
+  const patterns = upTo(3, ["a", "b", "*", "**"]);
+  for (const one of patterns) {
+    const matching = names.filter((name) => matchesGlob(one, name));
+    const expected = patterns.filter((other) => matching.some((name) => matchesGlob(other, name)));
+    expect(
+      patterns.filter((other) => overlaps(one, other)),
+      one,
+    ).toEqual(expected);
+  }
 });

@@ -13,7 +13,7 @@ const source: HandlerSource = { ...context, tail: 500, seek: () => 50, endAt: (i
 
 it.each([
   ["at the tail", cursorAt(450), 500],
-  ["where a replay ends", cursorAt(10, { replay: { until: 20, emits: false, state: null } }), 20],
+  ["where a replay ends", cursorAt(10, { replay: { until: 20, emits: false } }), 20],
   ["early among records that have failed together", cursorAt(10, { suspects: { until: 20, size: 5 } }), 15],
 ])("a job ends %s", (_, cursor, until) => {
   expect(nextStep(cursor, control, records, now)).toEqual({ kind: "invoke", until });
@@ -29,7 +29,7 @@ it("a backoff ends at its time, with a resume, or if the clock was set far back"
 const watermark = { pattern: "in/*", index: 70, after: null };
 
 it("a new incarnation inherits nothing from the old one's cursor, and ignores the watermark", () => {
-  const replay = { until: 99, emits: false, state: null };
+  const replay = { until: 99, emits: false };
   const old = cursorAt(10, { log: 4, retry: failedAgain(null, "503", context), replay });
   expect(currentCursor(old, source, { watermarks: [watermark], replay: null })).toEqual(cursorAt(0));
 });

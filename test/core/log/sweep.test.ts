@@ -20,7 +20,9 @@ function swept(create: Command, times: readonly number[], now: number, name = "a
   if (name !== "a") run(storage, [forkOf("a", name, 3), appendTo(name)], { now: times.at(-1) ?? 0 });
   const view = storage.view(everything);
   const incarnation = view.incarnation(name);
-  return incarnation && sweep({ incarnation, tail: view.tail(incarnation.id), view, now });
+  return (
+    incarnation && sweep({ incarnation, tail: view.tail(incarnation.id), view, now }, (before) => before)
+  );
 }
 
 const earliest = (entry: LogEntry | null) => entry?.kind === "alter" && entry.state.earliest;
@@ -42,7 +44,7 @@ describe("a sweep", () => {
         const log = { ...(head ?? expect.fail("no log")), view: storage.view(everything) };
         const at = sweepTime(log, () => true);
         for (const now of [at - 1, at, 1e12].filter((time) => time >= 0 && time <= 1e12))
-          expect(sweep({ ...log, now }) !== null).toBe(now >= at);
+          expect(sweep({ ...log, now }, (before) => before) !== null).toBe(now >= at);
       }),
     );
   });

@@ -89,8 +89,7 @@ async function waiting() {
 
 it.each<[string, (app: Ledger) => unknown]>([
   ["its log is deleted", (app) => app.do({ kind: "delete", name: "in/a" })],
-  ["an operator skips its record", (app) => app.replay("in/a", 1)],
-  ["its record is trimmed", (app) => [app.trim(1), app.operate({ kind: "resume", at: app.now })]],
+  ["its record is trimmed by force", (app) => app.trim(1, true)],
 ])("a waiting call ends at once if %s", async (_, change) => {
   const { app, answers } = await waiting();
   change(app);
@@ -225,4 +224,14 @@ it("a retry finds its result after the record is archived, and after it is trimm
   app.trim(10);
   await app.pass(10_000);
   expect(await app.call(1, "1")).toMatchObject(returned(2));
+});
+
+it("a waiting call ends at once if an operator skips its failing record", async () => {
+  const app = await new Ledger().open({ onFailure: "stop" });
+  app.broken.add(1);
+  const answers = app.cluster.send(1, calling("in/a", 1, "x"));
+  await app.pass(3_000);
+  app.replay("in/a", 1);
+  await app.pass(100);
+  expect(answers).toMatchObject([{ call: { status: "gone" } }]);
 });

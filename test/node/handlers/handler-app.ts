@@ -2,6 +2,7 @@ import { expect } from "vitest";
 import type { Invocation, JobResult, Report } from "../../../src/core/handlers/invocation.ts";
 import { letterId } from "../../../src/core/handlers/letters.ts";
 import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
+import { clipBatch } from "../../../src/core/log/records.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
@@ -190,7 +191,9 @@ export class HandlerApp {
     const request = asking({ kind: "page", name, from: { at: "earliest" }, ...limits });
     const answer = this.ask(request, this.#shardOf(name));
     if (answer.kind !== "result") throw new Error(JSON.stringify(answer));
-    return answer.result?.kind === "page" ? valuesIn(answer.result.batches) : [];
+    if (answer.result?.kind !== "page") return [];
+    const { batches, from, next } = answer.result;
+    return valuesIn(batches.map((batch) => clipBatch(batch, from, next)));
   }
 
   operate(operation: HandlerOperation, shard = "main"): Answer {

@@ -22,7 +22,7 @@ export function calling(log: string, amount: number | string, id: string, waitMs
 export class Ledger extends HandlerApp {
   /** The amounts for which the function throws, after it has changed the state. */
   readonly broken = new Set<unknown>();
-  /** What each amount is multiplied by, so that a rebuilt state can be told from the old one. */
+  /** What each amount is multiplied by, so that a second run of a record can be told from the first. */
   factor = 1;
   ioMs = 0;
 
@@ -68,7 +68,7 @@ export class Ledger extends HandlerApp {
   state(name = "in/a", shard = "main"): readonly [number | null, number] {
     const answer = this.ask({ kind: "state", handler: "bill", name }, shard);
     if (answer.kind !== "state") throw new Error(JSON.stringify(answer));
-    return [answer.json && JSON.parse(answer.json).sum, answer.position];
+    return [answer.state && JSON.parse(answer.state.json).sum, answer.position];
   }
 
   replay(log: string | null = "in/a", seq = 0): Answer {
@@ -76,8 +76,8 @@ export class Ledger extends HandlerApp {
     return this.operate({ kind: "replay", log, from, emits: false, at: this.now });
   }
 
-  trim(before: number): void {
-    this.do({ kind: "trim", name: "in/a", before });
+  trim(before: number, force = false): void {
+    this.do({ kind: "trim", name: "in/a", before, force });
   }
 }
 

@@ -110,7 +110,9 @@ describe.each([
 it("outputs of two handlers and two sources for another shard are not taken for repeats", async () => {
   const app = await twoShards(far);
   const run = (_: unknown, { emit }: HandlerContext) => emit(far, { json: 1 });
-  await app.deployAll(["a", "b"].map((name) => define(name, { logs: "in/*" }, { form: "record", run })));
+  await app.deployAll(
+    ["bill", "other"].map((name) => define(name, { logs: "in/*" }, { form: "record", run })),
+  );
   app.ask({ kind: "commands", commands: [source, `${source}~2`].map((log) => appending(log, [0])) });
   await app.untilIdle();
   expect(app.read(far)).toHaveLength(4);

@@ -24,8 +24,9 @@ it("a wider pattern finds the old records of its new logs, and repeats none", as
 
 it("an added handler starts, and a removed one stops", async () => {
   const app = new HandlerApp();
-  await app.deployAll([naming("old", "in/*")]);
+  await app.deployAll([naming("old", "other/*")]);
   app.reload([naming("new", "in/*")]);
+  app.append("other/a", 0);
   app.append("in/a", 0);
   await app.untilIdle();
   expect(app.read()).toEqual(["new in/a"]);

@@ -30,8 +30,12 @@ export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> 
 export async function restore(app: HandlerApp, file: File, { shards = ["main"] } = {}) {
   const { controls } = await contentsOf(sectionsOf(inPieces(file)));
   const sendControls = (phase: "begin" | "end"): void => {
-    for (const control of controls.values())
-      for (const shard of shards) app.operate({ kind: "restore", control: controlAt(phase, control) }, shard);
+    for (const [handler, control] of controls)
+      for (const shard of shards)
+        app.ask(
+          { kind: "handler", handler, operation: { kind: "restore", control: controlAt(phase, control) } },
+          shard,
+        );
   };
   const steps = restoreCommands(new Uint8Array(pack(await stepsFrom(file)))) as RestoreCommand[];
   sendControls("begin");

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/log/settings.ts";
-import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
+import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
@@ -87,10 +87,9 @@ describe("a handler gets", () => {
   );
 });
 
-describe.each<[string, Partial<Settings>, string]>([
-  ["retention", { retention: { ...keepAll, ageMs: 20_000 } }, "were trimmed"],
-  ["time to live", { ttlS: 20 }, "expired"],
-])("when the %s of a log ends,", (_, settings, what) => {
+describe("when the time to live of a log ends,", () => {
+  const settings = { ttlS: 20 };
+
   async function lapse(app: HandlerApp): Promise<void> {
     await app.pass(minuteMs);
     app.append("unrelated", 0);
@@ -107,7 +106,7 @@ describe.each<[string, Partial<Settings>, string]>([
     app.operate({ kind: "pause", at: app.now });
     app.append("in/a", ...range(seq, 3));
     await lapse(app);
-    const error = `Records ${seq} to 2 ${what} before they were handled.`;
+    const error = `Records ${seq} to 2 expired before they were handled.`;
     expect(app.letters()).toMatchObject([{ log: "in/a", seq, count: 3 - seq, error }]);
     app.do(creating(settings));
     app.append("in/a", 3);
@@ -121,7 +120,7 @@ describe.each<[string, Partial<Settings>, string]>([
     app.do(creating(settings));
     app.append("in/a", 0);
     await app.pass(3 * minuteMs);
-    expect(app.letters()).toMatchObject([{ seq: 0, error: expect.stringContaining(what) }]);
+    expect(app.letters()).toMatchObject([{ seq: 0, error: expect.stringContaining("expired") }]);
   });
 
   it("handled records leave none", async () => {

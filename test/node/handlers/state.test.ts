@@ -1,9 +1,11 @@
 import { describe, expect, it } from "vitest";
+import * as z from "zod";
 import { appKeys } from "../../../src/core/handlers/app-state.ts";
+import { letterId } from "../../../src/core/handlers/letters.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
 import { everything } from "../storage/fixture.ts";
-import { nameIn } from "./handler-app.ts";
+import { nameIn, Service } from "./handler-app.ts";
 import { Ledger, returned } from "./ledger.ts";
 
 const hourMs = 3_600_000;
@@ -169,101 +171,70 @@ describe("a log's state", () => {
 });
 
 describe("a replay", () => {
-  /** Returns when the replay has applied the first of three records, at ten times its amount. */
-  async function rebuilding(log: string | null = "in/a"): Promise<Ledger> {
+  const refused = { reason: "replay-with-state" };
+
+  it.each<[string, (app: Ledger) => unknown]>([
+    ["the function would decide otherwise", (app) => Object.assign(app, { factor: 10 })],
+    ["the schema has become stricter", (app) => app.open({ schema: z.int().max(500) })],
+    ["a dismissed record would succeed", (app) => app.broken.clear()],
+  ])("is refused, so the state stays although %s", async (_, change) => {
     const app = await new Ledger().open();
-    await app.add(1, 2, 4);
-    Object.assign(app, { factor: 10, ioMs: 1_000 });
-    app.replay(log);
-    await app.pass(1_500);
-    return app;
-  }
-
-  it.each(["in/a", null])("of %s rebuilds the state on the side, and survives a restart", async (log) => {
-    const app = await rebuilding(log);
-    expect(app.state()).toEqual([7, 3]);
-    app.append("in/a", 8);
-    app.restart();
-    await app.untilIdle();
-    expect(app.state()).toEqual([150, 4]);
-  });
-
-  it("keeps the old state if the log is trimmed meanwhile, and says so", async () => {
-    const app = await rebuilding();
-    app.trim(3);
-    expect(await app.call(8, "next")).toMatchObject(returned(87));
-    expect(app.letters()).toMatchObject([{ error: expect.stringContaining("keeps its old state") }]);
-  });
-
-  it.each([
-    ["once it has ended", 0, 70],
-    ["unless a trim has kept the old state, which includes it", 3, 7],
-  ])("lets an operator retry a record that has failed in it, %s", async (_, before, sum) => {
-    const app = await rebuilding();
-    app.broken.add(2);
-    app.trim(before);
-    await app.untilIdle();
-    expect(app.letters()[0]?.seq).toBe(1);
-    app.broken.clear();
-    app.redrive();
-    await app.untilIdle();
-    expect(app.state()).toEqual([sum, 3]);
-  });
-
-  it("is refused unless it begins at the first record", async () => {
-    const app = await new Ledger().open();
-    const refused = { reason: "state-needs-all-records" };
-    await app.add(1, 2);
-    expect(app.replay("in/a", 1)).toMatchObject(refused);
-    app.trim(1);
-    expect(app.replay()).toMatchObject(refused);
+    app.broken.add(5_000);
+    await app.add(1_000, -800, 5_000, 50);
+    app.operate({ kind: "dismiss", ids: app.letters().map(letterId) });
+    await change(app);
     const count = { kind: "count", log: null, from: { timestamp: 0 }, after: null } as const;
-    expect(app.operate(count)).toMatchObject(refused);
-    app.replay(null);
+    expect([app.replay(), app.replay(null), app.operate(count)]).toMatchObject([refused, refused, refused]);
     await app.untilIdle();
-    expect(app.state()).toEqual([3, 2]);
+    expect(app.state()).toEqual([250, 4]);
   });
 
-  it.each(sizes)("skips a call that failed days ago, with a %s state", async (_, options) => {
-    const app = await new Ledger().open(options);
+  it("skips the record at which a log fails, and no other", async () => {
+    const app = await new Ledger().open({ onFailure: "stop" });
     app.broken.add(2);
+    await app.add(1, 2, 4);
+    expect(app.replay("in/a", 3)).toMatchObject(refused);
+    expect(app.replay("in/a", 2)).toMatchObject({ result: null });
+    await app.untilIdle();
+    expect(app.state()).toEqual([5, 3]);
+    app.operate({ kind: "pause", at: app.now });
+    await app.add(8);
+    expect(app.replay("in/a", 4)).toMatchObject(refused);
+  });
+
+  it.each(["in/a", null])("of %s ends if the handler gains state", async (log) => {
+    const app = await new Ledger().deploy();
+    await app.add(1, 2);
+    app.operate({ kind: "pause", at: app.now });
+    expect(app.replay(log)).toMatchObject({ result: null });
+    await app.open();
+    app.operate({ kind: "resume", at: app.now });
+    await app.add(4);
+    await app.untilIdle();
+    expect(app.state()).toEqual([4, 3]);
+  });
+
+  it("without state skips a call that failed days ago", async () => {
+    const service = new Service();
+    const app = await new Ledger().deploy({ maxRetries: 0 }, service.failing(2));
     await app.call(1, "first");
     expect(await app.call(2, "second")).toMatchObject({ status: "failed" });
-    expect(app.letters()).toEqual([]);
-    app.broken.clear();
+    service.isDown = false;
     app.cluster.jumpClocks(100 * hourMs);
     await app.call(4, "third");
-    app.factor = 10;
     app.replay();
     await app.untilIdle();
-    expect(app.state()).toEqual([50, 3]);
+    expect([app.seqs, app.letters()]).toEqual([[0, 1, 2, 0, 2], []]);
     expect(await app.call(2, "second")).toMatchObject({ status: "failed" });
-    expect(await app.call(4, "third")).toMatchObject(returned(5));
   });
 
-  it("skips open dead letters, whose retry waits for its end", async () => {
-    const app = await new Ledger().open({ maxBatchSize: 10 });
-    app.broken.add(100);
-    await app.add(...range(0, 70).map((at) => (at % 32 === 0 ? 100 : 1)));
-    app.broken.clear();
-    app.ioMs = 10;
-    app.replay();
-    app.redrive();
-    await app.untilIdle();
-    expect([app.state(), app.letters()]).toEqual([[367, 70], []]);
-  });
-
-  it("does not apply a record whose dead letter was retried before it twice", async () => {
-    const app = await new Ledger().open();
-    app.broken.add(2);
-    await app.add(1, 2);
-    app.broken.clear();
-    app.ioMs = 500;
-    app.redrive();
-    await app.pass(100);
-    app.replay();
-    await app.untilIdle();
-    expect([app.state(), app.letters()]).toEqual([[3, 2], []]);
+  it.each([{}, { state: {} }])("does not multiply a repeating timer, with %j", async (options) => {
+    const app = new Ledger();
+    await app.deploy(options, (_, { emit, log }) => emit(log, { json: 0 }, { delay: "30d" }));
+    await app.add(0);
+    app.operate({ kind: "replay", log: null, from: { timestamp: 0 }, emits: true, at: app.now });
+    await app.pass(5_000);
+    expect(app.status()?.timers).toBe(1);
   });
 });
 

@@ -27,18 +27,23 @@ export const bankMutants: readonly HandlerMutant[] = [
     fault: "",
   },
   {
-    name: "bank: a replay applies a call that has failed",
-    file: "src/node/handlers/turn.ts",
-    original: 'if ("error" in result) omitted',
-    fault: "if (false) omitted",
+    name: "bank: a replay applies records to a state again",
+    file: "src/core/handlers/position.ts",
+    original: "if (source.control.hasState) return withoutReplay(cursor);",
+    fault: "",
     needs: feature("replays of the bank"),
-  },
-  {
-    name: "bank: a replay starts with the current state",
-    file: "src/node/handlers/turn.ts",
-    original: "stateOf(turn) : replay.state",
-    fault: "stateOf(turn) : (replay.state ?? stateOf(turn))",
-    needs: feature("replays of the bank"),
+    also: [
+      {
+        file: "src/node/handlers/operations.ts",
+        original: "skipsFailure(from, cursor, source)",
+        fault: "true",
+      },
+      {
+        file: "src/core/handlers/results.ts",
+        original: "timers: outward,",
+        fault: "timers: outward, state,",
+      },
+    ],
   },
   {
     name: "bank: a read of the state is not confirmed",
@@ -60,14 +65,14 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: code without state gets records",
-    file: "src/node/handlers/scheduler.ts",
-    original: "return this.#control.hasState && !this.handler.hasState;",
-    fault: "return false;",
+    file: "src/core/handlers/admission.ts",
+    original: "hasState || !control?.hasState",
+    fault: "true",
     needs: feature("deployments"),
     also: [
       {
         file: "src/node/handlers/scheduler.ts",
-        original: "control.value.hasState !== this.handler.hasState",
+        original: "hasState !== this.handler.hasState",
         fault: "false",
       },
     ],

@@ -86,8 +86,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: trimmed records get no letter",
     file: results,
-    original: "cursor.position < earliest ? [] : [opening(letter)]",
-    fault: "[]",
+    original: "letters: [opening(letter)]",
+    fault: "letters: []",
     needs: feature("trims"),
   },
   {
@@ -147,7 +147,7 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: a handler that should stop goes on",
     file: results,
-    original: 'handler.onFailure === "stop"',
+    original: 'context.handler.onFailure === "stop"',
     fault: "false",
   },
   {

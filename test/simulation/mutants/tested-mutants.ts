@@ -12,6 +12,14 @@ export interface TestedMutant extends Mutant {
 
 export const testedMutants: readonly TestedMutant[] = [
   {
+    name: "handlers: a replay runs a call that has failed",
+    file: "src/node/handlers/turn.ts",
+    original: 'if ("error" in result) failed',
+    fault: "if (false) failed",
+    tests: "test/node/handlers/state.test.ts",
+    named: "skips a call that failed",
+  },
+  {
     name: "follower commit: the leader's reads don't cover it",
     file: "src/core/raft/follower-commit.ts",
     original: "  leader.delegatedIndex = durableIndex;\n",

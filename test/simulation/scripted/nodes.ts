@@ -118,7 +118,10 @@ export class ScriptedNodes implements Nodes {
 
   async status(to: NodeAddress): Promise<Status | null> {
     const node = this.#reach(to);
-    return this.hanging.has(nameOf(to)) ? new Promise(() => {}) : node.status();
+    if (this.hanging.has(nameOf(to))) return new Promise(() => {});
+    const status = node.status();
+    const handlers = status && node.handlers;
+    return status && handlers ? { ...status, handlers } : status;
   }
 
   async prepare(to: NodeAddress, identity: Identity): Promise<boolean> {

@@ -1,6 +1,7 @@
 import {
   defaultDiscovery,
   defaultForgetting,
+  defaultHeldBackMax,
   type NodeOptions,
   pools,
 } from "../../../src/protocol/platform/node-options.ts";
@@ -41,6 +42,7 @@ export const testOptions: NodeOptions = {
     orphanScanMs: 10_000,
   },
   discovery: defaultDiscovery,
+  heldBackMax: defaultHeldBackMax,
   pool: pools.paid,
   split: { shardsMax: 1, writesPerSecond: 300, afterMs: 5_000 },
 };

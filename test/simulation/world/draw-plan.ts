@@ -8,6 +8,7 @@
 import {
   defaultDiscovery,
   defaultForgetting,
+  defaultHeldBackMax,
   type NodeOptions,
   pools,
 } from "../../../src/protocol/platform/node-options.ts";
@@ -232,6 +233,7 @@ function drawOptions(random: Random, electionTimeoutMs: number): Omit<NodeOption
     readersMax: random.pick([1, 1_000, 1_000]),
     callBytesMax: 8_388_608,
     discovery: defaultDiscovery,
+    heldBackMax: defaultHeldBackMax,
     pool: pools.paid,
     split: { shardsMax: 1, writesPerSecond: 1, afterMs: 1 },
     leaderRegions: random.pick([[], [], ["weur"], ["enam", "weur"]]),

@@ -10,6 +10,7 @@ import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
 import type { HandlerState } from "../../../src/client/handler-state.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
+import type { ListedState } from "../../../src/client/states.ts";
 import type { Refusal } from "../../../src/core/log/outcome.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { problemBody } from "../../../src/protocol/http/problem.ts";
@@ -24,7 +25,8 @@ import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
 import { memberFacts, type statusOutput } from "../../../src/worker/api/cluster/status.ts";
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
 import type { letterOutput } from "../../../src/worker/api/handlers/dead-letters.ts";
-import type { handlerOutput } from "../../../src/worker/api/handlers/state.ts";
+import type { listedOutput } from "../../../src/worker/api/handlers/states.ts";
+import type { handlerOutput } from "../../../src/worker/api/handlers/status.ts";
 import type { timerOutput } from "../../../src/worker/api/handlers/timers.ts";
 import type { changedOutput } from "../../../src/worker/api/logs/logs.ts";
 import type { createdOutput, logOutput } from "../../../src/worker/api/logs/schemas.ts";
@@ -57,6 +59,7 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<ClusterStatus>().toEqualTypeOf<ClientView<typeof statusOutput>>();
   expectTypeOf<MembersChanged>().toEqualTypeOf<ClientView<typeof membersOutput>>();
   expectTypeOf<Leadership>().toEqualTypeOf<ClientView<typeof leaderOutput>>();
+  expectTypeOf<keyof ListedState>().toEqualTypeOf<keyof ClientView<typeof listedOutput>>();
   expectTypeOf<Purged>().toEqualTypeOf<ClientView<typeof purgeOutput>>();
   expectTypeOf<SplitPlanned>().toEqualTypeOf<ClientView<typeof splitOutput>>();
   expectTypeOf<Region>().toEqualTypeOf<ServedRegion>();
@@ -125,6 +128,12 @@ const refusals: {
     { earliest: 1, tail: 2 },
   ],
   "fork-too-deep": [{ depthMax: 64 }, { depthMax: 64 }],
+  "unhandled-records": [
+    { handler: "a", position: 1 },
+    { handler: "a", position: 1 },
+  ],
+  "handler-behind": [{ handler: "a" }, { handler: "a" }],
+  "handler-blocked": [{ why: "It was renamed." }, {}],
   "version-mismatch": [{ version: 1 }, { version: 1 }],
   "lease-held": [{ lease: { holder: "a", until: 1, ms: 1 } }, { holder: "a", until: 1 }],
 };

@@ -1,5 +1,5 @@
 import type { DeadLetterOptions } from "../../../client/handler.ts";
-import { rebuildWarning, replaySize, stateCaption } from "../../../wording/handlers.ts";
+import { replaySize, stateCaption } from "../../../wording/handlers.ts";
 import { count, exactSpan, visibleLines } from "../../../wording/text.ts";
 import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -111,10 +111,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
         const maySkip = size.records === 0 && log !== undefined && (from ?? "earliest") !== "earliest";
         const outputs = emit ? "They emit their outputs again." : "They emit nothing.";
         const effect = maySkip ? "Unhandled records before that position are skipped." : outputs;
-        await askToConfirm(
-          `${name} will repeat ${replaySize(size)} of ${where}. ${effect}${rebuildWarning(size)}`,
-          yes,
-        );
+        await askToConfirm(`${name} will repeat ${replaySize(size)} of ${where}. ${effect}`, yes);
       }
       const size = await handler.replay({ log, from, emit });
       await printOutput({ name, ...size }, () => `${name} now repeats ${replaySize(size)} of ${where}.`);

@@ -151,10 +151,15 @@ export const logs = commandSet("List, create, change and delete logs.", {
   trim: command({
     about: "Drop the records before a sequence number. This can't be undone.",
     example: "orders 1000",
-    takes: { log, before: argument("<seq>", "the first record to keep", whole()), yes },
-    async run({ log, before, yes }) {
+    takes: {
+      log,
+      before: argument("<seq>", "the first record to keep", whole()),
+      force: option("--force", "drop even records that a handler with state has not handled"),
+      yes,
+    },
+    async run({ log, before, force, yes }) {
       await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
-      const changed = await connect().timberline.log(log).trim(before);
+      const changed = await connect().timberline.log(log).trim(before, { force });
       await printOutput(changed, ({ earliest }) => `${log} begins at ${earliest} now.`);
     },
   }),

@@ -22,6 +22,10 @@ const control = z.strictObject({
     .array(z.tuple([natural.max(SLOTS - 1), z.string().min(1).max(256)]))
     .min(1)
     .max(256),
+  pattern: z
+    .string()
+    .regex(/^[!-~]{1,1024}$/)
+    .nullable(),
   isPaused: z.boolean(),
   hasState: z.boolean(),
   resumedAt: timeSchema,
@@ -72,8 +76,10 @@ function isJson(text: string): boolean {
   }
 }
 
-const json = (lengthMax: number) => z.string().max(lengthMax).refine(isJson).nullable();
-const state = json(STATE_BYTES_MAX);
+const json = (lengthMax: number) => z.string().max(lengthMax).refine(isJson);
+const state = z
+  .strictObject({ json: json(STATE_BYTES_MAX), version: natural, fields: z.array(z.string()) })
+  .nullable();
 const bound = z.string().regex(/^[ -~]{1,512}$/);
 
 const cursor = z.strictObject({
@@ -83,9 +89,7 @@ const cursor = z.strictObject({
   suspects: z.strictObject({ until: seq, size: z.int().min(1) }).nullable(),
   lostCalls: natural,
   retry: retry.nullable(),
-  replay: z
-    .strictObject({ until: seq, emits: z.boolean(), state, isRebuild: z.literal(true).optional() })
-    .nullable(),
+  replay: z.strictObject({ until: seq, emits: z.boolean() }).nullable(),
   replayedAt: timeSchema,
   outbox: outbox.nullable(),
   redrives: z.array(z.strictObject({ after: bound, last: bound })),
@@ -105,7 +109,6 @@ const letter = z.strictObject({
   error,
   attempts: natural,
   failedAt: timeSchema,
-  isInOldState: z.literal(true).exactOptional(),
   emits: z.boolean(),
 });
 
@@ -122,7 +125,7 @@ const timer = z.strictObject({
 
 const results = z.array(
   z
-    .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX) })
+    .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
     .or(z.strictObject({ seq, at: timeSchema, error })),
 );
 
@@ -145,5 +148,7 @@ export const handlerStepInputs = [
   step("results", results.min(1)),
   step("letters", letters),
   step("timer", timer),
-  step("cursor", cursor).extend({ state: encoded(z.strictObject({ state, results })).nullable() }),
+  step("cursor", cursor).extend({
+    state: encoded(z.strictObject({ state, revision: natural, results })).nullable(),
+  }),
 ] as const;

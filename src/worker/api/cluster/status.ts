@@ -13,7 +13,7 @@ import type { PeerStatus, Status } from "../../../protocol/transport/status.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { membersFound, type ShardStatus } from "../../../routing/shard-status.ts";
 import { json, queryWith, route } from "../../http/api-route.ts";
-import { handlerSummary, knownHandlers } from "../handlers/state.ts";
+import { handlerSummary, knownHandlers } from "../handlers/status.ts";
 import { reachShard, type ShardReport, statusOfCluster, statusOfShard, withGrace } from "./cluster-status.ts";
 import { configurationExample, configurationOf, configurationOutput } from "./configuration-output.ts";
 import { growthOf, growthOutput } from "./splits.ts";

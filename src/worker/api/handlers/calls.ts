@@ -1,4 +1,4 @@
-// Calls a handler, and reads its state in one log (decision 44).
+// Calls a handler (decision 44).
 //
 // A result is only ever found through its call's id and record, never by its position.
 
@@ -20,11 +20,11 @@ import { json, noWrite, queryWith, route } from "../../http/api-route.ts";
 import { endingWithRequest } from "../../http/request-context.ts";
 import { refusalWithoutAdmin } from "../logs/append.ts";
 import { callBatch } from "./call-record.ts";
-import { handlerNotFound, handlerParams, withoutDoubt } from "./operations.ts";
+import { handlerNotFound, handlerParams } from "./operations.ts";
 
 const DEFAULT_WAIT_MS = 10_000;
 
-const handlerLogParams = handlerParams.extend({ log: logName });
+export const handlerLogParams = handlerParams.extend({ log: logName });
 
 const callOutput = z
   .object({
@@ -34,16 +34,7 @@ const callOutput = z
   })
   .meta({ ...z.named("CallResult"), example: { seq: 7, duplicate: false, result: { paid: true } } });
 
-const stateOutput = z
-  .object({
-    state: z
-      .record(z.string(), z.unknown())
-      .describe("Fields that were never stored have their initial values."),
-    position: z.int().describe("The state reflects the records before this sequence number."),
-  })
-  .meta({ ...z.named("StateAtPosition"), example: { state: { balance: 20 }, position: 8 } });
-
-const exposure = (use: string): string =>
+export const exposure = (use: string): string =>
   `Unless the handler's option \`expose\` has \`"${use}"\`, the token must also allow \`read\` on all logs.`;
 
 /** `POST /v1/handlers/{handler}/logs/{log}/calls`. */
@@ -69,6 +60,8 @@ export const callHandler = route({
     "too-large",
     "storage-full",
     "quota-exceeded",
+    "handler-behind",
+    "handler-blocked",
   ],
   params: handlerLogParams,
   query: queryWith({
@@ -122,34 +115,11 @@ export const callHandler = route({
   },
 });
 
-/** `GET /v1/handlers/{handler}/logs/{log}/state`. */
-export const getHandlerState = route({
-  summary: "Read a handler's state in one log",
-  description:
-    "The state includes every call that was answered before this request. A log that does not exist has " +
-    `the initial state, at position 0. ${exposure("state")}`,
-  allows: "read",
-  problems: ["not-found", "log-incomplete"],
-  params: handlerLogParams,
-  responses: { 200: json("The committed state.", stateOutput) },
-  async handle({ c, api, params, grant, context }) {
-    const { handler, log: name } = params;
-    const { initialState } = declarationFor("state", params, grant);
-    if (initialState === null) throw new ProblemError("not-found", `The handler ${handler} has no state.`);
-    const ctx = await context();
-    const request = { kind: "state", handler, name } as const;
-    const answer = await withoutDoubt(ctx, api.shards.toLeader(ctx.call, ctx.shard, name, request));
-    if (answer.kind === "state-refused") throw refusalProblem(answer.refusal, name);
-    const state = { ...JSON.parse(initialState.json), ...JSON.parse(answer.json ?? "{}") };
-    return c.json({ state, position: answer.position });
-  },
-});
-
 /** Such a token can already see each handler's errors and dead letters. */
-const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
+export const seesHandlers = (grant: Grant): boolean => allows(grant, "read", "");
 
 /** Throws `forbidden` and `not-found`. */
-function declarationFor(...request: Parameters<typeof findDeclaration>): WorkerDeclaration {
+export function declarationFor(...request: Parameters<typeof findDeclaration>): WorkerDeclaration {
   const found = findDeclaration(...request);
   if (found instanceof ProblemError) throw found;
   return found;

@@ -19,6 +19,7 @@ import {
   inquire,
   nullIfUnknown,
   replayInProgress,
+  replayWithState,
   send,
 } from "./operations.ts";
 
@@ -84,29 +85,22 @@ const replayInput = z
   .strictObject({
     ...rangeFields(z.int().min(0)),
     emit: z.boolean().optional().describe("Whether the repeated records emit again. By default they don't."),
-    cursor: listQuery("logs", countCursor).cursor,
   })
   .refine(isRange, rangeRule)
   .meta({ ...z.named("Replay"), example: { log: "orders", seq: 0 } });
-
-const checkOutput = z
-  .object({ cursor: z.string().describe("Send the request again with this cursor.") })
-  .meta({ ...z.named("ReplayCheck"), example: { cursor: "MzI3Njg=" } });
 
 /** `POST /v1/handlers/{handler}/replay`. */
 export const replayHandler = route({
   summary: "Replay records to a handler",
   description:
     "The records keep their ids. A paused handler stays paused. Each request starts a replay, so " +
-    "check the handler's status before you send one again.",
+    "check the handler's status before you send one again. A handler with state can only skip the " +
+    "record at which a log fails.",
   allows: "admin",
   problems: ["not-found", "log-not-found", "conflict", "overtaken"],
   params: handlerParams,
   body: replayInput,
-  responses: {
-    200: json("The replay has not begun. The handler has state, and more logs must be checked.", checkOutput),
-    204: { description: "The replay has begun." },
-  },
+  responses: { 204: { description: "The replay has begun." } },
   async handle({ c, params: { handler }, body, context }) {
     const ctx = await context();
     const { log = null, emit: emits = false } = body;
@@ -114,11 +108,8 @@ export const replayHandler = route({
     const { at, shards } = await describeHandler(ctx, handler);
     // If one shard refused the replay itself, the others would already have begun. So all are checked first.
     if (log !== null) await countInLog(ctx, handler, log, from);
+    else if (shards.some(({ hasState }) => hasState)) throw replayWithState(handler);
     else if (shards.some(({ isReplaying }) => isReplaying)) throw replayInProgress(handler);
-    else if (shards.some(({ hasState }) => hasState)) {
-      const { cursor } = await countPage(ctx, handler, from, body.cursor);
-      if (cursor !== null) return c.json({ cursor });
-    }
     await changeEachShard(ctx, (shard) => send(shard, handler, { kind: "replay", log, at, from, emits }));
     return c.body(null, 204);
   },
@@ -127,10 +118,9 @@ export const replayHandler = route({
 const countOutput = z
   .object({
     records: z.int().min(0).describe("How many records would be repeated in the logs of this page."),
-    rebuilds_state: z.boolean().describe("Whether the handler has state, which a replay rebuilds."),
     cursor: cursorOutput,
   })
-  .meta({ ...z.named("ReplayCount"), example: { records: 600, rebuilds_state: false, cursor: null } });
+  .meta({ ...z.named("ReplayCount"), example: { records: 600, cursor: null } });
 
 /**
  * The maximum number of steps of a count in one request. Each is a call to a leader, for a few hundred logs.
@@ -153,14 +143,14 @@ export const countReplay = route({
   responses: { 200: json("The count.", countOutput) },
   async handle({ c, params: { handler }, query, context }) {
     const ctx = await context();
-    const { isDeclared, shards } = await describeHandler(ctx, handler);
+    const { isDeclared } = await describeHandler(ctx, handler);
     if (!isDeclared) throw handlerNotFound(handler);
     const from = startOf(query);
     const page =
       query.log === undefined
         ? await countPage(ctx, handler, from, query.cursor)
         : { records: await countInLog(ctx, handler, query.log, from), cursor: null };
-    return c.json({ ...page, rebuilds_state: shards.some(({ hasState }) => hasState) });
+    return c.json(page);
   },
 });
 
@@ -170,7 +160,7 @@ async function countPage(
   handler: string,
   from: Replay["from"],
   cursor = "0",
-): Promise<Pick<z.infer<typeof countOutput>, "records" | "cursor">> {
+): Promise<z.infer<typeof countOutput>> {
   const spareMs = leftMs(ctx) / 2;
   const [firstSlot, lastLog = null] = cursor.split(" ");
   let slot = Number(firstSlot);

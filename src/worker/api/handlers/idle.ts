@@ -25,7 +25,7 @@ export const handlersIdle = route({
     "Responds once the handlers have processed all records so far, including those that they " +
     "emitted. Paused handlers and dead letters are ignored. This request wakes all shards.",
   allows: "read",
-  problems: ["handler-failed"],
+  problems: ["handler-failed", "handler-blocked"],
   query: queryWith({
     wait: naturalParameter(0, 60_000)
       .default(DEFAULT_WAIT_MS)
@@ -56,12 +56,13 @@ async function becomeIdle(ctx: RequestContext, until: number): Promise<boolean> 
 
 /**
  * Returns the shard's progress index once it is idle, or null if it is still busy at `until`. Throws the
- * problem `handler-failed`.
+ * problems `handler-failed` and `handler-blocked`.
  */
 async function progressWhenIdle(ctx: RequestContext, until: number): Promise<number | null> {
   const { api, call, shard } = ctx;
   const request = { kind: "idle", waitMs: Math.max(0, until - api.world.now()) } as const;
   const answer = await withoutDoubt(ctx, api.router.toLeader(call, shard, request));
+  if (answer.state === "blocked") throw new ProblemError("handler-blocked", answer.why);
   if (answer.state !== "failed") return answer.state === "idle" ? answer.progressIndex : null;
   const { name, status, position, failure } = answer.log;
   const where = `${answer.handler} is ${status} at record ${position} of ${name}`;

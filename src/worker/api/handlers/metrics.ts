@@ -1,5 +1,5 @@
 import { gauge, type Metric } from "../service/member-metrics.ts";
-import type { HandlerOutput } from "./state.ts";
+import type { HandlerOutput } from "./status.ts";
 
 /** The metrics `timberline_handler_*`, over all shards. */
 export const handlerMetrics: readonly Metric<HandlerOutput>[] = [
@@ -18,6 +18,16 @@ export const handlerMetrics: readonly Metric<HandlerOutput>[] = [
   gauge("timers", "The handler's timers that have not fired yet.", ({ timers }) => timers),
   gauge("failing_logs", "Logs that are waiting for a retry.", (handler) => handler.failing_logs),
   gauge("stopped_logs", "Logs that are waiting for an operator.", (handler) => handler.stopped_logs),
+  gauge(
+    "blocked",
+    "1 if the deployed code does not fit the handler's data.",
+    ({ status }) => status === "blocked",
+  ),
+  gauge(
+    "held_back_records",
+    "Records past their retention that the handler keeps in one of its logs.",
+    (handler) => handler.held_back?.records ?? 0,
+  ),
   gauge("paused", "1 if the handler is paused.", ({ status }) => status === "paused"),
   gauge(
     "complete",

@@ -31,6 +31,14 @@ export const handlerInUse = (handler: string): ProblemError =>
 export const replayInProgress = (handler: string): ProblemError =>
   new ProblemError("conflict", `An earlier replay of ${handler} has not finished. Wait until it has.`);
 
+export const replayWithState = (handler: string): ProblemError =>
+  new ProblemError(
+    "conflict",
+    `${handler} has state, which can't be computed again from its logs. A replay can only skip the record ` +
+      "at which one log fails: name that log, and begin just after the record. To change states, migrate " +
+      "or set them, or deploy a second handler. See docs/guides/maintaining-state.md.",
+  );
+
 /** Asks the leader of the context's shard. Throws its refusal, and the problems of `Router.toLeader`. */
 export async function send<O extends HandlerOperation>(
   { api, call, shard }: RequestContext,
@@ -51,20 +59,14 @@ export async function send<O extends HandlerOperation>(
       `Too many retries are waiting in one log. Is ${handler} paused?`,
     );
   if (answer.reason === "replay-in-progress") throw replayInProgress(handler);
-  if (answer.reason === "state-needs-all-records")
-    throw new ProblemError(
-      "conflict",
-      `${handler} has state, so a replay must begin at a log's first record, and that must not be trimmed.`,
-    );
+  if (answer.reason === "replay-with-state") throw replayWithState(handler);
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }
 
 /** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
-export function inquire<O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "timers" }>(
-  ctx: RequestContext,
-  handler: string,
-  operation: O,
-): Promise<HandlerResults[O["kind"]]> {
+export function inquire<
+  O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "timers" | "states" },
+>(ctx: RequestContext, handler: string, operation: O): Promise<HandlerResults[O["kind"]]> {
   return withoutDoubt(ctx, send(ctx, handler, operation));
 }
 

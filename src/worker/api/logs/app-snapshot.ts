@@ -52,7 +52,15 @@ export const putSnapshot = route({
     "at a later position replaces it, so the request can be sent again. The records from `before` on " +
     "must not be trimmed.",
   allows: "admin",
-  problems: [...noWrite, "beyond-tail", "trimmed", "too-large", "storage-full", "quota-exceeded"],
+  problems: [
+    ...noWrite,
+    "beyond-tail",
+    "trimmed",
+    "too-large",
+    "storage-full",
+    "quota-exceeded",
+    "unhandled-records",
+  ],
   params: logParams,
   query: putQuery,
   content: {
@@ -71,16 +79,22 @@ export const putSnapshot = route({
     const ctx = await context();
     const before = toSeq(query.before);
     const saved = await execute(ctx, { kind: "snapshot", name, before, value });
-    // The snapshot is committed. So if the trim gets no answer, the problem must not say that nothing
-    // happened.
-    const call = { ...ctx.call, mayHaveHappened: true } as const;
     if (query.trim === "true") {
-      await execute({ ...ctx, call }, { kind: "trim", name, before });
+      await execute(ctx, { kind: "trim", name, before }).catch(afterSnapshot);
       purgeCachedPages(c, name);
     }
     return c.json({ before: saved.before, stored: saved.stored });
   },
 });
+
+/** The snapshot is committed. So if its trim fails, the problem must not say that nothing happened. */
+function afterSnapshot(error: unknown): never {
+  if (!(error instanceof ProblemError)) throw error;
+  if (error.kind === "unhandled-records")
+    throw new ProblemError(error.kind, `The snapshot is stored. ${error.message}`, error.options);
+  const detail = `The snapshot is stored, but its trim was not confirmed (${error.kind}).`;
+  throw new ProblemError("outcome-unknown", detail, { cause: error });
+}
 
 /** The body of a request, as a record. Throws the problems of `readBody`, and `invalid-body`. */
 async function stateIn(request: Request): Promise<RawRecord> {

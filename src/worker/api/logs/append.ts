@@ -91,6 +91,7 @@ export const appendRecords = route({
     "too-large",
     "storage-full",
     "quota-exceeded",
+    "handler-behind",
   ],
   params: logParams,
   query: appendQuery,

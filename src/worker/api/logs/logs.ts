@@ -285,7 +285,13 @@ export const changedOutput = z
 const changed = { 200: json("The log's state after the change.", changedOutput) };
 
 const trimInput = z
-  .strictObject({ before: z.int().min(0).describe("Records before this sequence number are dropped.") })
+  .strictObject({
+    before: z.int().min(0).describe("Records before this sequence number are dropped."),
+    force: z
+      .boolean()
+      .optional()
+      .describe("Drop even records that a handler with state has not handled. They become a dead letter."),
+  })
   .meta({ ...z.named("TrimInput"), example: { before: 1 } });
 
 /** `POST …/logs/{log}/trim`. */
@@ -293,7 +299,7 @@ export const trimLog = route({
   summary: "Trim the oldest records",
   description: "A trim can't be undone. Idempotent.",
   allows: "admin",
-  problems: [...noWrite, "beyond-tail"],
+  problems: [...noWrite, "beyond-tail", "unhandled-records"],
   params: logParams,
   body: trimInput,
   responses: changed,

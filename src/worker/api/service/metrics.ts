@@ -14,7 +14,7 @@ import { growthOf } from "../cluster/splits.ts";
 import { assertBootstrapped, memberStates } from "../cluster/status.ts";
 import { fetchUsage, type TenantUsage } from "../cluster/tenants.ts";
 import { handlerMetrics } from "../handlers/metrics.ts";
-import { knownHandlers } from "../handlers/state.ts";
+import { knownHandlers } from "../handlers/status.ts";
 import { EXPOSITION_TYPE, exposition, gauge, type Metric, nodeMetrics } from "./member-metrics.ts";
 
 /** The time limit for consumers and tenants once the members have answered, in ms. */

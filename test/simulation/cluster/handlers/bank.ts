@@ -86,12 +86,16 @@ export class Bank {
       for (const leader of leaders.length > 1 ? leaders : [])
         leader.request({ kind: "state", handler: NAME, name }, this.#world.timeoutMs, false, (answer) => {
           if (answer.kind !== "state") return;
-          this.#noteRead(name, invoked, answer.json === null ? bankOptions.state : JSON.parse(answer.json));
+          this.#noteRead(
+            name,
+            invoked,
+            answer.state === null ? bankOptions.state : JSON.parse(answer.state.json),
+          );
         });
     }
   }
 
-  /** Rebuilds the state of one account or of all. No caller may notice that. */
+  /** Asks for a replay of one account or of all. No state may change. */
   async replay(client: Timberline): Promise<void> {
     const world = this.#world;
     const options = world.random.pick([{}, { log: world.random.pick(this.#accounts) }]);

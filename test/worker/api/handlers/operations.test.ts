@@ -135,7 +135,7 @@ describe("a replay", () => {
         return { logs: 1, records: 1, next: page < pages ? String(page) : null };
       },
     });
-    expect(await handler.replay({ dryRun: true })).toEqual({ ...size, rebuildsState: false });
+    expect(await handler.replay({ dryRun: true })).toEqual(size);
     expect(methods).toHaveLength(requests);
     expect(sent("replay")).toEqual([]);
   });
@@ -148,11 +148,9 @@ describe("a replay", () => {
     expect(sent("replay")).toEqual([]);
   });
 
-  test("begins in no shard if one log can't rebuild its state, however many come before it", async () => {
+  test("begins in no shard if the handler has state in any", async () => {
     const { handler, sent } = await scripted({
-      describe: () => ({ ...described, hasState: true }),
-      count: (_, { after }) =>
-        after === "210" ? "state-needs-all-records" : { logs: 1, records: 1, next: `${Number(after) + 1}` },
+      describe: (shard) => ({ ...described, hasState: shard === 2 }),
     });
     await expect(handler.replay()).rejects.toMatchObject({ problem: { kind: "conflict" } });
     expect(sent("replay")).toEqual([]);

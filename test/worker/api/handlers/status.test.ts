@@ -13,6 +13,8 @@ const idle: HandlerStatus = {
   openLetters: 0,
   timers: 0,
   lastFailedCall: null,
+  blockedBy: null,
+  heldBack: null,
   lag: 0,
   waitingSince: null,
   failingLogs: 0,

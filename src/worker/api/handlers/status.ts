@@ -1,15 +1,19 @@
-// The state of handlers, from the status of the shards' leaders. Asking for it wakes no shard.
+// The status of handlers, from the shards' leaders. Asking for it wakes no shard.
 
 import { declarations } from "../../../isolate/declarations.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
-import type { HandlerLogStatus, HandlerStatus } from "../../../protocol/transport/handlers.ts";
+import {
+  type HandlerLogStatus,
+  type HandlerStatus,
+  worstHeldFirst,
+} from "../../../protocol/transport/handlers.ts";
 import type { RequestContext } from "../../../routing/context.ts";
 import { json, route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
-/** The maximum number of logs that a handler's state lists. */
+/** The maximum number of logs that a handler's status lists. */
 const LISTED_MAX = 10;
 
 /** A log is slow if its backlog will take this long, at the speed of its last job. */
@@ -68,6 +72,14 @@ const slowLogOutput = z
   })
   .meta(z.named("SlowLog"));
 
+const heldBackOutput = z
+  .object({
+    log: z.string().describe("The log's name."),
+    records: z.int().min(1).describe("How many of its records are past their retention."),
+    refuses_appends: z.boolean().describe("Whether that is so much that the log refuses appends."),
+  })
+  .meta(z.named("HeldBack"));
+
 const summaryFields = {
   name: z.string().describe("The name in the handler's declaration."),
   pattern: z
@@ -75,12 +87,17 @@ const summaryFields = {
     .nullable()
     .describe("The pattern that selects the handler's logs, or null if the handler was removed."),
   status: z
-    .enum(["active", "failing", "stopped", "paused", "missing", "removed"])
+    .enum(["active", "failing", "stopped", "paused", "blocked", "missing", "removed"])
     .describe(
       "`removed` if the handler is no longer in the code. `missing` if the code of a shard's leader lacks " +
-        "it, as during a deployment. Otherwise `paused`, or the status of its worst log.",
+        "it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst log.",
     ),
   ...progressFields,
+  blocked_by: z
+    .string()
+    .nullable()
+    .describe("Why a `blocked` handler gets no records, as after a rename, and what to do."),
+  held_back: heldBackOutput.or(z.null()).describe("One of the logs whose retention waits for the handler."),
   last_failed_call: failedCallOutput
     .or(z.null())
     .describe("The newest call that the handler gave up on, for a day. It has no dead letter."),
@@ -105,6 +122,8 @@ const example = {
   lag: 2,
   lag_age_ms: 40,
   last_error: null,
+  blocked_by: null,
+  held_back: null,
   last_failed_call: null,
   dead_letters: 0,
   timers: 0,
@@ -130,12 +149,12 @@ export type HandlerOutput = z.infer<typeof handlerOutput>;
 export function knownHandlers(reports: readonly ShardReport[]): HandlerOutput[] {
   const reported = reports.flatMap(({ status }) => status.leader?.handlers ?? []);
   const names = new Set([...declarations, ...reported].map(({ name }) => name));
-  return [...names].sort().map((name) => stateOf(name, reports));
+  return [...names].sort().map((name) => statusOf(name, reports));
 }
 
 const severity = { stopped: 0, failing: 1, active: 2 } as const;
 
-function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
+function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
   // A shard that is not bootstrapped has no logs, so nothing is missing.
   const leaders = reports.flatMap(({ status }) => (status.emptiness === "new" ? [] : [status.leader]));
   const parts = leaders.flatMap((leader) => {
@@ -150,7 +169,10 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
   const sum = (count: (part: HandlerStatus) => number) => parts.reduce((all, part) => all + count(part), 0);
   // A pause that has reached only some shards must not look as if nothing ran.
   const isPaused = parts.length > 0 && parts.every((part) => part.isPaused);
-  const progress = isPaused ? "paused" : (logs[0]?.status ?? "active");
+  const [blockedBy = null] = parts.flatMap((part) => part.blockedBy ?? []);
+  const [held] = parts.flatMap((part) => part.heldBack ?? []).sort(worstHeldFirst);
+  const running = isPaused ? "paused" : (logs[0]?.status ?? "active");
+  const progress = blockedBy === null ? running : "blocked";
   const reporting = leaders.filter((leader) => leader?.handlers !== undefined);
   const declaring = parts.filter((part) => part.pattern !== null);
   const status = declaring.length < reporting.length ? "missing" : progress;
@@ -162,6 +184,8 @@ function stateOf(name: string, reports: readonly ShardReport[]): HandlerOutput {
     lag: sum((part) => part.lag),
     lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),
     last_error: newest(logs.flatMap((log) => log.last_error ?? [])),
+    blocked_by: blockedBy,
+    held_back: held ? { log: held.log, records: held.records, refuses_appends: held.refusesAppends } : null,
     last_failed_call: newest(parts.flatMap((part) => part.lastFailedCall ?? [])),
     dead_letters: sum((part) => part.openLetters),
     timers: sum((part) => part.timers),
@@ -228,7 +252,7 @@ export const getHandler = route({
     const reports = await reportsOf(ctx);
     const state = knownHandlers(reports).find(({ name }) => name === handler);
     if (state !== undefined) return c.json(state);
-    if (stateOf(handler, reports).complete) throw handlerNotFound(handler);
+    if (statusOf(handler, reports).complete) throw handlerNotFound(handler);
     throw new ProblemError("no-leader", `A shard has no leader, and may have the state of ${handler}.`);
   },
 });
