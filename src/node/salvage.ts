@@ -18,8 +18,10 @@ export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged
   if (boot?.phase !== "started") return failure("not-leader");
   const { lastIndex, lastTerm, snapshot } = boot;
   const page = intactRows(storage, request, lastIndex);
-  // Only a snapshot can leave a log that ends inside a transaction (decision 42).
-  const isInside = page.entries.some((entry) => entry.index === lastIndex && continues(entry));
+  // Only a snapshot can leave a log that ends inside a transaction (decision 42). The page may lack the last
+  // row, because a download can resume just after it.
+  const last = intactRows(storage, { ...request, after: toIndex(Math.max(0, lastIndex - 1)) }, lastIndex);
+  const isInside = last.entries.some(continues);
   const isPartial = lastIndex < snapshot.readableIndex || isInside;
   return { kind: "salvaged", ...page, lastIndex, lastTerm, isPartial, splits: splitsOf(storage) };
 }

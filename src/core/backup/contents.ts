@@ -7,6 +7,7 @@
  * of a log and the newest incarnation of a name count.
  */
 
+import { appKeys } from "../handlers/app-state.ts";
 import type { Control } from "../handlers/state.ts";
 import { batchOf } from "../log/entry-codec.ts";
 import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs, TENANTS_LOG } from "../log/limits.ts";
@@ -35,7 +36,7 @@ import { namePagesIn, obsoleteAmong } from "./forgotten.ts";
 import { type FoundLog, type RecordRange, withoutGaps } from "./found-logs.ts";
 import { BackupError } from "./frames.ts";
 import type { Extent } from "./handler-steps.ts";
-import { type FoundHandlers, handlersIn, handlersOf, mergedControls } from "./handlers.ts";
+import { type FoundHandlers, handlersIn, handlersOf, hasStateIn, mergedControls } from "./handlers.ts";
 import {
   type End,
   type Head,
@@ -45,6 +46,7 @@ import {
   type Section,
   type WholeShard,
 } from "./sections.ts";
+import { pausedIfSuspect, withSuspicion } from "./suspect-states.ts";
 
 /** The contents of a backup, without the records. */
 export interface Contents {
@@ -118,8 +120,11 @@ export async function contentsOf(sections: AsyncIterable<Section>): Promise<Cont
       : { ...log, name: substituteNameOf(log), isHidden: true as const };
   });
   const inOrder = logs.toSorted((a, b) => a.id - b.id);
-  const whole = head?.salvagedFrom === undefined ? inOrder : withoutGaps(inOrder);
-  const controls = mergedControls(handlers.values());
+  const whole =
+    head?.salvagedFrom === undefined
+      ? inOrder
+      : withoutGaps(inOrder).map((log) => withSuspicion(log, losses));
+  const controls = pausedIfSuspect(mergedControls(handlers.values()), whole);
   const forgotten = forgottenIn(inShards, shards);
   return { cluster, shards: [...shards.values()], logs: whole, limits, controls, forgotten, losses };
 }
@@ -228,6 +233,9 @@ class Incarnation {
       if (entry.value === null) this.#keyRows.delete(entry.key);
       else this.#keyRows.set(entry.key, index);
       this.#timestamp = Math.max(this.#timestamp, entry.timestamp);
+      // Suppose that a salvage lacks a log's last record, but has the state and the result that it led to. If
+      // the log ended before that record, the next call would get its position, and so its result.
+      if (entry.key.startsWith(appKeys.prefix)) this.#extend(entry);
       if (entry.key !== APP_SNAPSHOT_KEY || isSystemLog(this.name)) this.#addMetadata(entry);
       else this.#snapshots.push({ index, before: entry.value && decodeAppSnapshot(entry.value).before });
       return;
@@ -290,7 +298,7 @@ class Incarnation {
   }
 
   /** The log as of the backup's end, or null if it is a system log. */
-  found(handlers: FoundHandlers | undefined): FoundLog | null {
+  found(ofShard: FoundHandlers | undefined): FoundLog | null {
     const { shard, id, name } = this;
     const state = this.#state;
     if (name === null || state === null || isSystemLog(name)) return null;
@@ -304,6 +312,7 @@ class Incarnation {
       tail,
     );
     const incarnation = { id, index: id, name, state, deleted: this.#deleted };
+    const handlers = ofShard ? handlersOf(incarnation, this.metadata, ofShard) : [];
     return {
       shard,
       id,
@@ -316,7 +325,8 @@ class Incarnation {
       deleted: this.#deleted,
       closedBy: this.#closedBy,
       consumers: this.#consumers,
-      handlers: handlers ? handlersOf(incarnation, this.metadata, handlers) : [],
+      handlers,
+      hasState: hasStateIn(this.metadata, handlers),
       archived: this.#archived,
     };
   }

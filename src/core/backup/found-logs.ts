@@ -25,6 +25,10 @@ export interface FoundLog {
   /** The positions of consumers, by name. */
   readonly consumers: ReadonlyMap<string, Seq>;
   readonly handlers: readonly FoundHandler[];
+  /** Whether a handler keeps a state in the log, even one that `handlers` lacks. */
+  readonly hasState: boolean;
+  /** Set if a salvage lacks rows, so that a state may not match its position. */
+  readonly isSuspect?: true;
   /** The index of the row that holds the log's snapshot, if it has one. */
   readonly snapshotRow: number | null;
   /** The records that come from its archive, in order. */

@@ -89,7 +89,9 @@ export function handlersOf(
   return [...controls].flatMap(([name, control]) => {
     const passes = progress.get(name) ?? { watermarks: [], replay: null };
     const ofLog = ofLogs.get(`${name} ${incarnation.name}`);
-    if (ofLog === undefined && !passes.watermarks.some((one) => handles(one, incarnation.name))) return [];
+    const appState = metadata.get(appKeys.state(name)) ?? null;
+    const isHandled = passes.watermarks.some((one) => handles(one, incarnation.name));
+    if (ofLog === undefined && appState === null && !isHandled) return [];
     const pages = own.filter(([key]) => key.startsWith(appKeys.results(name)));
     return {
       ...(ofLog ?? nothing()),
@@ -97,10 +99,17 @@ export function handlersOf(
       control,
       passes,
       incarnation,
-      appState: metadata.get(appKeys.state(name)) ?? null,
+      appState,
       results: pages.map(([, value]) => decodeValue<CallResult[]>(value)),
     };
   });
+}
+
+/** Whether a log has a state. If a salvage lacks a handler's control, only the log's own keys show that. */
+export function hasStateIn(metadata: FoundMetadata, handlers: readonly FoundHandler[]): boolean {
+  const isOrphan = (key: string): boolean =>
+    key.endsWith(" state") && !handlers.some(({ name }) => key === appKeys.state(name));
+  return handlers.some(({ control }) => control.hasState) || [...metadata.keys()].some(isOrphan);
 }
 
 /**

@@ -27,9 +27,9 @@ test("a backup waits for the rest of a transaction", async () => {
   expect(steps.filter(({ step }) => step.kind === "batch")).toMatchObject([{ name: "a" }, { name: "b" }]);
 });
 
-test("a salvage reports a survivor that lacks the rest of a transaction", () => {
+test.each([0, 3])("a salvage that resumes after row %i reports half of a transaction", (after) => {
   const { storage, complete } = insideTransaction();
-  const request = { kind: "salvage", after: toIndex(0), bytesMax: 9_999, countMax: 9 } as const;
+  const request = { kind: "salvage", after: toIndex(after), bytesMax: 9_999, countMax: 9 } as const;
   expect(salvageRows(storage, request)).toMatchObject({ isPartial: true });
   complete();
   expect(salvageRows(storage, request)).toMatchObject({ isPartial: false });

@@ -5,6 +5,7 @@
 
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
+import { suspectHandlers } from "../../../core/backup/suspect-states.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
 import { count } from "../../../wording/text.ts";
@@ -12,6 +13,7 @@ import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
 import { printOutput, resumable, withProgress } from "../output.ts";
+import { suspectText } from "./salvage.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { assertRestored, sendControls, sendSteps, tailsOf } from "./send-steps.ts";
 
@@ -77,19 +79,21 @@ function summaryOf({ cluster, shards }: Contents, { targets }: Selection) {
   const lost = shards
     .filter(({ head }) => head.salvagedFrom === "nobody")
     .map(({ head }) => shardIdOf(head.shard));
+  const suspect = logs.filter(({ log }) => log.isSuspect).map(({ name }) => name);
   const facts = {
     logs: logs.length,
     records,
     incomplete,
     ...(lost.length > 0 && { lost }),
+    ...(suspect.length > 0 && { suspect }),
   };
   return { cluster, ...momentOf(shards), ...facts };
 }
 
 type Summary = ReturnType<typeof summaryOf>;
 
-const restoredText = (name: string, { incomplete, lost }: Summary): string =>
-  incomplete.length === 0 && !lost
+const restoredText = (name: string, { incomplete, lost, suspect }: Summary): string =>
+  incomplete.length === 0 && !lost && !suspect
     ? `${name} is fully restored.`
     : `${name} now has everything in the backup.`;
 
@@ -98,7 +102,7 @@ const headline = ({ cluster, logs, records }: Summary, moment: string): string =
 
 /** Warnings about anything that won't be restored the way the user might expect. */
 function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOptions): readonly string[] {
-  const { incomplete, lost } = summary;
+  const { incomplete, lost, suspect } = summary;
   const names = (logs: typeof targets): string => logs.map(({ name }) => name).join(", ");
   const hidden = targets.filter(({ log, name }) => log.isHidden && !log.deleted && name === log.name);
   const gaps = targets.flatMap(({ log, name, state }) => (log.hasGap ? `${name} at ${state.earliest}` : []));
@@ -106,7 +110,10 @@ function warningsOf(summary: Summary, { targets }: Selection, options: RestoreOp
     const firstLoss = Math.min(createdAt + (retention.ageMs ?? Infinity), expiresAt ?? Infinity);
     return !options.keepAll && !log.deleted && firstLoss <= Date.now();
   });
+  const paused = options.log === undefined ? [...suspectHandlers(targets.map(({ log }) => log))] : [];
   return [
+    suspect && suspectText(suspect),
+    paused.length > 0 && `These handlers stay paused until you resume them: ${paused.join(", ")}.`,
     incomplete.length > 0 &&
       "These logs were still incomplete when the backup was taken, and refuse appends: " +
         `${incomplete.join(", ")}. Delete them, and restore them from their original file.`,

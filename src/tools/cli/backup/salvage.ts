@@ -15,7 +15,20 @@ export async function reportOn(path: string) {
         "Does TIMBERLINE_CLUSTER still have the old name?",
     );
   const warnings = shards.some(({ from }) => from !== "leader") ? [UNDONE_CHANGES] : [];
-  return { facts: { salvaged: shards, warnings }, text: [...lines, ...warnings].join("\n") };
+  const suspect = contents.logs.filter(({ isSuspect }) => isSuspect).map(({ name }) => name);
+  if (suspect.length > 0) lines.push(suspectText(suspect));
+  return { facts: { salvaged: shards, suspect, warnings }, text: [...lines, ...warnings].join("\n") };
+}
+
+const NAMES_MAX = 10;
+
+/** The warning about logs whose states may not match their positions. */
+export function suspectText(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more (see --json)` : "";
+  return (
+    "The states of these logs may be wrong, because the salvage lacks rows: " +
+    `${names.slice(0, NAMES_MAX).join(", ")}${more}. Check them before you let clients in.`
+  );
 }
 
 /** The report can't name these changes, because only the lost nodes knew of them. */
