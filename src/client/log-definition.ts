@@ -83,23 +83,25 @@ const isId = (id: unknown): id is string | number =>
  * Different strings give different parts. Throws a `TypeError` unless the id is a non-empty string or a whole
  * number.
  *
- * Letters, digits and `._:-` stay. Each other UTF-8 byte becomes `~` and two hexadecimal digits, like
- * percent-encoding (RFC 3986 §2.1). A result that does not begin with a letter or digit gets `0~` in front.
- * @example const prefix = `users/${encodeId("auth0|123")}/`; // users/auth0~7C123/
+ * Letters, digits and `._-` stay. Each other UTF-8 byte becomes `:` and two hexadecimal digits, like
+ * percent-encoding (RFC 3986 §2.1). A result that does not begin with a letter or digit gets `0:` in front.
+ * @example const prefix = `users/${encodeId("auth0|123")}/`; // users/auth0:7C123/
  */
 export function encodeId(id: string | number): string {
   if (!isId(id)) throw new ArgumentError(`An id ${ID_RULE}.`);
-  const hex = (byte: number): string => `~${byte.toString(16).toUpperCase().padStart(2, "0")}`;
-  const part = String(id).replace(/[^\w.:-]+/g, (run) =>
+  // The hash of a name ends at its first `~`. With that as the escape, all ids like `auth0|123` would share a
+  // shard, and no split could part them.
+  const hex = (byte: number): string => `:${byte.toString(16).toUpperCase().padStart(2, "0")}`;
+  const part = String(id).replace(/[^\w.-]+/g, (run) =>
     Array.from(new TextEncoder().encode(run), hex).join(""),
   );
-  return namePart.test(part) ? part : `0~${part}`;
+  return namePart.test(part) ? part : `0:${part}`;
 }
 
-/** The reverse of `encodeId`. Any other part stays as it is, so that `ad~61` can't pass for `ada`. */
+/** The reverse of `encodeId`. Any other part stays as it is, so that `ad:61` can't pass for `ada`. */
 export function decodeId(part: string): string {
   try {
-    const id = decodeURIComponent(part.replace(/^0~(?=[._:~-])/, "").replaceAll("~", "%"));
+    const id = decodeURIComponent(part.replace(/^0:(?=[._:-])/, "").replaceAll(":", "%"));
     return encodeId(id) === part ? id : part;
   } catch {
     return part;

@@ -3,6 +3,7 @@ import { describe, expect, expectTypeOf, it, onTestFinished, vi } from "vitest";
 import { z } from "zod";
 import { defineLog, encodeId, type Log, Timberline } from "../../src/client/index.ts";
 import { decodeId } from "../../src/client/log-definition.ts";
+import { slotOf } from "../../src/core/log/slot.ts";
 import { isLogName } from "../../src/protocol/http/log-name.ts";
 import { FakeServer } from "./fake-server.ts";
 
@@ -53,7 +54,7 @@ describe("a family", () => {
     expect(() => new Timberline({ url: "https://log.test" }).log(feed)).toThrow("Choose one with of()");
     // @ts-expect-error The parameter is misspelled.
     expect(() => feed.of({ user: "ada" })).toThrow(":id must be a whole");
-    expect(defineLog(":a/x:y/:b", Order).of({ a: "p:b", b: 0 }).name).toBe("p:b/x:y/0");
+    expect(defineLog(":a/x:y/:b", Order).of({ a: "p:b", b: 0 }).name).toBe("p:3Ab/x:y/0");
   });
 
   it("gives every id a log of its own, below its own prefix", () => {
@@ -64,9 +65,14 @@ describe("a family", () => {
       expect(name.split("/")).toEqual(["users", encodeId(id), "feed"]);
       expect(decodeId(encodeId(id))).toBe(id);
     });
-    fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0~_"], ["0@"], ["a~40"]] });
-    expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a~40b.c", "auth0~7C1", "0~_a"]);
-    expect(["ad~61", "a~"].map(decodeId)).toEqual(["ad~61", "a~"]);
+    fc.assert(property, { numRuns: 1_000, examples: [["a/b"], [".."], ["0:_"], ["0@"], ["a:40"]] });
+    expect(["a-1", "a@b.c", "auth0|1", "_a"].map(encodeId)).toEqual(["a-1", "a:40b.c", "auth0:7C1", "0:_a"]);
+    expect(["ad:61", "a:"].map(decodeId)).toEqual(["ad:61", "a:"]);
+  });
+
+  it.each(["auth0|", "+49170", "_", "a~", "é"])("spreads ids that begin with %s over the shards", (start) => {
+    const names = Array.from({ length: 24 }, (_, at) => feed.of({ id: `${start}${at}` }).name);
+    expect(new Set(names.map((name) => slotOf(name) >> 14)).size).toBe(4);
   });
 
   it("refuses what is not an id", () => {

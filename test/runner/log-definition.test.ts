@@ -43,7 +43,7 @@ it("a handler gets decoded ids, passes records on as they were, and emits no str
     emit(copies, record);
     emit(users, { json: user });
   });
-  const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0~7C1" }));
+  const { outputs } = await runner().run(declared(), jobOf([{ price: 30 }], { log: "in/auth0:7C1" }));
   expect(valuesIn(outputs)).toEqual([{ price: 30 }, { id: "auth0|1" }]);
 });
 

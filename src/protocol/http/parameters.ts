@@ -52,7 +52,7 @@ export const logPrefix = z
   .max(LOG_NAME_LENGTH_MAX)
   .regex(
     /^[A-Za-z0-9._~:/-]*$/,
-    "must have only letters (a-z, A-Z), digits and ._~:/-. `encodeId` escapes the rest: @ becomes ~40",
+    "must have only letters (a-z, A-Z), digits and ._~:/-. `encodeId` escapes the rest: @ becomes :40",
   );
 
 /** The name of a log's consumer: one segment of a log's name. */
