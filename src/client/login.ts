@@ -10,9 +10,12 @@ import { backoffMs, pause, unlessAborted } from "./pause.ts";
 
 /** A token is replaced this long before it expires, because requests take time and clocks differ. */
 const SPARE_MS = 10_000;
-/** How long a request waits for one call of the token function, and how many calls it tries. */
-const CALL_MS = 10_000;
-const CALLS_MAX = 3;
+/**
+ * How long a request waits after each call of the token function. An earlier call may still answer meanwhile.
+ * Suppose that one `fetch` hangs. Chromium's cache then delays each later one of that URL by 20 seconds, so
+ * the second call must get well over that in total.
+ */
+const waitsMs = [10_000, 10_000, 15_000];
 
 type TokenFunction = Exclude<TokenSource, string>;
 
@@ -60,31 +63,41 @@ export class Login {
   /** Throws `no-token` if the token function keeps failing, and `unauthorized` if the login has ended. */
   async token(signal?: AbortSignal, refused?: string): Promise<string | undefined> {
     if (this.#token?.text === refused) this.#token = null;
+    const calls: Promise<Token>[] = [];
     for (let attempt = 1; ; attempt += 1) {
       this.#throwIfEnded();
       if (typeof this.#source !== "function") return this.#source;
       if (this.#token !== null && this.#token.expiresAt > Date.now() + SPARE_MS) return this.#token.text;
       try {
-        return this.#accept(await this.#ask(this.#source, signal, refused));
+        return this.#accept(await this.#ask(this.#source, calls, signal, refused));
       } catch (error) {
         signal?.throwIfAborted();
         this.#throwIfEnded();
-        if (attempt === CALLS_MAX) throw noToken(error);
+        if (attempt === waitsMs.length) throw noToken(error);
         await pause(backoffMs(attempt), signal);
       }
     }
   }
 
-  /** Each caller has its own timer, because a Worker drops the timers of a request that is cancelled. */
-  async #ask(source: TokenFunction, signal?: AbortSignal, refused?: string): Promise<Token> {
+  /**
+   * Adds a call to `calls`, and returns the first token from any of them. Each caller has its own timer,
+   * because a Worker drops the timers of a request that is cancelled.
+   */
+  async #ask(
+    source: TokenFunction,
+    calls: Promise<Token>[],
+    signal?: AbortSignal,
+    refused?: string,
+  ): Promise<Token> {
     this.#call ??= Promise.resolve(refused).then(source).then(tokenIn);
     const call = this.#call;
+    calls.push(call);
     let timer: ReturnType<typeof setTimeout> | undefined;
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error("It did not answer in time.")), CALL_MS);
+      timer = setTimeout(() => reject(new Error("It did not answer in time.")), waitsMs[calls.length - 1]);
     });
     try {
-      return await unlessAborted(Promise.race([call, late]), signal);
+      return await unlessAborted(Promise.race([call, Promise.any(calls), late]), signal);
     } finally {
       clearTimeout(timer ?? 0);
       if (this.#call === call) this.#call = null;

@@ -4,9 +4,10 @@ import { ArgumentError } from "./arguments.ts";
  * A bearer token, or a function that returns one, either as a string or as the body of a response.
  *
  * The client caches the token until shortly before its `exp` claim, or until `reset`. If the server refuses a
- * token, the function is called again with that token. A call fails if it throws, takes over ten seconds, or
- * returns something else, such as an error page. After three failures a request throws `no-token`, but hooks
- * and live readers that have started keep trying.
+ * token, the function is called again with that token. It is also called again if it throws, returns
+ * something else, such as an error page, or takes over ten seconds. A late token still counts. After three
+ * calls without a token a request throws `no-token`, but hooks and live readers that have started keep
+ * trying.
  */
 export type TokenSource = string | ((refused?: string) => string | Response | Promise<string | Response>);
 

@@ -76,3 +76,13 @@ it("gets past an error page and a token request that never answers", async () =>
   await inTime(log.page());
   expect(sent()).toEqual(["ada"]);
 });
+
+it("takes a late token, because a browser delays each request behind one that hangs", async () => {
+  const token = vi.fn(() => new Promise<string>((resolve) => setTimeout(resolve, 21_000, "ada")));
+  token.mockReturnValueOnce(new Promise(() => {}));
+  const { log, sent } = clientOf([], { token });
+  const page = failureOf(log.page());
+  await pass(32_000);
+  expect(sent()).toEqual(["ada"]);
+  expect(await page).toMatchObject({ records: [] });
+});
