@@ -61,6 +61,13 @@ export async function resumed(
   return answerEvents(answer, from);
 }
 
+/** Escapes the line breaks of Unicode too, because Python's common clients would cut an event at each. */
+const jsonLine = (value: unknown): string =>
+  JSON.stringify(value).replace(
+    /[\u0085\u2028\u2029]/g,
+    (raw) => `\\u${raw.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+
 export function answerEvents(answer: AnswerLog, from: number): Response {
   const { id } = answer;
   async function* events(signal: AbortSignal): AsyncGenerator<string, void, undefined> {
@@ -68,7 +75,7 @@ export function answerEvents(answer: AnswerLog, from: number): Response {
     yield `id: ${id}:${from}\n\n`;
     try {
       for await (const { seq, json } of valuesIn(answer.follow(from, signal)))
-        yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${JSON.stringify(json)}\n`}\n`;
+        yield `id: ${id}:${seq + 1}\n${json === null ? "" : `data: ${jsonLine(json)}\n`}\n`;
       yield `${LAST_LINE}\n\n`;
     } catch (error) {
       // The chat was cleared. The viewer learns that when it connects again.

@@ -4,6 +4,7 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
 import type { Slots } from "../../core/log/slot.ts";
 import { memoize } from "../../isolate/memoize.ts";
+import { escapeLineBreaks } from "../records/line-breaks.ts";
 import { eachRecord, pageBytes, RecordJson, snapshotJson, snapshotMember } from "../records/page-body.ts";
 import type { PageResult } from "../transport/requests.ts";
 import type { ServerMessage } from "./output.ts";
@@ -148,5 +149,5 @@ function pageEvents(page: PageResult): Uint8Array {
     json.write(batch, seq, timestamp);
     out.text("\n\n");
   });
-  return out.finish();
+  return escapeLineBreaks(out.finish());
 }

@@ -1,6 +1,7 @@
 import { ByteWriter } from "../../core/log/bytes.ts";
 import { formatOffset, type StreamPosition } from "../../protocol/http/stream-offset.ts";
 import * as z from "../../protocol/http/zod.ts";
+import { escapeLineBreaks } from "../../protocol/records/line-breaks.ts";
 import { isEmptyPage, isEnd } from "../../protocol/transport/answers.ts";
 import type { PageResult } from "../../protocol/transport/requests.ts";
 import type { ContentKind } from "./messages.ts";
@@ -51,7 +52,7 @@ export class PageEvents {
     const next = { seq: page.next, byte: 0 };
     if (isEmptyPage(page)) return { text: "", next };
     const body = pageBody(page, this.#kind);
-    return { text: decoder.decode(this.#kind === "json" ? body : base64(body)), next };
+    return { text: decoder.decode(this.#kind === "json" ? escapeLineBreaks(body) : base64(body)), next };
   }
 }
 

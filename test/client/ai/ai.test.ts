@@ -59,6 +59,13 @@ describe("Answers", () => {
     expect(logs.map(({ ttlS }) => ttlS)).toEqual([7_200, 7_200]);
   });
 
+  test("events have no Unicode line break", async () => {
+    const { model, response } = await begin("breaks");
+    model.say("\u0085\u2028\u2029");
+    model.end();
+    expect(await response.text()).toContain('data: "\\u0085\\u2028\\u2029"\n');
+  });
+
   test("of questions at once only one is answered, in a new chat and in an old one", async () => {
     const answers = new Answers(client);
     for (const round of [1, 2]) {

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { messageFormat } from "../../../src/protocol/sessions/messages.ts";
+import { formats, messageFormat } from "../../../src/protocol/sessions/messages.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
+import { json, pageOf as pageWith, text } from "../../worker/streams/pages.ts";
 import { Leader } from "../leader.ts";
 import { appendTo } from "../storage/fixture.ts";
 
@@ -30,4 +31,15 @@ test("a page is written once for all live readers of one number, and is not kept
   expect(JSON.parse(String(other.message))).toEqual({ ...JSON.parse(String(first.message)), reader: 1 });
   expect(messageFormat.records(0, page)).toBe(first);
   expect(messageFormat.records(1, page)).not.toBe(other);
+});
+
+test("events have no Unicode line break, and their values stay the same", async () => {
+  const value = "\u2028\\\u2029\u0085 £ … ₨ Å";
+  const page = pageWith([json({ [value]: value }), { ...text(value), headers: [["a", value]] }]);
+  const events = await new Response(formats.events.records(0, page).message).text();
+  const lines = events.split(/[\n\u0085\u2028\u2029]/).filter((line) => line.startsWith("data: "));
+  expect(lines.map((line) => JSON.parse(line.slice("data: ".length)))).toMatchObject([
+    { json: { [value]: value } },
+    { data: value, headers: { a: value } },
+  ]);
 });

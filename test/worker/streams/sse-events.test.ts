@@ -53,6 +53,12 @@ describe("a page as events", () => {
     expect(events).toMatch("streamCursor");
   });
 
+  test("escapes Unicode line breaks in JSON, but can't in text", () => {
+    const value = "\u0085\u2028\u2029";
+    expect(pageEvents(pageOf([json(value)]), "json", 3)).toContain('data:["\\u0085\\u2028\\u2029"]\n');
+    expect(pageEvents(pageOf([text(value)]), "text", 3)).toContain(`data:${value}\n`);
+  });
+
   test("has JSON as one array", () => {
     const events = pageEvents(pageOf([json({ a: "\n" }), json([1]), json(null)]), "json", 3);
     expect(events).toMatch('event: data\ndata:[{"a":"\\n"},[1],null]\n\nevent: control');
