@@ -13,7 +13,7 @@ import type { LogRecord } from "./codec.ts";
 import type { Consumer } from "./consumer.ts";
 import { isProblem, isRefusal, OutcomeUnknownError } from "./errors.ts";
 import { type Duration, toMs } from "./options.ts";
-import { backoffMs, pause, unlessAborted } from "./pause.ts";
+import { backoffMs, eitherSignal, pause, unlessAborted } from "./pause.ts";
 
 /** A shorter lease than this could expire before the server's response arrives. */
 const LEASE_MS_MIN = 1_000;
@@ -138,7 +138,7 @@ class Lease {
 
   constructor(consumer: Consumer, ms: number, signal?: AbortSignal) {
     const { signal: ended } = this.#ended;
-    this.signal = signal === undefined ? ended : AbortSignal.any([signal, ended]);
+    this.signal = eitherSignal(signal, ended);
     this.#consumer = consumer;
     this.#ms = ms;
   }

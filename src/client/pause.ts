@@ -56,3 +56,18 @@ export function whenAborted(signal: AbortSignal, stop: () => void): () => void {
     if (stops.size === 0) signal.removeEventListener("abort", stops.listener);
   };
 }
+
+/**
+ * A signal that aborts as soon as one of two does. Safari before 17.4 has no `AbortSignal.any`. We prefer it
+ * elsewhere, because it lets go of a pair that never aborts.
+ */
+export function eitherSignal(given: AbortSignal | undefined, own: AbortSignal): AbortSignal {
+  if (given === undefined) return own;
+  if (AbortSignal.any) return AbortSignal.any([given, own]);
+  const either = new AbortController();
+  for (const signal of [given, own]) {
+    const release = whenAborted(signal, () => either.abort(signal.reason));
+    whenAborted(either.signal, release);
+  }
+  return either.signal;
+}

@@ -6,6 +6,7 @@ import type { Backlog, BatchingOptions, ProducerIdentity, RecordPosition } from 
 import { encodeRecord, type RecordInput, type Schema } from "./codec.ts";
 import type { Connection } from "./connection.ts";
 import { Delivery } from "./delivery.ts";
+import { eitherSignal } from "./pause.ts";
 
 /** The options of `Log.producer`. */
 export interface ProducerOptions extends ProducerIdentity, BatchingOptions {
@@ -39,7 +40,7 @@ export class Producer<In = unknown> implements AsyncDisposable {
 
   constructor(connection: Connection, log: string, schema: Schema<In>, options: ProducerOptions) {
     const { signal: done } = this.#done;
-    const signal = options.signal === undefined ? done : AbortSignal.any([options.signal, done]);
+    const signal = eitherSignal(options.signal, done);
     this.#schema = schema;
     this.#delivery = new Delivery(connection, log, options, signal);
     this.#backlog = this.#delivery.backlog;

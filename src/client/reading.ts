@@ -10,7 +10,7 @@ import {
 } from "./codec.ts";
 import type { ApiCall, Connection, QueryParameters } from "./connection.ts";
 import { isProblem } from "./errors.ts";
-import { pause } from "./pause.ts";
+import { eitherSignal, pause } from "./pause.ts";
 import { streamOf } from "./stream-of.ts";
 
 /**
@@ -301,7 +301,7 @@ class PagedIterator<Item> implements AsyncIterableIterator<Item, undefined, unde
 
   constructor(begin: Pages<Item>, signal?: AbortSignal) {
     const stopped = this.#stop.signal;
-    this.#signal = signal === undefined ? stopped : AbortSignal.any([signal, stopped]);
+    this.#signal = eitherSignal(signal, stopped);
     this.#pages = begin(this.#signal);
   }
 

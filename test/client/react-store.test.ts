@@ -55,6 +55,14 @@ it.each([
   expect(store.current()).toEqual({ status: "live", state: 2 });
 });
 
+it("becomes live in a browser without AbortSignal.any", async () => {
+  using _ = vi.spyOn(AbortSignal, "any" as never, "get").mockReturnValue(undefined as never);
+  const { server, store } = watch(counting());
+  server.tail = 2;
+  await pass(1_000);
+  expect(store.current()).toEqual({ status: "live", state: 2 });
+});
+
 it("outlasts an outage at its start", async () => {
   const { network, store } = watch(counting());
   network.isDown = true;

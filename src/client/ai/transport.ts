@@ -2,7 +2,7 @@
 // last event id, so that the SDK sees one unbroken stream, with each event once.
 
 import { piecesOf } from "../failure.ts";
-import { backoffMs, pause, unlessAborted, whenAborted } from "../pause.ts";
+import { backoffMs, eitherSignal, pause, unlessAborted, whenAborted } from "../pause.ts";
 import {
   ANSWER_HEADER,
   bodyOf,
@@ -123,7 +123,7 @@ class Viewer {
     const shown = await unlessAborted(found, signal);
     const response = await asked;
     if (shown === null) return response;
-    const events = (left: AbortSignal) => this.#events(response, shown, AbortSignal.any([signal, left]));
+    const events = (left: AbortSignal) => this.#events(response, shown, eitherSignal(signal, left));
     return new Response(bodyOf(events), response);
   }
 
@@ -250,7 +250,7 @@ async function* eventsOf(
   let timer = watch();
   let rest = "";
   try {
-    for await (const piece of piecesOf(body, AbortSignal.any([signal, stalled.signal]))) {
+    for await (const piece of piecesOf(body, eitherSignal(signal, stalled.signal))) {
       clearTimeout(timer);
       const events = (rest + piece).split("\n\n");
       rest = events.pop() ?? "";

@@ -4,7 +4,7 @@
 import { TimberlineError } from "../errors.ts";
 import type { Log } from "../log.ts";
 import type { LogDefinition } from "../log-definition.ts";
-import { backoffMs, pause } from "../pause.ts";
+import { backoffMs, eitherSignal, pause } from "../pause.ts";
 import type { Timberline } from "../timberline.ts";
 import type { View } from "./views.ts";
 
@@ -61,7 +61,7 @@ export class LogStore<Value extends object> {
     while (!signal.aborted) {
       const reset = new AbortController();
       const unsubscribe = this.#client.onNextReset(() => reset.abort());
-      const ended = AbortSignal.any([signal, reset.signal]);
+      const ended = eitherSignal(signal, reset.signal);
       void this.#run(log, ended, notify);
       await new Promise((resolve) => ended.addEventListener("abort", resolve));
       unsubscribe();
