@@ -59,13 +59,13 @@ export function* handlerSteps(
   }
 }
 
-function* valuesOf(log: FoundLog, { results, letters, timers }: FoundHandler, extent: Extent) {
+function* valuesOf(log: FoundLog, { incarnation, results, letters, timers }: FoundHandler, extent: Extent) {
   for (const page of log.deleted ? [] : results) if (page.length > 0) yield ["results", page] as const;
   if (extent === "copy") return;
   for (const page of letters) if (page.length > 0) yield ["letters", page] as const;
   // A timer to its own log ends with the incarnation that set it.
   const hasEnded = ({ log: source, output, createdAt }: Timer): boolean =>
-    output.log === source && (log.deleted || createdAt !== log.state.createdAt);
+    output.log === source && (log.deleted || createdAt !== incarnation.state.changedAt.incarnation);
   for (const timer of timers.toSorted((a, b) => (a.id < b.id ? -1 : 1)))
     if (!hasEnded(timer)) yield ["timer", timer] as const;
 }

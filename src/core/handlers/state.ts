@@ -210,8 +210,12 @@ export interface Output extends Batch {
 /** An output that is appended later. */
 export interface Timer {
   readonly handler: string;
-  /** The log whose record set the timer, and the creation time of that incarnation. */
+  /** The log whose record set the timer. */
   readonly log: string;
+  /**
+   * That log's `changedAt.incarnation`. Its own creation time would not do, because a restore keeps that. A
+   * timer from after the backup would then reach a state that never set it.
+   */
   readonly createdAt: number;
   /** Unique among the timers of that log, even across restores. Ids sort by their original due time. */
   readonly id: string;

@@ -99,7 +99,7 @@ function writeRest(cursors: Cursors, { item, incarnation, effects, delayed, refu
   for (const { output, due, id: oldId } of effects.timers) {
     const at = Math.max(now, "at" in due ? due.at : now + due.delayMs);
     const timerId = oldId ?? `${sortable(at)}.${uniqueName(cursors)}`;
-    writeTimer(cursors, { handler, log, createdAt: state.createdAt, id: timerId, at, output });
+    writeTimer(cursors, { handler, log, createdAt: state.changedAt.incarnation, id: timerId, at, output });
   }
   changeLetters(cursors, [...effects.letters, ...refusalLetters(cursors, log, refused)]);
   writeAppState(cursors, incarnation, effects);

@@ -2,18 +2,26 @@
  * Stores what a handler had in a log that is being restored. `core/backup/handler-steps.ts` makes the steps.
  * Each can be repeated. A timer that has fired in between is set again, and its target recognizes the repeat.
  */
+
 import { sharesLogs } from "../../core/handlers/admission.ts";
 import { type AppState, appKeys, type CallResult } from "../../core/handlers/app-state.ts";
-import { type Letter, opening } from "../../core/handlers/letters.ts";
+import {
+  type Letter,
+  type LetterChange,
+  letterId,
+  letterPrefix,
+  opening,
+} from "../../core/handlers/letters.ts";
+import { reachedBy } from "../../core/handlers/position.ts";
 import { restoredControl } from "../../core/handlers/restore.ts";
 import { type Control, type Cursor, decodeValue, type Timer } from "../../core/handlers/state.ts";
 import type { HandlerStep } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import { writeResults } from "./app-state.ts";
 import type { Cursors } from "./cursors.ts";
-import { changeLetters, hasLetter } from "./letters.ts";
+import { changeLetters, hasLetter, lettersIn } from "./letters.ts";
 import type { HandlerStore } from "./store.ts";
-import { timerKey, writeTimer } from "./timers.ts";
+import { rescheduleTimer, timerKey, writeTimer } from "./timers.ts";
 
 /** Returns false if the leader can't accept an entry now. */
 export function writeRestoredControl(store: HandlerStore, handler: string, given: Control): boolean {
@@ -52,6 +60,7 @@ export function restoreHandler(store: HandlerStore, name: string, step: HandlerS
     case "timer":
       return restoreTimer(cursors, log, step);
     case "cursor":
+      if (!closeLaterLetters(cursors, log, decodeValue(step.value))) return false;
       return store.save(cursors, () => {
         if (step.state !== null) restoreState(cursors, name, decodeValue(step.state));
         restoreCursor(cursors, log, step);
@@ -69,6 +78,32 @@ function restoreLetters(cursors: Cursors, log: string, page: readonly Letter[]):
   return missing.length === 0 || cursors.store.save(cursors, () => changeLetters(cursors, missing));
 }
 
+/** The most letters that one transaction closes. */
+const CLOSED_MAX = 100;
+
+/**
+ * Closes the letters of the restored records after the cursor. Suppose that a record was still waiting at
+ * the backup, and became a dead letter later. The handler now gets it again, so a retry would apply it twice.
+ */
+function closeLaterLetters(cursors: Cursors, { id, name }: Incarnation, cursor: Cursor): boolean {
+  // The log was deleted at the time of the backup.
+  if (cursor.log === 0) return true;
+  const position = reachedBy(cursor);
+  const { logs } = cursors.store.deps;
+  const tail = logs.tail(id).seq;
+  const closings: LetterChange[] = [];
+  const close = () => cursors.store.save(cursors, () => changeLetters(cursors, closings.splice(0)));
+  for (const letter of lettersIn(cursors, letterPrefix(name), letterPrefix(name, position))) {
+    const { seq, timestamp } = letter;
+    if (letterPrefix(name, seq) > letterPrefix(name, tail)) break;
+    // An earlier log of this name may have had another record at the same position.
+    const isHandledAgain = position <= seq && seq < tail && timestamp === logs.batchAt(id, seq)?.timestamp;
+    if (isHandledAgain) closings.push([letterId(letter), null]);
+    if (closings.length === CLOSED_MAX && !close()) return false;
+  }
+  return closings.length === 0 || close();
+}
+
 /**
  * The time from which an output counts as waiting. Targets from the same backup still know its producer,
  * however old that backup is. So `mayBeForgotten` need not hold the output back.
@@ -80,8 +115,13 @@ function restoreTimer(cursors: Cursors, { name: log, state }: Incarnation, step:
   const { store, handler } = cursors;
   const given = decodeValue<Timer>(step.value);
   const at = waitingSince(cursors, step, given.at);
-  const timer = { ...given, handler, log, createdAt: state.createdAt, at };
-  return store.read(timerKey(timer)) !== null || store.save(cursors, () => writeTimer(cursors, timer));
+  const timer = { ...given, handler, log, createdAt: state.changedAt.incarnation, at };
+  const present = store.read<Timer>(timerKey(timer))?.value;
+  if (present === undefined) return store.save(cursors, () => writeTimer(cursors, timer));
+  // The deleted log that this one replaces may have left the same timer, which would not fire here.
+  return (
+    present.createdAt === timer.createdAt || store.save(cursors, () => rescheduleTimer(cursors, timer, at))
+  );
 }
 
 function restoreState({ store, handler }: Cursors, log: string, appState: AppState): void {

@@ -38,7 +38,7 @@ export function waitingTimers(
 export function expiredTimers(cursors: Cursors, { name: log, state }: Incarnation): LetterChange[] {
   if (cursors.progress.counts.timers === 0) return [];
   const { timers, next } = waitingTimers(cursors, { kind: "timers", log, after: null, limit: STEP_MAX });
-  const own = timers.find((timer) => isToOwnLog(timer) && timer.createdAt === state.createdAt);
+  const own = timers.find((timer) => isToOwnLog(timer) && timer.createdAt === state.changedAt.incarnation);
   const timer = own ?? (next === null ? undefined : timers.at(-1));
   if (timer === undefined) return [];
   const due = new Date(timer.at).toISOString();

@@ -196,7 +196,8 @@ export class Timers {
     const now = deps.host.now();
     // A reminder to an order that was deleted must not reach a new order of the same name.
     const own = isToOwnLog(timer) ? deps.logs.incarnation(timer.log) : null;
-    if (own && (own.state.createdAt !== timer.createdAt || own.deleted)) return { kind: "stored" };
+    if (own && (own.state.changedAt.incarnation !== timer.createdAt || own.deleted))
+      return { kind: "stored" };
     // The deletion of an expired log must still find this timer, and leave a dead letter for it.
     if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
     if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");

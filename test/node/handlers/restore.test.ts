@@ -10,6 +10,7 @@ import { define, type HandlerContext, type HandlerRecord } from "../../../src/ru
 import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
 import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
+import { Ledger } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
 
 test("a handler goes on where it was, whether a log has a stored cursor or not", async () => {
@@ -174,7 +175,6 @@ describe("state", () => {
     for (const step of steps) app.do(step);
     app.append("in/a", 8);
     await app.untilIdle();
-    app.operate({ kind: "replay", log: "in/a", at: 1, from: { seq: 0 }, emits: false });
     app.append("in/a", 16);
     await app.untilIdle();
     expect([app.read(), app.letters().length]).toEqual([[1, 3, 7, 15, 31], 1]);
@@ -190,5 +190,47 @@ describe("state", () => {
     original.append("in/b", 8);
     await original.untilIdle();
     expect(original.read()).toEqual([1, 3, 7, 15]);
+  });
+});
+
+describe("a log that is restored into its own cluster", () => {
+  /** Takes a backup, and returns a function that replaces `in/a` with it. */
+  async function backUpLog(app: HandlerApp): Promise<() => void> {
+    const select = (contents: Contents) => oneLog(contents, "in/a", "in/a") ?? allLogs(contents);
+    const steps = await stepsFrom(await fileOf(app), {}, select);
+    return () => {
+      app.do({ kind: "delete", name: "in/a" });
+      for (const step of steps) app.do(step);
+    };
+  }
+
+  test("gets the timers to itself that it had then, and no later one", async () => {
+    const app = await new HandlerApp().deploy({}, ({ json, emittedBy }, { emit, log }) => {
+      if (emittedBy === null) emit(log, { json: `end of ${json}` }, { delay: "30s" });
+    });
+    app.append("in/a", "first");
+    await app.pass(1_000);
+    const goBack = await backUpLog(app);
+    app.append("in/a", "second");
+    await app.pass(1_000);
+    goBack();
+    await app.untilIdle();
+    expect([app.read("in/a"), app.status()?.timers]).toEqual([["first", "end of first"], 0]);
+  });
+
+  test("has no later dead letter for a record that it handles again", async () => {
+    const app = await new Ledger().open();
+    app.broken.add(1).add(2);
+    await app.add(1);
+    app.operate({ kind: "pause", at: app.now });
+    await app.add(...range(0, 150).map(() => 2));
+    const goBack = await backUpLog(app);
+    app.operate({ kind: "resume", at: app.now });
+    await app.untilIdle();
+    app.broken.clear();
+    goBack();
+    app.redrive();
+    await app.untilIdle();
+    expect([app.state(), app.letters()]).toEqual([[301, 151], []]);
   });
 });
