@@ -18,7 +18,7 @@ import { LIVE_READERS_MAX, SOCKETS_MAX } from "../../src/node/sessions/sockets.t
 import { unreadBytesMax } from "../../src/node/sessions/unread.ts";
 import { JSON_DEPTH_MAX } from "../../src/protocol/http/json-scanner.ts";
 import type { ProblemName } from "../../src/protocol/http/problem-table.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { defaultHeldBackMax, optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { NODES_MAX } from "../../src/protocol/platform/placement.ts";
 import { JSON_BODY_BYTES_MAX } from "../../src/protocol/records/append-body.ts";
 import { sessionLimits } from "../../src/protocol/sessions/protocol.ts";
@@ -91,6 +91,11 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
     ["delay of [a timer](state.md#timers)", `${TIMER_MS_MAX / 86_400_000} days`, emitThrows],
     ["a log's [state](state.md#state), as JSON", `${STATE_BYTES_MAX / 1_024} KiB`, recordFails],
     ["a call's [result](state.md#calls), as JSON", `${RESULT_BYTES_MAX / 1_024} KiB`, recordFails],
+    [
+      "records that it keeps in one log beyond [retention](appending.md#retention)",
+      `${count(defaultHeldBackMax.records)} or ${mebibytes(defaultHeldBackMax.bytes)}; a hundredth when storage is short`,
+      "handler-behind",
+    ],
     [
       "a dead letter's copy of its record",
       `${LETTER_COPY_BYTES_MAX / 1_024} KiB`,
