@@ -34,7 +34,7 @@ export const producerCodec: Codec<ProducerTuple, unknown[]> = {
       id: toText(id),
       epoch: toNatural(epoch),
       seq: toNatural(seq),
-      ...(fingerprint !== null && { fingerprint: toNatural(fingerprint) }),
+      ...(fingerprint !== null && { fingerprint: toText(fingerprint) }),
       ...(nonce !== null && { nonce: toNatural(nonce) }),
     };
   },

@@ -28,7 +28,7 @@ export interface ProducerTuple {
    * A hash of the batch's records, set by the native API. Without it, the number alone identifies a retry, as
    * Durable Streams and `emit` require.
    */
-  readonly fingerprint?: number | undefined;
+  readonly fingerprint?: string | undefined;
   /** A random number that tells apart two instances of a producer that have chosen the same epoch. */
   readonly nonce?: number | undefined;
 }

@@ -91,7 +91,7 @@ const ENTRIES_TABLE = `
     producer TEXT,
     producer_epoch INTEGER,
     producer_seq INTEGER,
-    fingerprint INTEGER,
+    fingerprint TEXT,
     nonce INTEGER,
     source INTEGER,
     until INTEGER,

@@ -31,7 +31,7 @@ export interface Header {
   readonly producer: string | null;
   readonly producer_epoch: number;
   readonly producer_seq: number;
-  readonly fingerprint: number | null;
+  readonly fingerprint: string | null;
   readonly nonce: number | null;
   readonly source: LogId | null;
   readonly until: Seq | null;

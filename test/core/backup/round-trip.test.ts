@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
+import { fingerprintOf } from "../../../src/core/log/fingerprint.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../../src/core/log/metadata.ts";
 import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
@@ -22,7 +23,7 @@ const producer = fc.record({
   id: fc.constantFrom("p", "q"),
   epoch: fc.nat(1),
   seq: small,
-  fingerprint: small,
+  fingerprint: small.map((byte) => fingerprintOf(Uint8Array.of(byte))),
   nonce: fc.constant(7),
 });
 

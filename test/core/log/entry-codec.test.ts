@@ -21,7 +21,7 @@ const index = natural.map(toIndex);
 const text = fc.string({ unit: "grapheme" });
 const producer = fc.option(
   fc.record(
-    { id: text, epoch: natural, seq: natural, fingerprint: natural, nonce: natural },
+    { id: text, epoch: natural, seq: natural, fingerprint: text, nonce: natural },
     { requiredKeys: ["id", "epoch", "seq"] },
   ),
 );

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { decide } from "../../../src/core/log/decide.ts";
-import { fingerprintOf, withFingerprint } from "../../../src/core/log/fingerprint.ts";
+import { FINGERPRINT_PATTERN, fingerprintOf, withFingerprint } from "../../../src/core/log/fingerprint.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Command, ProducerTuple } from "../../../src/core/log/types.ts";
@@ -9,13 +9,12 @@ import { appendTo, begun, forkOf, lastIndex, run } from "../../node/storage/fixt
 import { memoryStorage } from "../../node/storage/node-database.ts";
 
 test.each([
-  ["", 0],
-  ["!", 0x72661cf4],
-  ["!C", 0xa0f7b07a],
-  ["test", 0xba6bd213],
-  ["The quick brown fox jumps over the lazy dog", 0x2e4ff723],
-])("the fingerprint of %j is its MurmurHash3, at any alignment", (text, hash) => {
-  expect(fingerprintOf(new TextEncoder().encode(` ${text}`).subarray(1))).toBe(hash);
+  ["", "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9ad"],
+  ["abc", "6437b3ac38465133ffb63b75273a8db548c558465d"],
+])("the fingerprint of %j is the start of its BLAKE3 hash, at any alignment", (text, hash) => {
+  const fingerprint = fingerprintOf(new TextEncoder().encode(` ${text}`).subarray(1));
+  expect(fingerprint).toBe(Buffer.from(hash, "hex").toString("base64"));
+  expect(fingerprint).toMatch(FINGERPRINT_PATTERN);
 });
 
 const first = { id: "p", epoch: 0, seq: 0 };

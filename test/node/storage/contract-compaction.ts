@@ -179,7 +179,7 @@ export function compactionContract(withStorage: WithStorage): void {
     "a producer's last batch stays known, and loses its trimmed records, %i rows at a time",
     (rowsMax) =>
       withStorage((storage) => {
-        const producer = { id: "p", epoch: 0, seq: 0, fingerprint: 5, nonce: 6 };
+        const producer = { id: "p", epoch: 0, seq: 0, fingerprint: "5", nonce: 6 };
         const secret = appendTo("a", { fill: 7, bytes: 5_000, producer });
         run(begun(storage), [create, secret, appendTo("a"), { kind: "trim", name: "a", before: 1 }]);
         const wanted = seen(storage) as object;

@@ -75,12 +75,15 @@ test.each([
           await run("export", log, "-o", file);
           const whole = readFileSync(file, "utf8");
           expect(
-            whole.replaceAll(/,"producer":\{"id":"p","epoch":0,"seq":\d+(,"fingerprint":\d+)?\}\}$/gm, "}"),
+            whole.replaceAll(
+              /,"producer":\{"id":"p","epoch":0,"seq":\d+(,"fingerprint":"[^"]+")?\}\}$/gm,
+              "}",
+            ),
           ).toBe(read);
           // Only an import can choose the times of its batches.
           const rising = [...drawn.take(sent.length)].sort((a, b) => a - b);
           const dated = whole.replaceAll(
-            /^(\{"seq":\d+,"timestamp":)\d+([^\n]*"seq":(\d+)(?:,"fingerprint":\d+)?\}\}\n)/gm,
+            /^(\{"seq":\d+,"timestamp":)\d+([^\n]*"seq":(\d+)(?:,"fingerprint":"[^"]+")?\}\}\n)/gm,
             (_line, before, after, seq) => `${before}${rising[seq]}${after}`,
           );
           expect(dated).not.toBe(whole);

@@ -1,5 +1,7 @@
 /** Parses and validates one line of an import: either an exported record or a Kafka message. */
+
 import * as z from "zod";
+import { FINGERPRINT_PATTERN } from "../../../core/log/fingerprint.ts";
 import { HEADERS_MAX, RECORD_BYTES_MAX } from "../../../core/log/limits.ts";
 import { type RawRecord, recordBytes } from "../../../core/log/records.ts";
 import { plainMessages } from "../../../protocol/http/issue-messages.ts";
@@ -23,7 +25,7 @@ const recordLine = z.object({
       id: z.string().refine(isStoredProducerId, "is not the name of a producer"),
       epoch: natural,
       seq: natural,
-      fingerprint: natural.optional(),
+      fingerprint: z.string().regex(FINGERPRINT_PATTERN, "must be the fingerprint of a batch").optional(),
       nonce: natural.optional(),
     })
     .optional(),

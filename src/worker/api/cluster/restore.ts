@@ -1,6 +1,7 @@
 // The route behind `timberline restore` and `timberline import`, and the schemas of their steps. The command
 // line reads the file, and sends it here in small, idempotent steps.
 
+import { FINGERPRINT_PATTERN } from "../../../core/log/fingerprint.ts";
 import {
   APP_SNAPSHOT_BYTES_MAX,
   ENTRY_BYTES_MAX,
@@ -91,7 +92,7 @@ const producer = z
     id: producerId,
     epoch: natural,
     seq: natural,
-    fingerprint: natural.optional(),
+    fingerprint: z.string().regex(FINGERPRINT_PATTERN, "must be the fingerprint of a batch").optional(),
     nonce: natural.optional(),
   })
   .nullable();

@@ -18,7 +18,7 @@ const ISSUES_MAX = 20;
 const utf8 = new TextEncoder();
 
 interface CallBatch extends SentBatch {
-  readonly fingerprint: number;
+  readonly fingerprint: string;
   /** Why the record must not be stored now. A repeat may still find it in the log. */
   readonly rejection: ProblemError | null;
 }

@@ -28,7 +28,7 @@ const exportedRecord = recordOutput
         id: z.string(),
         epoch: z.int(),
         seq: z.int(),
-        fingerprint: z.int().optional().describe("A hash of the batch, which a retry must match."),
+        fingerprint: z.string().optional().describe("A hash of the batch, which a retry must match."),
         nonce: z.int().optional().describe("The batch's `Producer-Nonce`."),
       })
       .optional()

@@ -88,3 +88,19 @@ describe("a repeated append with an id", () => {
     expect(app.read("paid")).toHaveLength(1);
   });
 });
+
+// Each pair has the same MurmurHash3. A search finds such a pair for any short hash within seconds.
+describe("a record that was chosen to collide with the first one is no repeat", () => {
+  test("of a call", async () => {
+    const { call } = await setUp();
+    await call(588418755);
+    expect(await call(957963067)).toMatchObject(problem(422, "batch-mismatch"));
+  });
+
+  test("of an append", async () => {
+    const { client } = await setUp();
+    const append = (json: number) => client.log("paid").append({ json }, { id: "x" });
+    await append(918035360);
+    await expect(append(260719685)).rejects.toHaveProperty("problem.kind", "batch-mismatch");
+  });
+});
