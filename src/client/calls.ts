@@ -1,11 +1,21 @@
 // Calls a handler, exactly once. Every attempt has the same id, so asking again never applies a record twice.
 
 import { type AppendOptions, randomId } from "./appending.ts";
-import { aBoolean, aDuration, anId, aSignal, checkedOptions } from "./arguments.ts";
+import {
+  aBoolean,
+  aDuration,
+  anId,
+  anObject,
+  aSignal,
+  checkedJson,
+  checkedOptions,
+  either,
+} from "./arguments.ts";
 import { encodeRecord, type RecordInput } from "./codec.ts";
-import type { Connection } from "./connection.ts";
-import { isProblem, OutcomeUnknownError } from "./errors.ts";
+import { type ApiCall, type Connection, logPath } from "./connection.ts";
+import { isProblem, OutcomeUnknownError, snakeCased } from "./errors.ts";
 import type { BufferedResponse } from "./failure.ts";
+import type { LogSettings } from "./log-description.ts";
 import { type Duration, type Signalled, toMs } from "./options.ts";
 
 /** The options of a call. Aborting `signal` ends the wait, but the handler may still get the record. */
@@ -17,6 +27,14 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
    * @default a random id
    */
   readonly id?: string | undefined;
+  /**
+   * Starts the log again, from the initial state, if it was deleted, was erased or has expired. The old
+   * log's settings and ids are gone, so pass the settings, or `true` for the defaults. A log under a new name
+   * gets them too. Creating a log needs `admin`.
+   * @default false, so such a call throws `log-not-found`
+   * @example await client.handler("limiter").call("hits/anna", { json: 1 }, { recreate: { ttlS: 3600 } });
+   */
+  readonly recreate?: boolean | LogSettings | undefined;
   /** For how long to keep asking. A request that is in flight by then may take longer. @default "1m" */
   readonly timeout?: Duration | undefined;
 }
@@ -25,7 +43,7 @@ export interface CallOptions extends Signalled, Pick<AppendOptions, "create"> {
 export interface StateAtPosition<State = unknown> {
   /** The state, migrated to the version of the deployed code. */
   readonly state: State;
-  /** The state reflects the records before this sequence number. It is 0 if there is no such log. */
+  /** The state reflects the records before this sequence number. It is 0 for an unused name. */
   readonly position: number;
 }
 
@@ -70,28 +88,50 @@ export type TypesOf<Declared> =
 /** How long one request waits for the result, in milliseconds. */
 const WAIT_MS = 10_000;
 
-const callRules = { id: anId, create: aBoolean, timeout: aDuration, signal: aSignal };
+/** How often a call with `recreate` starts over, because its log is missing or has only just been created. */
+const RESTARTS_MAX = 5;
 
+const callRules = {
+  id: anId,
+  create: aBoolean,
+  recreate: either(aBoolean, anObject),
+  timeout: aDuration,
+  signal: aSignal,
+};
+
+/**
+ * With `recreate`, a request of its own creates the log, and only after a definite refusal. Suppose that a
+ * call is applied, its answer is lost, and its customer is erased. If the call's own request could start the
+ * log again, a retry or a late copy would bring the erased record back.
+ */
 export async function sendCall(
   connection: Connection,
-  path: string,
+  handlerPath: string,
+  log: string,
   record: RecordInput,
   options: CallOptions,
 ): Promise<unknown> {
   const { id = randomId(), timeout = "1m", signal } = checkedOptions(options, callRules);
-  const { create = connection.options.createsLogs } = options;
+  const { create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
   const headers = { "Content-Type": "application/json", "Idempotency-Key": JSON.stringify(id) };
   const body = encodeRecord(undefined, record);
+  const path = `${handlerPath}/${logPath(log, "calls")}`;
+  const creation = recreate && { ...creationOf(log, recreate, body), signal };
   const call = { method: "POST", path, headers, body, signal, history, isRepeatable: true };
   let leftMs = toMs(timeout);
   const deadline = performance.now() + leftMs;
+  let restartsLeft = recreate ? RESTARTS_MAX : 0;
+  let isMissing = false;
   for (;;) {
-    const query = { wait: Math.ceil(Math.min(leftMs, WAIT_MS)), create };
+    const query = { wait: Math.ceil(Math.min(leftMs, WAIT_MS)), create: !recreate && create };
     const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
     try {
+      if (creation && isMissing) await connection.json({ ...creation, retryForMs });
       return await connection.request({ ...call, query, retryForMs }, resultIn);
     } catch (error) {
+      isMissing = isProblem(error, "log-not-found") && (create !== false || error.problem.deleted === true);
+      if ((isMissing || isProblem(error, "overtaken")) && restartsLeft-- > 0) continue;
       if (!isProblem(error, "call-pending", "result-gone", "outcome-unknown")) throw error;
       // The record may be stored, so a later refusal must not suggest that nothing happened.
       history.isUncertain = true;
@@ -104,6 +144,14 @@ export async function sendCall(
       throw new OutcomeUnknownError(cause, { id, detail });
     }
   }
+}
+
+/** The request that creates a call's log. As with a first append, a JSON record makes it a log of JSON. */
+function creationOf(log: string, settings: true | LogSettings, record: string): ApiCall {
+  const type = record.startsWith('{"json":') && { contentType: "application/json" };
+  const json = snakeCased({ ...type, ...(settings !== true && checkedJson("recreate", settings)) });
+  const headers = { "Content-Type": "application/json" };
+  return { method: "PUT", path: logPath(log), headers, body: JSON.stringify(json), isRepeatable: true };
 }
 
 function resultIn({ text }: BufferedResponse): unknown {

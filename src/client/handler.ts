@@ -154,12 +154,14 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
     record: RecordInput<In>,
     options: CallOptions = {},
   ): Promise<Result> {
-    return sendCall(this.#connection(), this.#logPath(log, "calls"), record, options) as Promise<Result>;
+    const { name } = definitionOf(log);
+    return sendCall(this.#connection(), this.#path, name, record, options) as Promise<Result>;
   }
 
   /**
-   * Returns a log's state, which includes every call that was answered before. A log that does not exist has
-   * the initial state. If the handler's option `expose` has `"state"`, `read` on this log is enough.
+   * Returns a log's state, which includes every call that was answered before. An unused name has the
+   * initial state. A log that was deleted or has expired throws `log-not-found`, as it does for a call.
+   * If the handler's option `expose` has `"state"`, `read` on this log is enough.
    * @example const { state, position } = await client.handler("ledger").state("accounts/anna");
    */
   async state(log: string | LogDefinition, options: Signalled = {}): Promise<StateAtPosition<State>> {

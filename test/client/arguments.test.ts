@@ -180,7 +180,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   [
     "Handler.call",
     (o) => handler.call("a", record, o),
-    { ...signalled, id: name, create: flag, timeout: amount },
+    { ...signalled, id: name, create: flag, recreate: [...flag, "object"], timeout: amount },
   ],
   ["Handler.state", (o) => handler.state("a", o), signalled],
   ["Handler.get", (o) => handler.get(o), signalled],

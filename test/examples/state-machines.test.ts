@@ -99,3 +99,11 @@ test("key-value: the largest key and value fit, and bad input is refused", async
   expect(await put("k", "x".repeat(16_385))).toBe(413);
   expect(await put("k", "", { "If-Match": "yesterday" })).toBe(412);
 });
+
+test("key-value: an erased key is missing, and can be written again under a new revision", async () => {
+  await put("erased", "old");
+  await client().erase({ log: "keys/erased" });
+  expect((await store("erased")).status).toBe(404);
+  expect(await put("erased", "new", { "If-None-Match": "*" })).toBe(204);
+  expect(await put("erased", "stale", { "If-Match": '"1"' })).toBe(412);
+});

@@ -14,12 +14,14 @@ const keys = defineLog("keys/:key", Command);
 const missing: { value: string | null; revision: number } = { value: null, revision: 0 };
 
 /** A call returns the new revision, or null if its condition does not hold. */
-export const store = handle("store", { logs: keys, state: missing }, ({ json }, { state, emit, params }) => {
+export const store = handle("store", { logs: keys, state: missing }, (record, { state, emit, params }) => {
+  const { json, seq } = record;
   const current = state.value === null ? 0 : state.revision;
   if (json.ifRevision !== undefined && json.ifRevision !== current) return null;
   state.value = json.value;
-  // Revisions go on after a deletion, so an old one never matches a new value.
-  state.revision += 1;
+  // Revisions go on after a deletion, so an old one never matches a new value. An erasure resets the state,
+  // but not the log's sequence numbers.
+  state.revision = (state.revision || seq) + 1;
   emit("changes", { json: { key: params.key, ...state } });
   return state.revision;
 });

@@ -2,8 +2,9 @@
 import { type Context, Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import { bodyLimit } from "hono/body-limit";
+import { HTTPException } from "hono/http-exception";
 import { scheduled, timberline } from "timberline";
-import { encodeId } from "timberline/client";
+import { encodeId, isProblem } from "timberline/client";
 import { store } from "./store.ts";
 
 export { TimberlineNode, TimberlineRunner } from "timberline";
@@ -24,14 +25,17 @@ app.use("/store/:key{.+}", async (c, next) =>
 );
 
 app.get("/store/:key{.+}", async (c) => {
-  const { state } = await store.state(c.req.param());
+  const { state } = await store.state(c.req.param()).catch((error) => {
+    // An operator has erased the key. The next write starts its log again.
+    throw isProblem(error, "log-not-found") ? new HTTPException(404) : error;
+  });
   return state.value === null ? c.notFound() : c.text(state.value, 200, { ETag: `"${state.revision}"` });
 });
 
 app.on(["PUT", "DELETE"], "/store/:key{.+}", async (c) => {
   const value = c.req.method === "PUT" ? await c.req.text() : null;
   const ifRevision = expectedRevision(c.req.raw.headers);
-  const revision = await store.call(c.req.param(), { json: { value, ifRevision } });
+  const revision = await store.call(c.req.param(), { json: { value, ifRevision } }, { recreate: true });
   return revision === null
     ? c.text("Another revision is in force.", 412)
     : c.body(null, 204, { ETag: `"${revision}"` });

@@ -181,8 +181,15 @@ function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, sub
 }
 
 /** The refusal for a deleted or expired log, which depends on whether forks still read from it. */
-function absence({ incarnation, view }: Subject): Refusal {
+function absence({ incarnation, view }: Pick<Subject, "incarnation" | "view">): Refusal {
   return isHeld(incarnation.id, view) ? { reason: "log-gone" } : { reason: "log-not-found", deleted: true };
+}
+
+/** The refusal that an append gets if the name's log was deleted or has expired, and otherwise null. */
+export function refusalIfEnded(name: string, view: LogView, now: number): Refusal | null {
+  const incarnation = view.incarnation(name);
+  if (incarnation !== null) return isOver(incarnation, view, now) ? absence({ incarnation, view }) : null;
+  return forgottenEnd(name, view) === null ? null : { reason: "log-not-found", deleted: true };
 }
 
 /**

@@ -68,7 +68,7 @@ function Contents({ handler: name, log }: StoredProps) {
 }
 
 function nullIfStateless(error: unknown): null {
-  if (isProblem(error, "not-found")) return null;
+  if (isProblem(error, "not-found", "log-not-found", "log-gone")) return null;
   throw error;
 }
 

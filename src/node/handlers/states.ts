@@ -7,6 +7,7 @@ import { stateBytes } from "../../core/handlers/app-state.ts";
 import { literalPrefix } from "../../core/handlers/pattern.ts";
 import { handles } from "../../core/handlers/plan.ts";
 import type { HandlerSource } from "../../core/handlers/position.ts";
+import { refusalIfEnded } from "../../core/log/decide.ts";
 import type { Refusal } from "../../core/log/outcome.ts";
 import { movedTo } from "../../core/log/slot.ts";
 import { isIncomplete, isOver } from "../../core/log/state.ts";
@@ -94,7 +95,9 @@ function refusalOf(store: HandlerStore, handler: string, name: string): Refusal 
   // Under a new name, a seat that is sold would read as free.
   const why = store.whyNotAdmitted(handler);
   if (why !== null) return { reason: "handler-blocked", why };
-  if (incarnation === null || isOver(incarnation, logs, host.now())) return null;
+  // With the initial state, an erased username would read as free, although no call can take it.
+  const ended = refusalIfEnded(name, logs, host.now());
+  if (ended !== null || incarnation === null) return ended;
   return isIncomplete(incarnation) ? { reason: "log-incomplete" } : null;
 }
 

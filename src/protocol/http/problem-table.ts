@@ -29,7 +29,8 @@ export const logProblems = {
     title: "There is no such log",
     description:
       "Create the log with PUT /v1/logs/{log}. An append never recreates a deleted log: in that case " +
-      "the response has `deleted: true`. Nothing was written.",
+      "the response has `deleted: true`. The client's `call` can, with the option `recreate`. Nothing " +
+      "was written.",
   },
   "source-not-found": {
     status: 404,

@@ -49,7 +49,7 @@ describe("a log's state", () => {
     app.ioMs = 500;
     await app.add(2);
     app.do({ kind: "delete", name: "in/a" });
-    expect(app.state()).toEqual([null, 0]);
+    expect(() => app.state()).toThrow("log-not-found");
     app.do(createCommand("in/a"));
     await app.add(4);
     await app.untilIdle();
@@ -64,7 +64,7 @@ describe("a log's state", () => {
     await app.pass(16_000);
     expect(app.state()).toEqual([1, 1]);
     await app.pass(12_000);
-    expect(app.state()).toEqual([null, 0]);
+    expect(() => app.state()).toThrow("log-not-found");
   });
 
   it("is not written again while it is unchanged", async () => {

@@ -42,7 +42,8 @@ export const callHandler = route({
   summary: "Append a record, and wait for the handler's result",
   description:
     "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
-    `same result for at least a day, and is not applied again. ${exposure("call")}`,
+    "same result for at least a day, and is not applied again. To start a deleted or expired log again, " +
+    `create it first. ${exposure("call")}`,
   allows: "append",
   problems: [
     ...noWrite,

@@ -31,10 +31,11 @@ const stateOutput = z
 export const getHandlerState = route({
   summary: "Read a handler's state in one log",
   description:
-    "The state includes every call that was answered before this request. A log that does not exist has " +
-    `the initial state, at position 0. ${exposure("state")}`,
+    "The state includes every call that was answered before this request. A name that was never used has " +
+    "the initial state, at position 0. A deleted or expired log is refused, as it is for a call. " +
+    exposure("state"),
   allows: "read",
-  problems: ["not-found", "log-incomplete", "handler-blocked"],
+  problems: ["not-found", "log-not-found", "log-gone", "log-incomplete", "handler-blocked"],
   params: handlerLogParams,
   responses: { 200: json("The committed state.", stateOutput) },
   async handle({ c, api, params, grant, context }) {
@@ -153,6 +154,7 @@ export const setHandlerState = route({
   problems: [
     "not-found",
     "log-not-found",
+    "log-gone",
     "log-incomplete",
     "handler-blocked",
     "state-changed",
