@@ -141,7 +141,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
 
   /**
    * Appends a record, and returns the function's result once it is committed. The record is applied at most
-   * once, however often the client retries. The token needs `append` on the log, and also `read` on all logs
+   * once, however often the client retries. The token needs `call` on the log, and also `read` on all logs
    * unless the handler's option `expose` has `"call"`.
    *
    * Throws `invalid-value` if the record does not fit the handler's schema, and `call-failed` if the handler

@@ -69,8 +69,8 @@ export interface HandlerOptions<
    */
   migrate?(state: unknown, version: number): NoInfer<State>;
   /**
-   * What your users' tokens may do. With `"call"`, a token that may append to a log can call the handler
-   * there, and sees what the function returns. With `"state"`, one that may read a log can read its state.
+   * What your users' tokens may do. With `"call"`, a token with the action `call` can call the handler in
+   * its logs, and sees the results. With `"state"`, one that may read a log can read its state.
    * @default both need a token that may read all logs
    */
   readonly expose?: readonly ("call" | "state")[];
@@ -87,8 +87,8 @@ export interface HandlerOptions<
   readonly maxConcurrency?: number;
   /**
    * How many times a failed record is retried. `Infinity` is allowed.
-   * @default 20, about 15 minutes. A call is only retried until it is five seconds old, and so is an append
-   * if `expose` has `"call"`. That limit does not apply with `onFailure: "stop"`
+   * @default 20, about 15 minutes. A call is only retried until it is five seconds old. That limit does
+   * not apply with `onFailure: "stop"`
    */
   readonly maxRetries?: number;
   /**

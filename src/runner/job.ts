@@ -162,7 +162,7 @@ export class RunningJob {
   async #collect(record: HandlerRecord, batch: HandlerRecord[]): Promise<boolean> {
     const { schema } = this.#handler;
     const thrown = schema && (await this.#attempt(() => this.#withTimeout(validate(record, schema))));
-    if (thrown) return batch.length === 0 && this.#fail(thrown, 1, this.#isOverdue(record, false));
+    if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
     batch.push(record);
     return this.#hasRoom;
   }
@@ -186,7 +186,7 @@ export class RunningJob {
     body: (run: (input: unknown) => unknown) => Promise<unknown>,
   ): Promise<boolean> {
     const count = records.length;
-    const isOverdue = records.some((record) => this.#isOverdue(record, wantsResult));
+    const isOverdue = wantsResult && records.some((record) => this.#isOverdue(record));
     const call = { emitted: new Outputs(this.#handler.name), isOver: false };
     const context = this.#contextOf(call);
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
@@ -206,14 +206,9 @@ export class RunningJob {
     return this.#hasRoom;
   }
 
-  /**
-   * Whether a record gets no further retry. A user who may call the handler may also append to its log, and
-   * could otherwise hold up all other callers that way.
-   */
-  #isOverdue({ timestamp, emittedBy }: HandlerRecord, isCall: boolean): boolean {
-    const { failsFast, expose } = this.#handler;
-    const isFromCaller = isCall || (emittedBy === null && expose.includes("call"));
-    return failsFast && isFromCaller && timestamp < (this.#job.overdueBefore ?? 0);
+  /** Whether a call gets no further retry. */
+  #isOverdue({ timestamp }: HandlerRecord): boolean {
+    return this.#handler.failsFast && timestamp < (this.#job.overdueBefore ?? 0);
   }
 
   #contextOf(call: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {

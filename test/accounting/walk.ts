@@ -55,7 +55,11 @@ export const admin = { Authorization: "Bearer admin" };
 
 /** The headers of a tenant that may do everything with its logs. */
 export async function tenant(prefix: string, limits = {}): Promise<Texts> {
-  const token = new SignJWT({ actions: ["read", "append", "admin"], prefix, limits }).setProtectedHeader({
+  const token = new SignJWT({
+    actions: ["read", "append", "call", "admin"],
+    prefix,
+    limits,
+  }).setProtectedHeader({
     alg: "HS256",
   });
   return {

@@ -34,7 +34,7 @@ export const limitsIn = ({
 
 /** The permissions in a signed token. */
 export const claims = z.object({
-  actions: z.array(z.enum(["read", "append", "admin"])),
+  actions: z.array(z.enum(["read", "append", "call", "admin"])),
   prefix: z.string(),
   limits: limitsSchema.transform(limitsIn).exactOptional(),
 });

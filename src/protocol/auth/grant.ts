@@ -7,10 +7,10 @@ import { ProblemError } from "../http/problem.ts";
 /** What a caller may do. Return this from your own `authorize` function. */
 export interface Permissions {
   /**
-   * `append` also closes and fences logs, and moves consumers. `admin` creates, trims and deletes logs, and
-   * manages the cluster. No action includes another.
+   * `append` also closes and fences logs, and moves consumers. `call` calls a log's handlers. `admin`
+   * creates, trims and deletes logs, and manages the cluster. No action includes another.
    */
-  readonly actions: readonly ("read" | "append" | "admin")[];
+  readonly actions: readonly ("read" | "append" | "call" | "admin")[];
   /** The permissions apply to logs whose names begin with this prefix. Use `""` for all logs. */
   readonly prefix: string;
   /**
@@ -28,7 +28,11 @@ export type Action = Permissions["actions"][number];
 export type Grant = Required<Omit<Permissions, "limits">> & { readonly limits?: TenantLimits };
 
 /** The permissions of an administrator. */
-export const everything: Grant = { actions: ["read", "append", "admin"], prefix: "", expiresAt: null };
+export const everything: Grant = {
+  actions: ["read", "append", "call", "admin"],
+  prefix: "",
+  expiresAt: null,
+};
 
 export function allows(grant: Grant, action: Action, log: string): boolean {
   return grant.actions.includes(action) && log.startsWith(grant.prefix);

@@ -105,7 +105,7 @@ async function grantOf(token: string, env: Env, keysUrl: string | null): Promise
   if (!parsed.success) {
     const where = claim === null ? "" : ` in "${claim}"`;
     throw unauthorized(
-      `The token lacks the claims \`actions\` (a list of read, append, admin) and \`prefix\`${where}.`,
+      `The token lacks the claims \`actions\` (a list of read, append, call, admin) and \`prefix\`${where}.`,
     );
   }
   return { ...parsed.data, expiresAt: exp === undefined ? null : (exp + CLOCK_TOLERANCE_S) * 1_000 };

@@ -24,7 +24,7 @@ const withToken: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (option
 
 /** A token that allows everything for this many seconds. */
 export const sign = (seconds: number): Promise<string> =>
-  new SignJWT({ actions: ["read", "append", "admin"], prefix: "" })
+  new SignJWT({ actions: ["read", "append", "call", "admin"], prefix: "" })
     .setProtectedHeader({ alg: "HS256" })
     .setExpirationTime(`${seconds}s`)
     .sign(new TextEncoder().encode(SECRET));

@@ -153,11 +153,11 @@ describe("if the function keeps throwing", () => {
     expect(app.seqs.filter((seq) => seq === 0)).toHaveLength(4);
   });
 
-  it("a user who may call can't hold up the log with an append either", async () => {
+  it("an append keeps its retries, even if users may call", async () => {
     const app = await failing({ expose: ["call"] });
     app.append("in/a", 13, 1);
-    await app.pass(10_000);
-    expect([app.read(), app.letters().length]).toEqual([[1], 1]);
+    await app.pass(20_000);
+    expect([app.calls.length, app.letters()]).toEqual([5, []]);
   });
 
   it.each([{ maxRetries: 20 }, { onFailure: "stop" }] as const)(

@@ -97,7 +97,7 @@ export const token = commandSet("Create and inspect signed tokens.", {
     about: "Create a token, signed with the deployment's TIMBERLINE_JWT_SECRET.",
     example: "read append --prefix orders/ --expires 30d",
     takes: {
-      actions: argument("<actions...>", "the actions to allow", ["read", "append", "admin"]),
+      actions: argument("<actions...>", "the actions to allow", ["read", "append", "call", "admin"]),
       prefix: option("--prefix <PREFIX>", "restrict the token to logs with this prefix"),
       expires: option(
         "--expires <TIME>",

@@ -44,7 +44,7 @@ export const callHandler = route({
     "Responds once the result is committed. A repeat with the same `Idempotency-Key` and record gets the " +
     "same result for at least a day, and is not applied again. To start a deleted or expired log again, " +
     `create it first. ${exposure("call")}`,
-  allows: "append",
+  allows: "call",
   problems: [
     ...noWrite,
     "not-found",

@@ -74,7 +74,7 @@ async function locate(ctx: RequestContext, log: string | null): Promise<LogLocat
 /** A token that may neither read nor append can't open a session. */
 async function grantOf(c: Context<AppEnv>): Promise<Grant> {
   const grant = await authenticate(c, credentialOfReader(c, false));
-  const action = grant.actions.find((one) => one !== "admin") ?? "read";
+  const action = grant.actions.find((one) => one === "read" || one === "append") ?? "read";
   assertAllowed(grant, action, grant.prefix);
   if (grant.prefix.length <= LOG_NAME_LENGTH_MAX) return grant;
   throw new ProblemError("forbidden", "No log's name begins with the token's prefix.");

@@ -22,7 +22,7 @@ export async function setUp(options: Partial<HandlerOptions> = {}, ...others: re
   const api = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
   const as = (actions: readonly Action[], prefix: string) =>
     api.within("", { authorize: () => ({ actions, prefix }) });
-  const admin = as(["read", "append", "admin"], "");
+  const admin = as(["read", "append", "call", "admin"], "");
   const client = new Timberline({
     url,
     fetch: (address, init) => admin.request(init.method ?? "GET", address.slice(url.length), init),

@@ -139,13 +139,13 @@ test("the metrics count and time each answer to a call, but not as an append", a
 
 describe("tokens", () => {
   test.each<[("call" | "state")[], Action[], string, number[]]>([
-    [[], ["read", "append"], "", [200, 200]],
-    [[], ["append"], "", [403, 403]],
-    [[], ["read", "append", "admin"], "in/", [403, 403]],
-    [["call"], ["read", "append"], "in/", [200, 403]],
-    [["call", "state"], ["append"], "in/", [200, 403]],
-    [["call", "state"], ["read"], "in/", [403, 200]],
-    [["call", "state"], ["read", "append"], "in/b", [403, 403]],
+    [[], ["read", "call"], "", [200, 200]],
+    [[], ["call"], "", [403, 403]],
+    [[], ["read", "call", "admin"], "in/", [403, 403]],
+    [["call"], ["read", "call"], "in/", [200, 403]],
+    [["call", "state"], ["call"], "in/", [200, 403]],
+    [["call", "state"], ["read", "append", "admin"], "in/", [403, 200]],
+    [["call", "state"], ["read", "call"], "in/b", [403, 403]],
   ])(
     "with expose %j, %j on %j gets %j for a call and the state",
     async (expose, actions, prefix, statuses) => {
@@ -160,9 +160,28 @@ describe("tokens", () => {
     },
   );
 
+  test("the action call allows nothing else", async () => {
+    const { app, as } = await setUp({ expose: ["call", "state"] });
+    await app.add(1);
+    const user = as(["call"], "in/");
+    const log = "/v1/logs/in%2Fa";
+    const refused = [
+      await user.appendRecords("in/a", { json: 1 }),
+      await user.send("POST", `${log}/close`),
+      await user.sendJson("POST", `${log}/fence`, { token: "mine" }),
+      await user.send("PUT", log),
+      await user.send("DELETE", log),
+      await user.read("in/a"),
+      await user.request("GET", "/v1/sessions", { headers: { Upgrade: "websocket" } }),
+    ];
+    expect(refused.map(({ status }) => status)).toEqual(refused.map(() => 403));
+    expect((await user.sendJson("POST", `${path}/calls?close=true`, { json: 1 })).status).toBe(400);
+    expect((await user.sendJson("POST", `${path}/calls`, { json: 1 })).json.result).toBe(2);
+  });
+
   test("a tenant creates no log without admin, and does not see the handler's error", async () => {
     const { app, as, call } = await setUp({ expose: ["call"] });
-    const asTenant = () => as(["read", "append"], "in/").sendJson("POST", `${path}/calls`, { json: 5 });
+    const asTenant = () => as(["read", "call"], "in/").sendJson("POST", `${path}/calls`, { json: 5 });
     app.broken.add(5);
     expect(await asTenant()).toMatchObject(problem(404, "log-not-found"));
     expect(await call(5)).toMatchObject(
