@@ -145,8 +145,9 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * unless the handler's option `expose` has `"call"`.
    *
    * Throws `invalid-value` if the record does not fit the handler's schema, and `call-failed` if the handler
-   * gave up. Neither has any effect on the state. A timeout is an `OutcomeUnknownError`: repeat the call with
-   * its `problem.id`. That won't help if its `cause` is `result-gone`.
+   * gave up. Neither changes the state, but a failed function's requests to other services may have taken
+   * effect. A timeout is an `OutcomeUnknownError`: repeat the call with its `problem.id`. That won't help if
+   * its `cause` is `result-gone`.
    * @example const result = await client.handler("ledger").call("accounts/anna", { json: { amount: -80 } });
    */
   async call(

@@ -9,7 +9,7 @@ beforeAll(async () => {
 afterAll(() => shop.remove());
 
 test("the shop's own tests pass with Cloudflare's Vitest plugin", async () => {
-  expect(await shop.run("npm", "test")).toContain("5 passed");
+  expect(await shop.run("npm", "test")).toContain("7 passed");
 });
 
 test("the shop has sound types, and its build can be deployed", async () => {

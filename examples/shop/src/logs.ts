@@ -17,13 +17,13 @@ export const Payment = z.object({ product: Product, number: z.int() });
 const Invoice = Order.extend({
   number: z.int(),
   cents: z.int(),
-  status: z.enum(["unpaid", "paid", "cancelled"]),
+  status: z.enum(["unpaid", "paying", "paid", "cancelled"]),
 });
 export type Invoice = z.infer<typeof Invoice>;
 
 const Command = z.discriminatedUnion("type", [
   Order.extend({ type: z.literal("order"), user: z.string() }),
-  z.object({ type: z.enum(["pay", "expire"]), user: z.string(), number: z.int() }),
+  z.object({ type: z.enum(["pay", "expire", "charged", "declined"]), user: z.string(), number: z.int() }),
 ]);
 
 /** All orders for a product share one log, so they are decided one at a time. */

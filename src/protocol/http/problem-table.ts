@@ -78,8 +78,9 @@ export const logProblems = {
     title: "The handler gave up on the call",
     description:
       "The record is in the log at `seq`, but has changed no state and emitted nothing. No retry or " +
-      "replay of this handler will apply it. To try again, use a new `id`. `detail` has the error if " +
-      "the token may read all logs.",
+      "replay of this handler will apply it. But the function may have run several times, and its " +
+      "requests to other services may have taken effect. A call with a new `id` makes them again, so " +
+      "check those services first. `detail` has the error if the token may read all logs.",
   },
   "call-pending": {
     status: 504,
@@ -102,8 +103,8 @@ export const logProblems = {
     description:
       "The record was stored at `seq`, and may have been applied. Its result is more than a day old, " +
       "or its log was deleted, or the record was trimmed or skipped before the handler got it, or the " +
-      "handler no longer handles this log. Asking again won't help. Read the state before you " +
-      "use a new `id`.",
+      "handler no longer handles this log. Asking again won't help. A call with a new `id` may " +
+      "apply the command twice, so check the state, and any service that the function uses.",
   },
   "invalid-value": {
     status: 422,
@@ -201,7 +202,8 @@ export const logProblems = {
     description:
       "The log has a different batch under this idempotency key, or under this number of the producer. " +
       "That batch has the positions from `start` up to `end`, and was stored at `timestamp`. A retry " +
-      "must repeat its records byte for byte. New records need a new key or number. Nothing was written.",
+      "must repeat its records byte for byte. Use a new key or number only if you want both batches. " +
+      "Nothing was written.",
   },
   "batch-trimmed": {
     status: 410,

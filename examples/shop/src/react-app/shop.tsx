@@ -5,7 +5,7 @@ import { api, client, type User, useSubmit } from "./api.ts";
 
 const dollars = (cents: number) => (cents / 100).toLocaleString("en", { style: "currency", currency: "USD" });
 const dates = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
-const labels = { unpaid: "Reserved for 15 minutes", paid: "Paid", cancelled: "Cancelled" };
+const labels = { unpaid: "Reserved for 15 minutes", paying: "Paying", paid: "Paid", cancelled: "Cancelled" };
 
 export function Shop({ user }: { user: User }) {
   return (

@@ -1,8 +1,9 @@
 import { env } from "cloudflare:workers";
 import { type HandlerContext, handle, handleBatch } from "timberline";
 import { type Invoice, invoices, type Order, type Product, prices, products } from "../logs.ts";
+import { provider } from "./provider.ts";
 
-/** The opening stock. To restock, add a command, so that a replay still decides old orders the same way. */
+/** The opening stock. To restock, raise a number. */
 const supply: Record<Product, number> = { Compass: 100, Lantern: 40, Tent: 5 };
 
 interface Stock {
@@ -19,7 +20,7 @@ const initial: Stock = { taken: 0, unpaid: {} };
 export const stock = handle("stock", { logs: products, state: initial }, ({ json, seq }, context) =>
   json.type === "order"
     ? reserve(json.user, seq, json, context)
-    : settle(json.user, json.number, json.type === "pay" ? "paid" : "cancelled", context),
+    : advance(json.user, json.number, json.type, context),
 );
 
 function reserve(user: string, number: number, { product, quantity }: Order, { state, emit }: Context) {
@@ -33,16 +34,34 @@ function reserve(user: string, number: number, { product, quantity }: Order, { s
   return { invoice };
 }
 
-/** The payment and the timer both end up here. Whichever comes second finds no unpaid order. */
-function settle(user: string, number: number, status: "paid" | "cancelled", { state, emit }: Context) {
+/** An order that is being paid can't expire, and can't be paid again. */
+const steps = {
+  pay: { from: "unpaid", to: "paying" },
+  expire: { from: "unpaid", to: "cancelled" },
+  charged: { from: "paying", to: "paid" },
+  declined: { from: "paying", to: "cancelled" },
+} as const;
+
+function advance(user: string, number: number, step: keyof typeof steps, { state, emit }: Context) {
+  const { from, to } = steps[step];
   const order = state.unpaid[number];
-  if (order?.user !== user) return { refusal: "This order is not waiting for your payment." };
-  const invoice = { ...order.invoice, status };
-  delete state.unpaid[number];
-  if (status === "cancelled") state.taken -= invoice.quantity;
+  if (order?.user !== user || order.invoice.status !== from)
+    return { refusal: "This order is not waiting for your payment." };
+  const { invoice } = order;
+  invoice.status = to;
+  if (to !== "paying") delete state.unpaid[number];
+  if (to === "cancelled") state.taken -= invoice.quantity;
   emit(invoices.of({ id: user }), { json: invoice });
   return { invoice };
 }
+
+// The card is charged here, after the decision is committed. A provider may take the money and still answer
+// with an error. So this handler asks until it knows, always with the record's id as the idempotency key.
+handle("payments", { logs: invoices, maxRetries: Infinity }, async ({ id, json }, { emit, params }) => {
+  if (json.status !== "paying") return;
+  const type = await provider.charge(params.id, json.cents, id);
+  emit(products.of({ product: json.product }), { json: { type, user: params.id, number: json.number } });
+});
 
 // A write to D1 can be repeated after a crash. The record's id is the primary key, so it counts once.
 handleBatch("sales", { logs: invoices }, async (records, { params }) => {

@@ -28,13 +28,13 @@ app.post("/api/orders", limits, jsonBody(Order.extend({ id: z.uuid() })), async 
   }
 });
 
-// No money moves here. A real shop would make this call from its payment provider's webhook.
+// This only starts the payment. The page sees its outcome in the user's invoices.
 app.post("/api/payments", limits, jsonBody(Payment), async (c) => {
   const user = await userOf(c.req.raw);
   if (user === null) return c.text("Log in first.", 401);
   const { product, number } = c.req.valid("json");
   const result = await stock.call({ product }, { json: { type: "pay", user: user.id, number } });
-  return result.invoice ? c.json(result.invoice) : c.text(result.refusal, 409);
+  return result.invoice ? c.json(result.invoice, 202) : c.text(result.refusal, 409);
 });
 
 app.get("/api/spending", async (c) => {

@@ -171,7 +171,9 @@ function callProblem(
     error !== null && seesHandlers(grant) ? ` ${label}: ${error.split("\n", 1)[0]}` : "";
   switch (outcome.status) {
     case "failed": {
-      const detail = `The handler gave up on the call, which had no effect.${shown("Cause", outcome.error)}`;
+      const detail =
+        "The handler gave up on the call. It changed no state and emitted nothing, but its requests to " +
+        `other services may have taken effect.${shown("Cause", outcome.error)}`;
       return new ProblemError("call-failed", detail, { members });
     }
     case "pending": {

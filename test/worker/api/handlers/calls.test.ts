@@ -84,6 +84,19 @@ test("with create: false, a call or an append to a made-up name stores nothing",
   expect(await bill.call("in/a", { json: 0 })).toBe(3);
 });
 
+test("a failed call does not deny what its function did elsewhere", async () => {
+  let charges = 0;
+  const pay = other(() => {
+    charges += 1;
+    throw new Error("502 Bad Gateway");
+  });
+  const { call } = await setUp({}, pay);
+  const answer = await call(5, "x", path.replace("bill", "other"));
+  expect(charges).toBeGreaterThan(1);
+  expect(answer).toMatchObject(problem(422, "call-failed"));
+  expect(answer.json.detail).toMatch(/changed no state.*other services may have taken effect/);
+});
+
 test("an append can't pass for a call", async () => {
   const { app, api } = await setUp();
   app.broken.add(5);
