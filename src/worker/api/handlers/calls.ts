@@ -107,8 +107,11 @@ export const callHandler = route({
     const request = { kind: "command", command, ...terms } as const;
     const answer = await api.shards.toLeader(call, shard, log, request).catch((error) => withId(error, id));
     const { outcome, call: result = { status: "pending", obstacle: null } } = answer;
-    if (outcome.kind === "refused")
-      throw rejection ?? (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    if (outcome.kind === "refused") {
+      // A log that is being restored can't tell yet whether it has the record.
+      if (rejection !== null && outcome.refusal.reason !== "log-incomplete") throw rejection;
+      throw (isAdmin ? refusalProblem : refusalWithoutAdmin)(outcome.refusal, log);
+    }
     const stored = { id, seq: outcome.start };
     if (!isHandled) throw callProblem({ status: "gone" }, stored, grant);
     if (result.status !== "returned") throw callProblem(result, stored, grant);

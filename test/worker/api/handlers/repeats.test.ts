@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import * as z from "zod";
 import { defineLog } from "../../../../src/client/index.ts";
+import { toSeq } from "../../../../src/core/log/types.ts";
 import { declarations } from "../../../../src/isolate/declarations.ts";
 import { problem } from "../harness.ts";
 import { other, path, setUp } from "./call-fixture.ts";
@@ -41,6 +42,14 @@ describe("a repeated call", () => {
     await client.log("in/a").close();
     await app.pass(60_000);
     expect((await call(100)).json).toEqual(firstResult);
+  });
+
+  test("is not called invalid while its log is being restored", async () => {
+    const { app, call } = await setUp({ schema: z.int().max(50) });
+    const start = toSeq(0);
+    const step = { start, beyond: start, createdAt: 1, contentType: null, fork: null };
+    app.do({ kind: "restore", name: "in/a", from: "file", step: { kind: "begin", ...step } });
+    expect(await call(100)).toMatchObject(problem(409, "log-incomplete"));
   });
 
   test.each([
