@@ -1,6 +1,6 @@
 // The types that `Cluster.status` returns. They mirror `GET /v1/cluster`, with names in camel case.
 
-import type { HandlerSummary } from "./handler-state.ts";
+import type { HandlerSummary } from "./handler-status.ts";
 
 /** The status of a cluster, as its nodes report it. */
 export interface ClusterStatus {

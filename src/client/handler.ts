@@ -22,7 +22,7 @@ import {
 import { type Connection, logPath, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
 import { whyNotJson } from "./exact-json.ts";
-import type { HandlerState } from "./handler-state.ts";
+import type { HandlerStatus } from "./handler-status.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import { handlerLogRules, replayRules, signalIn } from "./option-rules.ts";
@@ -199,7 +199,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
    * Returns the handler's status and progress.
    * @example const { status, lag, deadLetters } = await client.handler("invoicing").get();
    */
-  async get(options: Signalled = {}): Promise<HandlerState> {
+  async get(options: Signalled = {}): Promise<HandlerStatus> {
     const signal = signalIn(options);
     return this.#connection().ask("GET", this.#path, { signal });
   }

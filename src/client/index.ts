@@ -50,11 +50,11 @@ export type {
   FailedCall,
   HandlerError,
   HandlerLog,
-  HandlerState,
+  HandlerStatus,
   HandlerSummary,
   HeldBack,
   SlowLog,
-} from "./handler-state.ts";
+} from "./handler-status.ts";
 export type { TailOptions } from "./live-reader.ts";
 export type { ForkOptions, Log, LogChanged, SnapshotOptions, SnapshotSaved } from "./log.ts";
 export { defineLog, encodeId, type LogDefinition, type LogFamily } from "./log-definition.ts";

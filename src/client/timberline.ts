@@ -9,7 +9,7 @@ import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { type Erased, type EraseOptions, runErasure } from "./erasure.ts";
 import { Handler } from "./handler.ts";
-import type { HandlerState } from "./handler-state.ts";
+import type { HandlerStatus } from "./handler-status.ts";
 import { Log } from "./log.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
@@ -150,9 +150,9 @@ export class Timberline {
    * does not wake any shard.
    * @example for (const { name, lag } of await client.handlers()) console.log(name, lag);
    */
-  async handlers(options: Signalled = {}): Promise<readonly HandlerState[]> {
+  async handlers(options: Signalled = {}): Promise<readonly HandlerStatus[]> {
     const signal = signalIn(options);
-    type List = { readonly handlers: readonly HandlerState[] };
+    type List = { readonly handlers: readonly HandlerStatus[] };
     return (await this.#connection().ask<List>("GET", "handlers", { signal })).handlers;
   }
 

@@ -1,6 +1,6 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
 import type { DeadLetter, ReplayCount } from "../client/handler.ts";
-import type { HandlerSummary, SlowLog } from "../client/handler-state.ts";
+import type { HandlerSummary, SlowLog } from "../client/handler-status.ts";
 import { count, formatList, rounded, span, visible } from "./text.ts";
 
 /** A handler gets a warning once a record has waited this long for it. */

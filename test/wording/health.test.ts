@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { ClusterMember, ClusterStatus, ShardSplit } from "../../src/client/cluster-status.ts";
-import type { HandlerSummary } from "../../src/client/handler-state.ts";
+import type { HandlerSummary } from "../../src/client/handler-status.ts";
 import { healthOf, lacksMajority, toleranceText } from "../../src/wording/health.ts";
 
 const member = (id: number, member: Partial<ClusterMember> = {}): ClusterMember => ({

@@ -1,5 +1,5 @@
 /** What happens to the reference application, and the goals that it must meet. */
-import type { HandlerSummary } from "../../../src/client/handler-state.ts";
+import type { HandlerSummary } from "../../../src/client/handler-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import {

@@ -1,6 +1,6 @@
 import { useRef } from "preact/hooks";
 import type { DeadLetter, DeadLetterOptions, Handler } from "../../client/handler.ts";
-import type { HandlerSummary } from "../../client/handler-state.ts";
+import type { HandlerSummary } from "../../client/handler-status.ts";
 import { letterRange } from "../../wording/handlers.ts";
 import { count } from "../../wording/text.ts";
 import { useQuery } from "../hooks.ts";

@@ -1,5 +1,5 @@
 import type { Handler } from "../../client/handler.ts";
-import type { FailedCall, HandlerError, HandlerSummary } from "../../client/handler-state.ts";
+import type { FailedCall, HandlerError, HandlerSummary } from "../../client/handler-status.ts";
 import { errorSummary, slowLogText } from "../../wording/handlers.ts";
 import { span, visibleLines } from "../../wording/text.ts";
 import { LogLink } from "../logs/names.tsx";
@@ -9,15 +9,15 @@ import { replay } from "./replay.tsx";
 import { StateAndTimers } from "./stored.tsx";
 
 interface HandlerCardProps {
-  readonly state: HandlerSummary;
+  readonly of: HandlerSummary;
   /** Set when the card is shown next to a log. A replay then only affects that log. */
   readonly log?: string;
   readonly onDone: () => void;
 }
 
 /** A handler's progress across all its logs, with the actions that an operator can take. */
-export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
-  const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters, timers, slowLog } = state;
+export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
+  const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters, timers, slowLog } = summary;
   const { client, allows } = useSession();
   const href = handlerHref(name);
   const changes = changesOf[status].map((change) => change(client.handler(name), log));
@@ -47,7 +47,7 @@ export function HandlerCard({ state, log, onDone }: HandlerCardProps) {
       {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
       {lastError && <LastError of={lastError} />}
-      {state.lastFailedCall && <LastFailedCall of={state.lastFailedCall} />}
+      {summary.lastFailedCall && <LastFailedCall of={summary.lastFailedCall} />}
       {(log !== undefined || timers > 0) && <StateAndTimers handler={name} log={log} />}
       {allows("admin") && (
         <div class="row">

@@ -1,4 +1,4 @@
-import type { HandlerLog } from "../../client/handler-state.ts";
+import type { HandlerLog } from "../../client/handler-status.ts";
 import { errorSummary, worstFirst } from "../../wording/handlers.ts";
 import { span } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
@@ -20,7 +20,7 @@ handle("greeter", { logs: "hello" }, (record, { emit }) => {
 /** A log is listed once it is this far behind. With less, rows would flicker and shift the buttons below. */
 const BEHIND_MS = 1_000;
 
-/** Shows all handlers, or the one that `rest` names. Polling their state does not wake the cluster. */
+/** Shows all handlers, or the one that `rest` names. Polling their status does not wake the cluster. */
 export function HandlersView({ rest: name }: { readonly rest: string }) {
   const { client } = useSession();
   const cluster = useClusterState();
@@ -29,7 +29,7 @@ export function HandlersView({ rest: name }: { readonly rest: string }) {
     "",
     statusPollMs.others,
   );
-  const chosen = value?.find((state) => state.name === name);
+  const chosen = value?.find((handler) => handler.name === name);
   const behind = chosen?.logs.filter(({ lagAgeMs, lastError }) => lagAgeMs >= BEHIND_MS || lastError) ?? [];
   const onDone = (): void => {
     refetch();
@@ -48,7 +48,7 @@ export function HandlersView({ rest: name }: { readonly rest: string }) {
         </div>
         <ErrorNotice of={error} />
         <div class="pair">
-          <HandlerCard state={chosen} onDone={onDone} />
+          <HandlerCard of={chosen} onDone={onDone} />
           {chosen.status !== "removed" && <LagChart of={name} samples={cluster.lags} />}
         </div>
         {behind.length > 0 && (
@@ -73,8 +73,8 @@ export function HandlersView({ rest: name }: { readonly rest: string }) {
         </div>
       )}
       <div class="cards">
-        {worstFirst(value ?? []).map((state) => (
-          <HandlerCard key={state.name} state={state} onDone={onDone} />
+        {worstFirst(value ?? []).map((handler) => (
+          <HandlerCard key={handler.name} of={handler} onDone={onDone} />
         ))}
       </div>
     </>

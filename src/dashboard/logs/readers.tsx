@@ -37,8 +37,8 @@ export function ReadersPanel({ of: log }: { readonly of: LogDescription }) {
   return (
     <>
       <ErrorNotice of={consumers.error} />
-      {handlers.map((state) => (
-        <HandlerCard key={state.name} state={state} log={log.name} onDone={refetch} />
+      {handlers.map((handler) => (
+        <HandlerCard key={handler.name} of={handler} log={log.name} onDone={refetch} />
       ))}
       {consumers.value?.map((state) => (
         <ConsumerCard key={state.name} state={state} log={log} onDone={consumers.refetch} />

@@ -7,7 +7,7 @@ import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/c
 import type { ConsumerState } from "../../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
 import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
-import type { HandlerState } from "../../../src/client/handler-state.ts";
+import type { HandlerStatus } from "../../../src/client/handler-status.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
 import type { ListedState } from "../../../src/client/states.ts";
@@ -48,7 +48,7 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Appended>().toEqualTypeOf<ClientView<typeof appendOutput>>();
   expectTypeOf<LogChanged>().toEqualTypeOf<Omit<ClientView<typeof changedOutput>, "duplicate">>();
   expectTypeOf<ConsumerState>().toEqualTypeOf<ClientView<typeof consumerOutput>>();
-  expectTypeOf<HandlerState>().toEqualTypeOf<ClientView<typeof handlerOutput>>();
+  expectTypeOf<HandlerStatus>().toEqualTypeOf<ClientView<typeof handlerOutput>>();
   expectTypeOf<Omit<DeadLetter, "record" | "output">>().toEqualTypeOf<
     Omit<ClientView<typeof letterOutput>, "record" | "output">
   >();

@@ -5,9 +5,9 @@ import type { DeadLetter, PendingOutput, WaitingTimer } from "../../../client/ha
 import type {
   FailedCall,
   HandlerError,
-  HandlerState,
+  HandlerStatus,
   HandlerSummary,
-} from "../../../client/handler-state.ts";
+} from "../../../client/handler-status.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
 import { errorSummary, letterRange, slowLogText } from "../../../wording/handlers.ts";
 import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
@@ -33,24 +33,24 @@ export function handlerRow(handler: HandlerSummary): readonly (string | number)[
   return [name, pattern ?? "", status, lagOf(handler), ageText(lagAgeMs), deadLetters, timers];
 }
 
-export function listText(all: readonly HandlerState[]): string {
+export function listText(all: readonly HandlerStatus[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
   const rows = all.map((one) => [...handlerRow(one), errorText(one)]);
   return table([...handlerColumns, "last error"], rows);
 }
 
-export function stateText(state: HandlerState): string {
-  const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = state;
+export function statusText(handler: HandlerStatus): string {
+  const { name, pattern, status, lagAgeMs, deadLetters, failingLogs, stoppedLogs, logs, lastError } = handler;
   const facts = pairs({
     handler: name,
     logs: pattern,
     status,
-    lag: lagOf(state),
+    lag: lagOf(handler),
     "lag age": ageText(lagAgeMs),
     "failing logs": failingLogs,
     "stopped logs": stoppedLogs,
     "dead letters": String(deadLetters),
-    timers: state.timers,
+    timers: handler.timers,
   });
   const rows = logs.map((log) => [
     log.name,
@@ -61,8 +61,8 @@ export function stateText(state: HandlerState): string {
     errorSummary(log.lastError?.message ?? ""),
   ]);
   const work = rows.length > 0 && table(["log", "status", "position", "lag", "lag age", "last error"], rows);
-  const cause = state.slowLog && `${slowLogText(state.slowLog)}.`;
-  const call = state.lastFailedCall && failedCallText(state.lastFailedCall);
+  const cause = handler.slowLog && `${slowLogText(handler.slowLog)}.`;
+  const call = handler.lastFailedCall && failedCallText(handler.lastFailedCall);
   return [facts, work, cause, lastError && stackText(lastError), call].filter(Boolean).join("\n\n");
 }
 

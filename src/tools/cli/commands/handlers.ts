@@ -5,7 +5,7 @@ import { argument, command, commandSet, duration, instant, option, whole, yes } 
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";
 import { askToConfirm, printOutput } from "../output.ts";
-import { letterListing, listText, printList, stateText, timerListing } from "./handler-text.ts";
+import { letterListing, listText, printList, statusText, timerListing } from "./handler-text.ts";
 
 const name = argument("<name>", "the name of the handler");
 const log = option("--log <LOG>", "limit the command to this log");
@@ -33,8 +33,8 @@ export const handlers = commandSet("Show and control the functions that your Wor
     example: "invoicing",
     takes: { name },
     async run({ name }) {
-      const state = await connect().timberline.handler(name).get();
-      await printOutput(state, () => stateText(state));
+      const status = await connect().timberline.handler(name).get();
+      await printOutput(status, () => statusText(status));
     },
   }),
 
@@ -192,7 +192,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
         yes,
       );
       await handler.delete();
-      await printOutput({ name, deleted: true }, () => `Deleted the state of ${name}.`);
+      await printOutput({ name, deleted: true }, () => `Deleted the data of ${name}.`);
     },
   }),
 });

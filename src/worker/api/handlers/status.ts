@@ -250,9 +250,9 @@ export const getHandler = route({
   async handle({ c, params: { handler }, context }) {
     const ctx = await context();
     const reports = await reportsOf(ctx);
-    const state = knownHandlers(reports).find(({ name }) => name === handler);
-    if (state !== undefined) return c.json(state);
+    const status = knownHandlers(reports).find(({ name }) => name === handler);
+    if (status !== undefined) return c.json(status);
     if (statusOf(handler, reports).complete) throw handlerNotFound(handler);
-    throw new ProblemError("no-leader", `A shard has no leader, and may have the state of ${handler}.`);
+    throw new ProblemError("no-leader", `A shard has no leader, and may have data of ${handler}.`);
   },
 });

@@ -29,8 +29,8 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly complete: boolean;
 }
 
-/** The state of a handler that the Worker has declared with `handle` or `handleBatch`. */
-export interface HandlerState extends HandlerSummary {
+/** The status of a handler that the Worker has declared with `handle` or `handleBatch`. */
+export interface HandlerStatus extends HandlerSummary {
   /** Up to 10 logs with pending work, worst first. */
   readonly logs: readonly HandlerLog[];
 }
