@@ -4,6 +4,8 @@ export interface HandlerSummary extends Pick<HandlerLog, "lag" | "lagAgeMs" | "l
   readonly name: string;
   /** The pattern that selects the handler's logs, or null if the handler has been removed. */
   readonly pattern: string | null;
+  /** Whether the handler keeps a state for each log. A replay can then only skip a failing record. */
+  readonly hasState: boolean;
   /**
    * `removed` if the handler is no longer in the code, and `missing` if the code of a shard's leader lacks
    * it, as during a deployment. Otherwise `blocked`, `paused`, or the status of its worst log.

@@ -22,7 +22,7 @@ import type { Message } from "../core/raft/messages.ts";
 import { committedConfiguration, lowestConfigurationIndex } from "../core/raft/state.ts";
 import type { Index, NodeId } from "../core/raft/types.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
-import type { HandlerStatus } from "../protocol/transport/handlers.ts";
+import type { ShardHandlerStatus } from "../protocol/transport/handlers.ts";
 import type {
   Answer,
   BootstrapAnswer,
@@ -287,7 +287,7 @@ export class Node {
   }
 
   /** The progress of the handlers. Null unless this node is the leader. */
-  get handlers(): readonly HandlerStatus[] | null {
+  get handlers(): readonly ShardHandlerStatus[] | null {
     return this.#member?.deps.handlers.status() ?? null;
   }
 

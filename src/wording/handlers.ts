@@ -1,6 +1,7 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
 import type { DeadLetter, ReplayCount } from "../client/handler.ts";
 import type { HandlerSummary, SlowLog } from "../client/handler-status.ts";
+import type { UnmigratedState } from "../client/states.ts";
 import { count, formatList, rounded, span, visible } from "./text.ts";
 
 /** A handler gets a warning once a record has waited this long for it. */
@@ -22,6 +23,22 @@ export const stateCaption = (position: number): string =>
   position === 0
     ? "The initial state, because no record of this log has been handled:"
     : `The state before record ${position.toLocaleString("en")}:`;
+
+const PREVIEW_LENGTH_MAX = 80;
+
+/** The beginning of a state, for one line of a list. */
+export function statePreview(state: unknown): string {
+  const json = JSON.stringify(state);
+  return visible(json.length > PREVIEW_LENGTH_MAX ? `${json.slice(0, PREVIEW_LENGTH_MAX)} …` : json);
+}
+
+export const unmigratedText = ({ version, error }: UnmigratedState): string =>
+  `Stored at version ${version}. ${errorSummary(error)}`;
+
+export const SKIP_WARNING =
+  "Its state will never include what it skips, and there is no dead letter to retry.";
+
+export const FORCED_TRIM_WARNING = "A handler's state will lack the records that it has not handled.";
 
 /** Why a log is behind, and what helps. It has no final full stop. */
 export const slowLogText = ({ name, lag, recordMs }: SlowLog): string =>

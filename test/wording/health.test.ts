@@ -258,6 +258,7 @@ describe("the health of handlers", () => {
     timers: 0,
     slowLog: null,
     lastFailedCall: null,
+    hasState: false,
     blockedBy: null,
     heldBack: null,
     failingLogs: 0,

@@ -18,10 +18,10 @@ import type { EraseAnswer, EraseRequest } from "../../protocol/transport/erasure
 import type {
   HandlerAnswer,
   HandlerRequest,
-  HandlerStatus,
   IdleAnswer,
   SetStateAnswer,
   SetStateRequest,
+  ShardHandlerStatus,
 } from "../../protocol/transport/handlers.ts";
 import type { FailureDetector } from "../failure-detector.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
@@ -282,7 +282,7 @@ export class Handlers implements BackgroundTask {
    * Reports on the handlers without writing or waking another node. Returns null unless this node is the
    * leader and knows the commit index.
    */
-  status(): readonly HandlerStatus[] | null {
+  status(): readonly ShardHandlerStatus[] | null {
     const term = this.#current;
     return term !== null && this.#knowsCommits ? term.reporter.report(term.schedulers()) : null;
   }

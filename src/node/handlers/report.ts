@@ -7,7 +7,7 @@ import { queues } from "../../core/handlers/due.ts";
 import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../../core/handlers/plan.ts";
 import { isReadable } from "../../core/handlers/position.ts";
 import { type Control, type Cursor, keys, noCounts } from "../../core/handlers/state.ts";
-import type { HandlerLogStatus, HandlerStatus, IdleAnswer } from "../../protocol/transport/handlers.ts";
+import type { HandlerLogStatus, IdleAnswer, ShardHandlerStatus } from "../../protocol/transport/handlers.ts";
 import { readLastFailedCall } from "./app-state.ts";
 import { countsOf } from "./loaded-cursor.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -32,13 +32,13 @@ const noWork = { lag: 0, waitingSince: null, failingLogs: 0, stoppedLogs: 0, log
 
 export class Reporter {
   readonly #store: HandlerStore;
-  #last: { readonly at: number; readonly report: HandlerStatus[] } | null = null;
+  #last: { readonly at: number; readonly report: ShardHandlerStatus[] } | null = null;
 
   constructor(store: HandlerStore) {
     this.#store = store;
   }
 
-  report(schedulers: readonly Scheduler[]): readonly HandlerStatus[] {
+  report(schedulers: readonly Scheduler[]): readonly ShardHandlerStatus[] {
     const store = this.#store;
     const { host, now } = store.deps;
     const isLarge = schedulers.some(({ cursors }) => cursors.loaded.size + cursors.unread.size > LARGE_LOGS);
@@ -52,10 +52,21 @@ export class Reporter {
       const pattern = patterns.get(name) ?? null;
       const work = scheduler ? workOf(scheduler) : { ...noWork, isComplete: pattern === null };
       const lastFailedCall = control ? readLastFailedCall(store.cursorsOf(name)) : null;
-      const isPaused = control?.isPaused ?? false;
+      const { isPaused = false, hasState = false } = control ?? {};
       const blockedBy = store.whyBlocked(name);
       const heldBack = store.retention.heldBackBy(name);
-      return { name, pattern, isPaused, blockedBy, heldBack, openLetters, timers, lastFailedCall, ...work };
+      return {
+        name,
+        pattern,
+        hasState,
+        isPaused,
+        blockedBy,
+        heldBack,
+        openLetters,
+        timers,
+        lastFailedCall,
+        ...work,
+      };
     });
     this.#last = isLarge ? { at: now(), report } : null;
     return report;

@@ -193,10 +193,11 @@ export type IdleAnswer = { readonly kind: "idle" } & (
 );
 
 /** What the leader of a shard reports about a handler. Times are ms since the epoch, on its clock. */
-export interface HandlerStatus {
+export interface ShardHandlerStatus {
   readonly name: string;
   /** Null if the handler is no longer in the code. */
   readonly pattern: string | null;
+  readonly hasState: boolean;
   readonly isPaused: boolean;
   /** Why the handler gets no records at all, or null: see `core/handlers/admission.ts`. */
   readonly blockedBy: string | null;

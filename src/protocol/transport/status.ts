@@ -1,7 +1,7 @@
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Configuration, Identity, Phase, Suffrage } from "../../core/raft/configuration.ts";
 import type { Index, NodeId, Term } from "../../core/raft/types.ts";
-import type { HandlerStatus } from "./handlers.ts";
+import type { ShardHandlerStatus } from "./handlers.ts";
 
 /**
  * What a node reports about itself. The fields that users see are explained once, where they get their public
@@ -53,7 +53,7 @@ export interface Status {
   /** Only a leader reports it. Absent if the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
   /** Only a leader reports them. */
-  readonly handlers?: readonly HandlerStatus[];
+  readonly handlers?: readonly ShardHandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
   readonly measures?: Measures;
 }

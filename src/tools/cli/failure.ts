@@ -45,6 +45,7 @@ const advice: Partial<Readonly<Record<Problem["kind"], string>>> = {
   "content-type-mismatch":
     "A log of application/json only accepts JSON values: append them with --format json.",
   "log-exists": "Choose another name.",
+  "unhandled-records": "`timberline logs trim --force` does that.",
   "cluster-incomplete": "Run the same command again.",
   "outcome-unknown":
     "Check the result before you retry. `timberline status` shows whether the cluster is healthy.",
@@ -61,6 +62,8 @@ const refusals: readonly Problem["kind"][] = [
   "version-mismatch",
   "lease-held",
   "stale-configuration",
+  "state-changed",
+  "unhandled-records",
 ];
 
 /** How a problem's text begins if the API refuses a name in a path. */

@@ -143,7 +143,8 @@ export function quoted(word: string): string {
 /** Prints a warning and asks for confirmation. Throws `CliError` on a no, or if there is no terminal. */
 export async function askToConfirm(warning: string, yes: true | undefined): Promise<void> {
   if (yes === true) return;
-  if (!process.stdin.isTTY) throw new CliError(`${warning} Add --yes to confirm.`, exitCodes.wrongUsage);
+  if (!process.stdin.isTTY || process.stdin.readableEnded)
+    throw new CliError(`${warning} Add --yes to confirm.`, exitCodes.wrongUsage);
   const reply = await ask(`${warning} Continue? (y/N) `);
   if (!/^y(es)?$/i.test(reply)) throw new CliError("Nothing was done.");
 }

@@ -77,8 +77,10 @@ function stackText({ log, seq, at, retryAt, message }: HandlerError): string {
   );
 }
 
+export const indentedJson = (value: unknown): string => visibleLines(JSON.stringify(value, null, 2));
+
 /** How to print a list: as a table, or as one line of JSON for each item. */
-interface Listing<Item> {
+export interface ListFormat<Item> {
   readonly items: string;
   readonly columns: readonly string[];
   row(item: Item): readonly (string | number)[];
@@ -88,12 +90,12 @@ interface Listing<Item> {
 /** The most rows in a table. Its columns are aligned, so all rows must be in memory. */
 const ROWS_MAX = 1_000;
 
-export async function printList<Item>(all: AsyncIterable<Item>, listing: Listing<Item>): Promise<void> {
+export async function printList<Item>(all: AsyncIterable<Item>, listing: ListFormat<Item>): Promise<void> {
   if (globalOptions.json) for await (const item of all) await writeOutput(`${visible(listing.json(item))}\n`);
   else await writeOutput(`${await tableOf(all, listing)}\n`);
 }
 
-async function tableOf<Item>(all: AsyncIterable<Item>, { items, columns, row }: Listing<Item>) {
+async function tableOf<Item>(all: AsyncIterable<Item>, { items, columns, row }: ListFormat<Item>) {
   const rows: ReturnType<typeof row>[] = [];
   for await (const item of all) {
     if (rows.length === ROWS_MAX)
@@ -103,7 +105,7 @@ async function tableOf<Item>(all: AsyncIterable<Item>, { items, columns, row }: 
   return rows.length === 0 ? `There are no ${items}.` : table(columns, rows);
 }
 
-export const letterListing: Listing<DeadLetter> = {
+export const letterListing: ListFormat<DeadLetter> = {
   items: "dead letters",
   columns: ["log", "record", "failed", "attempts", "error"],
   row: (letter) => [
@@ -117,7 +119,7 @@ export const letterListing: Listing<DeadLetter> = {
     jsonWith(letter, `"record":${record && recordJson(record)},"output":${output && outputJson(output)}`),
 };
 
-export const timerListing: Listing<WaitingTimer> = {
+export const timerListing: ListFormat<WaitingTimer> = {
   items: "waiting timers",
   columns: ["log", "record", "due", "appends to"],
   row: ({ log, seq, dueAt, output }) => [log, seq, formatTime(dueAt), output.log],

@@ -1,11 +1,19 @@
-import type { DeadLetterOptions } from "../../../client/handler.ts";
-import { replaySize, stateCaption } from "../../../wording/handlers.ts";
-import { count, exactSpan, visibleLines } from "../../../wording/text.ts";
+import type { DeadLetterOptions, Handler } from "../../../client/handler.ts";
+import { replaySize, SKIP_WARNING } from "../../../wording/handlers.ts";
+import { count, exactSpan } from "../../../wording/text.ts";
 import { argument, command, commandSet, duration, instant, option, whole, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { misuse } from "../failure.ts";
 import { askToConfirm, printOutput } from "../output.ts";
-import { letterListing, listText, printList, statusText, timerListing } from "./handler-text.ts";
+import { replaceState, state, states } from "./handler-states.ts";
+import {
+  indentedJson,
+  letterListing,
+  listText,
+  printList,
+  statusText,
+  timerListing,
+} from "./handler-text.ts";
 
 const name = argument("<name>", "the name of the handler");
 const log = option("--log <LOG>", "limit the command to this log");
@@ -53,20 +61,14 @@ export const handlers = commandSet("Show and control the functions that your Wor
         .timberline.handler(name)
         .call(log, { jsonText: checkedJson(value) }, { id, timeout });
       await printOutput({ result }, () =>
-        result === undefined ? `${name} returned nothing.` : jsonLines(result),
+        result === undefined ? `${name} returned nothing.` : indentedJson(result),
       );
     },
   }),
 
-  state: command({
-    about: "Show a handler's state in one log, and the position that it reflects.",
-    example: "ledger accounts/anna",
-    takes: { name, log: argument("<log>", "the name of the log") },
-    async run({ name, log }) {
-      const read = await connect().timberline.handler(name).state(log);
-      await printOutput(read, () => `${stateCaption(read.position)}\n${jsonLines(read.state)}`);
-    },
-  }),
+  state,
+  states,
+  "set-state": replaceState,
 
   pause: command({
     about: "Pause a handler. It receives no records until you resume it.",
@@ -90,6 +92,7 @@ export const handlers = commandSet("Show and control the functions that your Wor
 
   replay: command({
     about: "Run a handler again on past records. With --log, you can also skip ahead.",
+    notes: "A handler with state can only skip a failing record: pass --log, and the next record as --from.",
     example: "invoicing --log orders/eu --from 1000",
     takes: {
       name,
@@ -105,6 +108,8 @@ export const handlers = commandSet("Show and control the functions that your Wor
     async run({ name, log, from, emit, yes }) {
       if (typeof from === "number" && log === undefined) throw misuse("A sequence number needs --log.");
       const handler = connect().timberline.handler(name);
+      if (log !== undefined && typeof from === "number" && (await handler.get()).hasState)
+        return skip(handler, log, from, yes);
       const where = log ?? "all its logs";
       if (!yes) {
         const size = await handler.replay({ log, from, dryRun: true });
@@ -197,7 +202,14 @@ export const handlers = commandSet("Show and control the functions that your Wor
   }),
 });
 
-const jsonLines = (value: unknown): string => visibleLines(JSON.stringify(value, null, 2));
+/** The only replay that a handler with state allows. The dry run refuses any other before we ask. */
+async function skip(handler: Handler, log: string, from: number, yes: true | undefined): Promise<void> {
+  const { name } = handler;
+  await handler.replay({ log, from, dryRun: true });
+  await askToConfirm(`${name} will skip to record ${from} of ${log}. ${SKIP_WARNING}`, yes);
+  const size = await handler.replay({ log, from });
+  await printOutput({ name, ...size }, () => `${name} continues at record ${from} of ${log}.`);
+}
 
 function checkedJson(text: string): string {
   try {

@@ -2,6 +2,7 @@
 import type { LogCreated, LogDescription, LogSettings } from "../../../client/log-description.ts";
 import type { Retention } from "../../../core/log/settings.ts";
 import { fixedKeys, mapSettings, type Setting, settingsTable } from "../../../core/log/settings.ts";
+import { FORCED_TRIM_WARNING } from "../../../wording/handlers.ts";
 import { retentionText, settingRows, signedPermissions } from "../../../wording/settings.ts";
 import { formatTime, relativeTime, size } from "../../../wording/text.ts";
 import {
@@ -158,7 +159,8 @@ export const logs = commandSet("List, create, change and delete logs.", {
       yes,
     },
     async run({ log, before, force, yes }) {
-      await askToConfirm(`This drops all records of ${log} before ${before}, for good.`, yes);
+      const loss = force ? ` ${FORCED_TRIM_WARNING}` : "";
+      await askToConfirm(`This drops all records of ${log} before ${before}, for good.${loss}`, yes);
       const changed = await connect().timberline.log(log).trim(before, { force });
       await printOutput(changed, ({ earliest }) => `${log} begins at ${earliest} now.`);
     },

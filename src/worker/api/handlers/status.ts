@@ -5,7 +5,7 @@ import { ProblemError } from "../../../protocol/http/problem.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import {
   type HandlerLogStatus,
-  type HandlerStatus,
+  type ShardHandlerStatus,
   worstHeldFirst,
 } from "../../../protocol/transport/handlers.ts";
 import type { RequestContext } from "../../../routing/context.ts";
@@ -86,6 +86,7 @@ const summaryFields = {
     .string()
     .nullable()
     .describe("The pattern that selects the handler's logs, or null if the handler was removed."),
+  has_state: z.boolean().describe("Whether the handler keeps a state for each log."),
   status: z
     .enum(["active", "failing", "stopped", "paused", "blocked", "missing", "removed"])
     .describe(
@@ -118,6 +119,7 @@ export const handlerSummary = z.object(summaryFields).meta(z.named("HandlerSumma
 const example = {
   name: "invoicing",
   pattern: "orders",
+  has_state: false,
   status: "active" as const,
   lag: 2,
   lag_age_ms: 40,
@@ -161,12 +163,13 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
     const part = leader?.handlers?.find((handler) => handler.name === name);
     return leader && part ? { ...part, clock: leader.clock } : [];
   });
-  const pattern =
-    [...parts, ...declarations].find((one) => one.name === name && one.pattern)?.pattern ?? null;
+  const sources = [...parts, ...declarations].filter((one) => one.name === name);
+  const pattern = sources.find((one) => one.pattern)?.pattern ?? null;
   const logs = parts
     .flatMap(({ logs, clock }) => logs.map((log) => logOf(log, clock)))
     .sort((a, b) => severity[a.status] - severity[b.status] || b.lag_age_ms - a.lag_age_ms);
-  const sum = (count: (part: HandlerStatus) => number) => parts.reduce((all, part) => all + count(part), 0);
+  const sum = (count: (part: ShardHandlerStatus) => number) =>
+    parts.reduce((all, part) => all + count(part), 0);
   // A pause that has reached only some shards must not look as if nothing ran.
   const isPaused = parts.length > 0 && parts.every((part) => part.isPaused);
   const [blockedBy = null] = parts.flatMap((part) => part.blockedBy ?? []);
@@ -180,6 +183,7 @@ function statusOf(name: string, reports: readonly ShardReport[]): HandlerOutput 
   return {
     name,
     pattern,
+    has_state: sources.some(({ hasState }) => hasState),
     status: pattern === null ? "removed" : status,
     lag: sum((part) => part.lag),
     lag_age_ms: Math.max(0, ...parts.map(({ waitingSince, clock }) => ageOf(waitingSince ?? clock, clock))),

@@ -1,18 +1,19 @@
 import { expect, test } from "vitest";
 import { declarations } from "../../../../src/isolate/declarations.ts";
-import type { HandlerStatus } from "../../../../src/protocol/transport/handlers.ts";
+import type { ShardHandlerStatus } from "../../../../src/protocol/transport/handlers.ts";
 import { define } from "../../../../src/runner/definition.ts";
 import { fourShards, report, stop } from "../cluster/four-shards.ts";
 import { Harness, problem } from "../harness.ts";
 
 const path = "/v1/handlers/bill";
-const idle: HandlerStatus = {
+const idle: ShardHandlerStatus = {
   name: "bill",
   pattern: "*",
   isPaused: false,
   openLetters: 0,
   timers: 0,
   lastFailedCall: null,
+  hasState: false,
   blockedBy: null,
   heldBack: null,
   lag: 0,
@@ -24,7 +25,7 @@ const idle: HandlerStatus = {
 };
 
 /** Four leaders that report these facts. Their clocks say 1,000, 2,000 and so on. */
-async function reporting(...facts: readonly Partial<HandlerStatus>[]): Promise<Harness> {
+async function reporting(...facts: readonly Partial<ShardHandlerStatus>[]): Promise<Harness> {
   const api = await fourShards();
   for (const [at, shard] of ["main", "main~4", "main~8", "main~c"].entries())
     report(api, shard, { clock: 1_000 * (at + 1), handlers: [{ ...idle, ...facts[at] }] });

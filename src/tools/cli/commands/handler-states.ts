@@ -1,0 +1,109 @@
+/** The commands of `timberline handlers` that show and repair states (decision 49). */
+
+import { isUtf8 } from "node:buffer";
+import { readFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { whyNotJson } from "../../../client/exact-json.ts";
+import type { ListedState } from "../../../client/states.ts";
+import { stateCaption, statePreview, unmigratedText } from "../../../wording/handlers.ts";
+import { visible } from "../../../wording/text.ts";
+import { argument, command, log, option, yes } from "../command.ts";
+import { connect } from "../connect.ts";
+import { CliError, exitCodes, misuse } from "../failure.ts";
+import { assertFile } from "../files/inputs.ts";
+import { jsonDiff } from "../json-diff.ts";
+import { askToConfirm, printOutput, say } from "../output.ts";
+import { indentedJson, type ListFormat, printList } from "./handler-text.ts";
+
+const name = argument("<name>", "the name of the handler");
+
+export const state = command({
+  about: "Show a handler's state in one log, and the position that it reflects.",
+  example: "ledger accounts/anna",
+  takes: { name, log },
+  async run({ name, log }) {
+    const read = await connect().timberline.handler(name).state(log);
+    await printOutput(read, () => `${stateCaption(read.position)}\n${indentedJson(read.state)}`);
+  },
+});
+
+export const states = command({
+  about: "List a handler's states. With --json, print each in full, with its revision.",
+  example: "ledger",
+  takes: { name, log: option("--log <LOG>", "limit the command to this log") },
+  run: ({ name, log }) => printList(connect().timberline.handler(name).states({ log }), stateListing),
+});
+
+const stateListing: ListFormat<ListedState> = {
+  items: "states",
+  columns: ["log", "position", "state"],
+  row: ({ log, position, state, unmigrated }) => [
+    log,
+    position,
+    unmigrated ? `${statePreview(unmigrated.state)}\n${unmigratedText(unmigrated)}` : statePreview(state),
+  ],
+  json: (listed) => JSON.stringify(listed),
+};
+
+export const replaceState = command({
+  about: "Replace a handler's state in one log. It shows the difference first.",
+  notes:
+    "Nothing is set if the state changes while you look at the difference.\n" +
+    "If you computed the value from a state that you listed earlier, pass its --revision.",
+  example: `ledger accounts/anna '{"balance":25}'`,
+  takes: {
+    name,
+    log,
+    value: argument("[value]", "the whole new state as a JSON object, or `-` to read standard input"),
+    file: option("--file <FILE>", "read the new state from this file"),
+    revision: option("--revision <REVISION>", "set the state only if it still has this revision"),
+    yes,
+  },
+  async run({ name, log, value, file, revision: expected, yes }) {
+    const wanted = parseState(await inputOf(value, file));
+    const handler = connect().timberline.handler(name);
+    // The list has exactly one state, or throws. Unlike a read, it also gives one that can't be migrated.
+    for await (const { state, unmigrated, revision } of handler.states({ log })) {
+      if ((expected ?? revision) !== revision)
+        throw new CliError(
+          `The state of ${log} does not have this revision. List it again.`,
+          exitCodes.refused,
+        );
+      say(unmigrated && unmigratedText(unmigrated));
+      say(jsonDiff(unmigrated?.state ?? state, wanted).join("\n") || "The new state has the same values.");
+      await askToConfirm(
+        `This replaces the state of ${name} in ${log} (revision ${visible(revision)}).`,
+        yes,
+      );
+      const set = await handler.setState(log, wanted, { revision });
+      await printOutput({ log, ...set }, () => `Set the state of ${name} in ${log}.`);
+    }
+  },
+});
+
+async function inputOf(value: string | undefined, file: string | undefined): Promise<string> {
+  if (value !== undefined && file === undefined)
+    return value === "-" ? textOf(await buffer(process.stdin)) : value;
+  if (value !== undefined || file === undefined) throw misuse("Pass either a value or --file.");
+  await assertFile(file);
+  return textOf(await readFile(file));
+}
+
+function textOf(bytes: Uint8Array): string {
+  if (!isUtf8(bytes)) throw misuse("The state is not UTF-8.");
+  return new TextDecoder().decode(bytes);
+}
+
+function parseState(text: string): object {
+  if (!text.trimStart().startsWith("{"))
+    throw misuse(`The state must be a JSON object, such as '{"balance":25}'.`);
+  let state: object;
+  try {
+    state = JSON.parse(text);
+  } catch (error) {
+    throw misuse(`The state is not JSON: ${visible((error as Error).message)}`);
+  }
+  const flaw = whyNotJson("state", state);
+  if (flaw !== null) throw misuse(visible(flaw));
+  return state;
+}

@@ -1,0 +1,23 @@
+import { env } from "cloudflare:workers";
+import { handle } from "../../../src/index.ts";
+
+export { default, TimberlineNode, TimberlineRunner, TimberlineService } from "../../../src/index.ts";
+
+/** These variables stand for later deployments. */
+const { NAME = "ledger", VERSION = "2" } = env as { NAME?: string; VERSION?: string };
+
+function migrate(old: unknown) {
+  const { balance } = old as { balance: number };
+  if (balance < 0) throw new Error("The account is overdrawn");
+  return { balance };
+}
+
+// An amount of 0 keeps failing.
+handle(
+  NAME,
+  { logs: "accounts/*", state: { balance: 0 }, version: Number(VERSION), migrate, retryDelay: "10m" },
+  ({ json }, { state }) => {
+    if (json === 0) throw new Error("The amount is missing");
+    state.balance += Number(json);
+  },
+);
