@@ -278,6 +278,21 @@ tests:
               summary: The handler invoicing in main has open dead letters (4), so retry or dismiss them.
               runbook: docs/guides/incidents.md#a-handler-has-dead-letters
 
+  - name: a call fails
+    interval: 1m
+    input_series:
+      - { series: 'timberline_handler_last_failed_call_timestamp_seconds{cluster="main",handler="ledger"}', values: "0x10 630x30" }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: TimberlineCallsFail }
+      - eval_time: 12m
+        alertname: TimberlineCallsFail
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: ledger }
+            exp_annotations:
+              summary: The handler ledger in main has given up on a call, so look at its error.
+              runbook: docs/guides/incidents.md#calls-fail
+      - { eval_time: 27m, alertname: TimberlineCallsFail }
+
   - name: a consumer has stopped
     interval: 1m
     input_series:

@@ -124,6 +124,13 @@ groups:
           summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has open dead letters ({{ $value }}), so retry or dismiss them.
           runbook: docs/guides/incidents.md#a-handler-has-dead-letters
 
+      - alert: TimberlineCallsFail
+        expr: time() - (timberline_handler_last_failed_call_timestamp_seconds > 0) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} has given up on a call, so look at its error.
+          runbook: docs/guides/incidents.md#calls-fail
+
       - alert: TimberlineConsumerStandsStill
         expr: timberline_consumer_lag_records > 0 and changes(timberline_consumer_position[5m]) == 0
         for: 30m

@@ -79,6 +79,7 @@ try {
   await fires("TimberlineHandlerStopped");
   await fires("TimberlineHandlerBehind");
   await fires("TimberlineDeadLetters");
+  await fires("TimberlineCallsFail");
   await fires("TimberlineConsumerStandsStill");
   await fires("TimberlineUnsteadyLeadership", async () => {
     const { leader } = await currentLeader(cluster.url);

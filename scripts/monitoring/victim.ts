@@ -53,6 +53,7 @@ export class Victim {
     await this.#send("PUT", "/v1/logs/orders");
     await this.#send("PUT", "/v1/logs/flood");
     await this.#send("POST", "/v1/logs/bad/records", { records: [{ json: "bad" }] });
+    await this.#send("POST", "/v1/handlers/gives-up/logs/bad/calls", { json: "bad" });
     await this.append(2);
     await this.#send("PUT", "/v1/logs/orders/consumers/slow", { position: 1 });
     for (let nth = 0; nth < 3; nth += 1)

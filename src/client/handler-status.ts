@@ -90,3 +90,23 @@ export interface HandlerError {
   /** The time of the next attempt in milliseconds since the epoch, or null if the log has stopped. */
   readonly retryAt: number | null;
 }
+
+/** A record that a handler emitted, or a call and its outcome. */
+export interface RecordActivity {
+  /** The record's sequence number. */
+  readonly seq: number;
+  /** The handler that emitted the record, or that it calls. */
+  readonly handler: string;
+  /** `"emitted"` for an output or a timer, or else a call's outcome. `"gone"` is no longer known. */
+  readonly status: "emitted" | "returned" | "failed" | "pending" | "gone";
+  /** The result as JSON text, the error, or what holds up a pending call. Null if there is none. */
+  readonly detail: string | null;
+}
+
+/** The calls and emitted records in a part of a log. */
+export interface HandlerActivity {
+  /** Those before `next`, in order. There may be none, even before the end of the log. */
+  readonly records: readonly RecordActivity[];
+  /** Where the next page begins. It equals `from` at the end of the log. */
+  readonly next: number;
+}

@@ -48,11 +48,13 @@ export type {
 } from "./handler.ts";
 export type {
   FailedCall,
+  HandlerActivity,
   HandlerError,
   HandlerLog,
   HandlerStatus,
   HandlerSummary,
   HeldBack,
+  RecordActivity,
   SlowLog,
 } from "./handler-status.ts";
 export type { TailOptions } from "./live-reader.ts";
@@ -72,5 +74,5 @@ export type {
   Start,
 } from "./reading.ts";
 export type { ListedState, SetStateOptions, StateSet, StatesOptions, UnmigratedState } from "./states.ts";
-export type { LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
+export type { HandlerActivityOptions, LogsOptions, LogsPage, LogsPageOptions } from "./timberline.ts";
 export { Timberline } from "./timberline.ts";

@@ -3,13 +3,13 @@
 
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { ProducerPool } from "./appending.ts";
-import { ArgumentError, aSchema, checkedOptions } from "./arguments.ts";
+import { ArgumentError, aCount, aSchema, aSignal, checkedOptions } from "./arguments.ts";
 import type { TypesOf } from "./calls.ts";
 import { Cluster } from "./cluster.ts";
 import { Connection, type QueryParameters } from "./connection.ts";
 import { type Erased, type EraseOptions, runErasure } from "./erasure.ts";
 import { Handler } from "./handler.ts";
-import type { HandlerStatus } from "./handler-status.ts";
+import type { HandlerActivity, HandlerStatus } from "./handler-status.ts";
 import { Log } from "./log.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
 import type { LogDescription } from "./log-description.ts";
@@ -24,6 +24,12 @@ export interface LogsOptions extends Signalled {
   readonly contains?: string;
   /** Only the forks of this log, up to the newest 1,000. @default forks and other logs */
   readonly forksOf?: string;
+}
+
+/** Where a page of `handlerActivity` begins. */
+export interface HandlerActivityOptions extends Signalled {
+  /** The first sequence number. Trimmed records are skipped. @default 0 */
+  readonly from?: number;
 }
 
 /** Which logs are listed, and how many at a time. */
@@ -173,6 +179,21 @@ export class Timberline {
       const { idle } = await this.#connection().json<{ readonly idle: boolean }>(call);
       if (idle) return;
     }
+  }
+
+  /**
+   * Looks at up to 250 records of a log, and returns its calls with their outcomes, and the records that a
+   * handler emitted. It may miss the newest records. This needs a token for all logs. Throws `log-not-found`.
+   * @example const { records, next } = await client.handlerActivity("accounts/anna", { from: 0 });
+   */
+  async handlerActivity(
+    log: string | LogDefinition,
+    options: HandlerActivityOptions = {},
+  ): Promise<HandlerActivity> {
+    const { from, signal } = checkedOptions(options, { from: aCount, signal: aSignal });
+    const query = { log: definitionOf(log).name, from };
+    const call = { path: "handlers", query, signal };
+    return (await this.#connection().json<{ readonly activity: HandlerActivity }>(call)).activity;
   }
 
   /**

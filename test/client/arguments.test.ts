@@ -188,6 +188,7 @@ const methods: [string, Call, Record<string, Allowed>][] = [
   ["Handler.resume", (o) => handler.resume(o), signalled],
   ["Handler.delete", (o) => handler.delete(o), signalled],
   ["Handler.replay", (o) => handler.replay(o), { ...ofLog, from: count, emit: flag, dryRun: flag }],
+  ["Timberline.handlerActivity", (o) => client.handlerActivity("a", o), { ...signalled, from: count }],
   ["Handler.deadLetters", (o) => handler.deadLetters(o).next(), ofLog],
   ["Handler.timers", (o) => handler.timers(o).next(), ofLog],
   ["Handler.fireTimers", (o) => handler.fireTimers(o), { ...ofLog, within: amount }],

@@ -1,7 +1,9 @@
 import { useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { LogRecord } from "../../client/codec.ts";
+import type { RecordActivity } from "../../client/handler-status.ts";
 import { size, visible, visibleLines } from "../../wording/text.ts";
 import { clockOf, Fact, Time } from "../widgets.tsx";
+import { ActivityBadge, ActivityDetail } from "./activity.tsx";
 import { formatJson } from "./format-json.ts";
 
 /** How many characters of a value a collapsed record shows. */
@@ -15,12 +17,14 @@ interface RecordItemProps {
   readonly isOpen: boolean;
   /** A link to the record. Snapshots have none. */
   readonly href?: string | undefined;
+  /** Set if the record is known to be a call, or to come from a handler. */
+  readonly activity?: RecordActivity | undefined;
 }
 
 /** A record as one line, which opens to show the whole record. */
-export function RecordItem({ record, isOpen: isOpenAtFirst, href }: RecordItemProps) {
+export function RecordItem({ record, isOpen: isOpenAtFirst, href, activity }: RecordItemProps) {
   const [isOpen, setOpen] = useState(isOpenAtFirst);
-  // Hundreds of records are on screen, so each is only re-rendered when it is expanded or collapsed.
+  // Hundreds of records are on screen, so each is only re-rendered when it changes.
   return useMemo(
     () => (
       <li>
@@ -32,12 +36,13 @@ export function RecordItem({ record, isOpen: isOpenAtFirst, href }: RecordItemPr
               <span class="minor">.{String(record.timestamp % 1_000).padStart(3, "0")}</span>
             </Time>
             <code>{record.text.slice(0, LINE_MAX)}</code>
+            {activity && <ActivityBadge {...activity} />}
           </summary>
-          {isOpen && <Whole record={record} href={href} comesIntoView={!isOpenAtFirst} />}
+          {isOpen && <Whole record={record} href={href} activity={activity} comesIntoView={!isOpenAtFirst} />}
         </details>
       </li>
     ),
-    [record, isOpenAtFirst, isOpen],
+    [record, isOpenAtFirst, isOpen, activity],
   );
 }
 
@@ -45,7 +50,7 @@ interface WholeProps extends Omit<RecordItemProps, "isOpen"> {
   readonly comesIntoView: boolean;
 }
 
-function Whole({ record, href, comesIntoView }: WholeProps) {
+function Whole({ record, href, activity, comesIntoView }: WholeProps) {
   const container = useRef<HTMLDivElement>(null);
   const [isAll, setAll] = useState(false);
   const headers = Object.entries(record.headers);
@@ -69,6 +74,7 @@ function Whole({ record, href, comesIntoView }: WholeProps) {
         </dl>
       )}
       <pre>{isAll ? text : text.slice(0, WHOLE_MAX)}</pre>
+      {activity && <ActivityDetail {...activity} />}
       <div class="row">
         {!isAll && text.length > WHOLE_MAX && (
           <button type="button" onClick={() => setAll(true)}>

@@ -5,6 +5,7 @@ import { count } from "../../wording/text.ts";
 import { useClusterState } from "../cluster-state.tsx";
 import { recordHref, useSession } from "../session.ts";
 import { Check, ErrorNotice, submitTo } from "../widgets.tsx";
+import { useActivity } from "./activity.tsx";
 import { contains, RecordItem } from "./record-item.tsx";
 import { PAGE_SIZE, type RecordsView } from "./records.ts";
 import { SearchProgress, useSearch } from "./search.tsx";
@@ -31,6 +32,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
   const filtered =
     filter === "" ? records : records.filter((record) => contains(record, filter.toLowerCase()));
   const shown = result?.matches ?? filtered;
+  const activity = useActivity(description.name, shown, isLive || shown[0]);
   const list = useScrolling(result ? result.matches[0] : records, kind !== "page" && result === null);
   return (
     <section class="box pane" aria-labelledby="records">
@@ -71,7 +73,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
           </button>
         </div>
       )}
-      <ErrorNotice of={result?.error ?? error} />
+      <ErrorNotice of={result?.error ?? error ?? activity.error} />
       <div class="records" ref={list}>
         {shown.length > 0 ? (
           <ol>
@@ -79,6 +81,7 @@ export function RecordsPane({ reading, linked }: RecordsPaneProps) {
               <RecordItem
                 key={record.seq}
                 record={record}
+                activity={activity.of(record)}
                 isOpen={isOpen || record.seq === linked}
                 href={recordHref(description.name, record.seq)}
               />

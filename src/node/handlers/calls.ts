@@ -9,7 +9,7 @@ import type { CallResult } from "../../core/handlers/app-state.ts";
 import { blockingRetry } from "../../core/handlers/plan.ts";
 import { reachedBy } from "../../core/handlers/position.ts";
 import { holds } from "../../core/log/slot.ts";
-import type { CallOutcome } from "../../protocol/transport/handlers.ts";
+import type { CallOutcome, HandlerOperation } from "../../protocol/transport/handlers.ts";
 import { resultsAround } from "./app-state.ts";
 import type { HandlerStore } from "./store.ts";
 
@@ -93,12 +93,33 @@ export class Calls {
   }
 }
 
+/** A list of outcomes ends once it has this size. */
+const OUTCOME_BYTES_MAX = 262_144;
+
+/** Looks up calls by their positions, which only an operator may do. */
+export function listOutcomes(
+  store: HandlerStore,
+  handler: string,
+  { log, incarnation, seqs }: HandlerOperation & { readonly kind: "calls" },
+): readonly CallOutcome[] {
+  const outcomeOf = outcomesIn(store, handler, log);
+  const outcomes: CallOutcome[] = [];
+  let bytes = 0;
+  for (const seq of seqs) {
+    const outcome = bytes < OUTCOME_BYTES_MAX ? outcomeOf({ seq, incarnation }) : null;
+    if (outcome === null) break;
+    outcomes.push(outcome);
+    bytes += JSON.stringify(outcome).length;
+  }
+  return outcomes;
+}
+
 /** Returns a function that gives the outcomes of a log's calls, which must be passed in order. */
 function outcomesIn(
   store: HandlerStore,
   handler: string,
   log: string,
-): (call: WaitingCall) => CallOutcome | null {
+): (call: Pick<WaitingCall, "seq" | "incarnation">) => CallOutcome | null {
   const incarnation = store.deps.logs.incarnation(log);
   if (incarnation === null || !holds(store.slots, incarnation)) return () => null;
   // During a deployment, the Worker may know the handler before the leader does.

@@ -22,6 +22,7 @@ import type {
   HandlerRequest,
   HandlerResults,
 } from "../../protocol/transport/handlers.ts";
+import { listOutcomes } from "./calls.ts";
 import type { Cleanup } from "./cleanup.ts";
 import type { Cursors } from "./cursors.ts";
 import { changeLetters, lettersIn } from "./letters.ts";
@@ -85,6 +86,8 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
       return change({ isPaused: false, resumedAt: operation.at, changedAt: operation.at });
     case "letters":
       return result(listLetters(cursors, operation));
+    case "calls":
+      return result({ outcomes: listOutcomes(store, name, operation) });
     case "timers":
       return result(waitingTimers(cursors, operation));
     case "states": {

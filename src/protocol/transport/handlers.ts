@@ -43,6 +43,13 @@ export type HandlerOperation =
    */
   | { readonly kind: "redrive"; readonly ids: readonly string[] }
   | { readonly kind: "dismiss"; readonly ids: readonly string[] }
+  /** Looks up the outcomes of calls in one incarnation of a log. `seqs` must be in order. */
+  | {
+      readonly kind: "calls";
+      readonly log: string;
+      readonly incarnation: number;
+      readonly seqs: readonly number[];
+    }
   /** Lists waiting timers by their logs and ids. */
   | {
       readonly kind: "timers";
@@ -94,6 +101,8 @@ export interface HandlerResults {
   readonly letters: { readonly letters: readonly Letter[]; readonly next: string | null };
   readonly redrive: null;
   readonly dismiss: null;
+  /** For the first of the calls, as many as fit. There are none if the shard no longer has the log. */
+  readonly calls: { readonly outcomes: readonly CallOutcome[] };
   readonly timers: { readonly timers: readonly Timer[]; readonly next: string | null };
   readonly fire: { readonly count: number; readonly next: string | null };
   readonly states: { readonly states: readonly StateOfLog[]; readonly next: string | null };

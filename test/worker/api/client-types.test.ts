@@ -7,7 +7,7 @@ import type { ClusterConfiguration, ClusterStatus, Region } from "../../../src/c
 import type { ConsumerState } from "../../../src/client/consumer.ts";
 import { camelCased, type Problem, problemIn } from "../../../src/client/errors.ts";
 import type { DeadLetter, WaitingTimer } from "../../../src/client/handler.ts";
-import type { HandlerStatus } from "../../../src/client/handler-status.ts";
+import type { HandlerActivity, HandlerStatus } from "../../../src/client/handler-status.ts";
 import type { LogChanged } from "../../../src/client/log.ts";
 import type { LogCreated, LogDescription } from "../../../src/client/log-description.ts";
 import type { ListedState } from "../../../src/client/states.ts";
@@ -24,6 +24,7 @@ import type { purgeOutput } from "../../../src/worker/api/cluster/purge.ts";
 import type { splitOutput } from "../../../src/worker/api/cluster/splits.ts";
 import { memberFacts, type statusOutput } from "../../../src/worker/api/cluster/status.ts";
 import type { consumerOutput } from "../../../src/worker/api/consumers.ts";
+import type { activityOutput } from "../../../src/worker/api/handlers/activity.ts";
 import type { letterOutput } from "../../../src/worker/api/handlers/dead-letters.ts";
 import type { listedOutput } from "../../../src/worker/api/handlers/states.ts";
 import type { handlerOutput } from "../../../src/worker/api/handlers/status.ts";
@@ -52,6 +53,7 @@ it("the client's types are those of the API's schemas", () => {
   expectTypeOf<Omit<DeadLetter, "record" | "output">>().toEqualTypeOf<
     Omit<ClientView<typeof letterOutput>, "record" | "output">
   >();
+  expectTypeOf<HandlerActivity>().toEqualTypeOf<ClientView<typeof activityOutput>>();
   expectTypeOf<Omit<WaitingTimer, "output">>().toEqualTypeOf<
     Omit<ClientView<typeof timerOutput>, "output">
   >();

@@ -1,6 +1,6 @@
 // Calls a handler (decision 44).
 //
-// A result is only ever found through its call's id and record, never by its position.
+// A caller only ever finds a result through its call's id and record, never by its position.
 
 import { handles } from "../../../core/handlers/plan.ts";
 import type { AppendOutcome } from "../../../core/log/outcome.ts";

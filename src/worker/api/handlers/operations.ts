@@ -65,7 +65,7 @@ export async function send<O extends HandlerOperation>(
 
 /** Like `send`, for a read-only operation, which never fails with `outcome-unknown`. */
 export function inquire<
-  O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "timers" | "states" },
+  O extends HandlerOperation & { kind: "describe" | "count" | "letters" | "calls" | "timers" | "states" },
 >(ctx: RequestContext, handler: string, operation: O): Promise<HandlerResults[O["kind"]]> {
   return withoutDoubt(ctx, send(ctx, handler, operation));
 }
