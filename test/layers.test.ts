@@ -52,7 +52,7 @@ const nodeLayers = [
   ["known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
-  ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts"],
+  ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],
   ["archive", "alarm-scheduler.ts"],
   ["reading"],
   ["handlers", "requests"],

@@ -1,6 +1,6 @@
 // What remains of a node after it has found a bad checksum (decision 30). A damaged node never votes, leads,
 // stores an entry or serves a read again, so to Raft it has crashed for good. It keeps its rows for a
-// salvage, and still tells Workers which members it knew, so that they can find the rest of the shard.
+// salvage until it is replaced, and tells Workers which members it knew, so that they can find the shard.
 
 import { decodeConfiguration, type Identity, votersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
@@ -39,9 +39,21 @@ export class Damaged {
 
   /** Wakes the other members. A sleeping shard sends no heartbeats, so it would never notice the damage. */
   alarm(): void {
+    if (this.boot?.phase === "prepared" && this.boot.lastIndex > 0) this.#deleteCopy(this.boot);
     if (this.boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))
       if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
+  }
+
+  /** No salvage reads a split's unfinished copy. If that split is cancelled, nobody would ever delete it. */
+  #deleteCopy({ identity, damage = "" }: Boot): void {
+    const { storage } = this.#host;
+    const isDone = storage.transaction(() => {
+      const isEmpty = storage.reset(identity);
+      storage.markDamaged(damage);
+      return isEmpty;
+    });
+    if (!isDone) this.#host.wakeAt(this.#host.now());
   }
 
   /**

@@ -56,6 +56,8 @@ export interface Host {
   updateBootstrapRecord(id: NodeId): void;
   /** Calls `done` once all writes so far are durable. */
   sync(done: () => void): void;
+  /** Ends this instance once its writes are durable. It gets no further event or callback. */
+  restart(): void;
   /** Ensures that `Node.alarm` is called no later than `at` on the wall clock. This may cost a write. */
   wakeAt(at: number): void;
   /** Receives Raft's trace events. Null if tracing is off. */

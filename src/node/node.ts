@@ -5,6 +5,7 @@
 // - Bootstrapping: it is copying rows for a shard that is being split off (`splits/bootstrapping.ts`).
 // - Member: it takes part in Raft (`member.ts`).
 // - Damaged: it has found a bad checksum, and waits to be replaced (`damaged.ts`).
+// - Tombstone: it was removed, and deletes its rows (`tombstone.ts`).
 //
 // A node that has lost its storage must never take part in Raft under its old id again. It has forgotten its
 // votes and entries, so it could help to elect a second leader, or one that lacks committed entries.
@@ -12,7 +13,6 @@
 import {
   type Configuration,
   type Identity,
-  isMember,
   isSameIdentity,
   type Members,
   membersOf,
@@ -42,6 +42,7 @@ import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
 import { type Boot, isFault } from "./storage/contract.ts";
 import { rankIn } from "./tasks/placement.ts";
+import { asRemoved, becomeTombstone, isTombstone } from "./tombstone.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 /**
@@ -97,6 +98,12 @@ export class Node {
       this.#bootstrapping = new Bootstrapping(this.#host, this.#options, boot, origin, () => this.#load());
   }
 
+  /** The identity of a tombstone that still has rows to delete. Null for other nodes. */
+  get #emptying(): Identity | null {
+    const boot = this.#damaged === null ? this.#boot : null;
+    return boot !== null && boot.lastIndex > 0 && isTombstone(boot.identity) ? boot.identity : null;
+  }
+
   /** Null for a node that belongs to no shard. */
   get identity(): Identity | null {
     return this.#boot?.identity ?? null;
@@ -120,7 +127,7 @@ export class Node {
    */
   membersAfter(knownIndex: Index): Members | null {
     const state = this.#member?.deps.raft.state;
-    const known = state ?? this.#damaged?.known;
+    const known = state ?? this.#damaged?.known ?? this.#emptying;
     if (!known) return null;
     const configurationIndex = state ? lowestConfigurationIndex(state) : known.configurationIndex;
     if (configurationIndex <= knownIndex) return null;
@@ -141,11 +148,12 @@ export class Node {
 
   /**
    * Turns a prepared node into a member. This is idempotent, and returns false if the node is empty, damaged
-   * or still bootstrapping.
+   * or still copying or deleting rows.
    */
   start(): boolean {
     if (this.#boot === null || this.#bootstrapping !== null || this.#damaged !== null) return false;
     if (this.#member !== null) return true;
+    if (this.#emptying !== null) return false;
     this.#host.storage.start();
     this.#boot = { ...this.#boot, phase: "started" };
     this.#member = new Member(this.#host, this.#options, this.#boot);
@@ -179,7 +187,7 @@ export class Node {
   receive(messages: readonly Message[], reply: (messages: readonly Message[]) => void): void {
     const deliver = (): void => {
       if (this.#member !== null) this.#member.receive(messages, reply);
-      else if (this.#bootstrapping?.state === "pulling") reply([]);
+      else if (this.#bootstrapping?.state === "pulling" || this.#emptying !== null) reply([]);
       else reply(faultyAnswers(messages, this.#damaged === null ? "storage-lost" : "damaged"));
     };
     // This empty instance may have been replaced by a newer one that has joined the shard. Reporting
@@ -216,8 +224,11 @@ export class Node {
     else if (request.kind === "salvage-block") salvageBlock(this.#host, request, answer);
     else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
+    else if (request.kind === "decommission")
+      answer({ kind: "decommission", isDone: this.#decommission(request.identity) });
     else if (this.#member !== null) return admit(this.#member.deps, request, timeoutMs, mayForward, answer);
-    else if (this.#bootstrapping === null) answer(this.#damaged === null ? noSuchCluster : notLeader);
+    else if (this.#bootstrapping === null)
+      answer(this.#damaged || this.#emptying ? notLeader : noSuchCluster);
     else {
       // Wait at most half of the request's time for this node to be initialized. The rest is for serving it.
       const since = this.#host.now();
@@ -235,6 +246,35 @@ export class Node {
     if (this.#boot === null && nonce !== this.#nonce)
       return { kind: "joined", isJoined: false, nonce: this.#nonce };
     return { kind: "joined", isJoined: this.prepare(identity) && this.start() };
+  }
+
+  /** Takes the next step towards a tombstone with this identity. Returns whether no rows are left. */
+  #decommission(identity: Identity): boolean {
+    // An old instance may be empty although the current one is not.
+    this.#host.storage.assertCurrent();
+    if (this.#boot === null && this.#damaged === null) return true;
+    if (!isTombstone(identity)) return false;
+    const member = this.#member;
+    if (member !== null && isTombstone(member.deps.identity)) return true;
+    if (member === null || member.deps.raft.state.isRemoved) return this.#deleteRows(identity);
+    // A member first only stops serving. So its callers have left by the time it restarts.
+    const { raft, enter, write, now } = member.deps;
+    enter(() => {
+      raft.removed(now());
+      write();
+    });
+    return false;
+  }
+
+  #deleteRows(identity: Identity): boolean {
+    const wasAtWork = this.#member !== null || this.#bootstrapping !== null;
+    becomeTombstone(this.#host, identity);
+    this.#member = null;
+    this.#damaged = null;
+    this.#load();
+    // Its timers and calls in flight would otherwise act on rows that are gone, or write new ones.
+    if (wasAtWork) this.#host.restart();
+    return this.#emptying === null;
   }
 
   /**
@@ -284,6 +324,7 @@ export class Node {
     this.#bootstrapping?.alarm();
     this.#member?.alarm();
     this.#damaged?.alarm();
+    if (this.#emptying !== null) this.#deleteRows(this.#emptying);
   }
 
   /** The progress of the handlers. Null unless this node is the leader. */
@@ -306,16 +347,3 @@ export class Node {
 
 const notLeader: Answer = { kind: "failure", reason: "not-leader", leader: null };
 const noSuchCluster: Answer = { kind: "failure", reason: "no-such-cluster", leader: null };
-
-/**
- * Whether the node is a tombstone: a removed member that lost its storage, and was set up again only to point
- * Workers to the current members (`leaveTombstones`).
- *
- * A tombstone must stay out of Raft, because it has forgotten its votes and entries. A member that missed the
- * removal still counts it as a voter, and together they could form a second majority.
- */
-const isTombstone = ({ id, configuration }: Identity): boolean =>
-  id < configuration.nextId && !isMember(configuration, id);
-
-/** A removed node takes no part in consensus. It only tells other removed nodes to stop. */
-const asRemoved = (boot: Boot): Boot => ({ ...boot, hardState: { ...boot.hardState, isRemoved: true } });

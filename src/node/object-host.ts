@@ -26,7 +26,7 @@ import type { Storage } from "./storage/contract.ts";
 import type { Ballast } from "./storage/database.ts";
 
 /** What the host needs from its object. */
-export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers"> {
+export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "restart"> {
   readonly ballast: Ballast;
   readonly alarm: Alarm;
   readonly counters: ObjectCounters;
@@ -74,6 +74,10 @@ export class ObjectHost implements Host {
 
   now(): number {
     return Date.now();
+  }
+
+  restart(): void {
+    this.#deps.restart();
   }
 
   random(): number {

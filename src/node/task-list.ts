@@ -5,6 +5,7 @@ import type { Quotas } from "./requests/quotas.ts";
 import { Growth } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
 import { Compaction } from "./tasks/compaction.ts";
+import { Decommissioner } from "./tasks/decommissioner.ts";
 import { Forgetter } from "./tasks/forgetter.ts";
 import { Placement } from "./tasks/placement.ts";
 import { Replacer } from "./tasks/replacer.ts";
@@ -33,6 +34,7 @@ export function createTasks(
     splitter,
     placement,
     new Replacer(deps),
+    new Decommissioner(deps, hints),
     new Sweeper(deps, hints),
     new Forgetter(deps, compaction, hints),
     ...archiving,

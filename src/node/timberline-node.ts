@@ -77,7 +77,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   readonly #node: Node;
   #sockets: Sockets | null = null;
   readonly #host: ObjectHost;
-  /** Set between the discovery of damage and the end of this instance. */
+  /** Set while this instance waits for its last writes before it ends. */
   #isEnding = false;
   readonly #startedAt = Date.now();
   readonly #counters = new ObjectCounters(() => Date.now());
@@ -108,6 +108,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       }),
       bucket: env.TIMBERLINE_ARCHIVE ?? null,
       sync: () => ctx.storage.sync(),
+      restart: () => this.#endWhenDurable(() => ctx.abort("the node was decommissioned")),
       messageTimeoutMs: options.electionTimeoutMs,
       node: () => this.#node,
       trace:
@@ -364,7 +365,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
    * storage.
    */
   #run<T>(body: () => T): T {
-    if (this.#isEnding) throw new Error("the node is damaged and is restarting");
+    if (this.#isEnding) throw new Error("the node is restarting");
     try {
       const result = body();
       this.#sockets?.settled();
@@ -376,7 +377,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /**
-   * Like `#run`, for callbacks that have no caller to throw to. While a damaged instance is shutting down,
+   * Like `#run`, for callbacks that have no caller to throw to. While an instance is shutting down,
    * they are dropped silently, so that the shutdown looks like a crash to sessions.
    */
   #guard(body: () => void): void {
@@ -395,10 +396,14 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
       this.#end(refusal);
       return;
     }
-    // Aborting discards writes that aren't durable yet, so wait if the node has just marked itself as
-    // damaged.
     if (!this.#isEnding) this.#end(error);
-    else void this.ctx.blockConcurrencyWhile(() => this.ctx.storage.sync().then(() => this.#end(error)));
+    else this.#endWhenDurable(() => this.#end(error));
+  }
+
+  /** Aborting discards writes that aren't durable yet, such as the mark of a damaged node. */
+  #endWhenDurable(end: () => void): void {
+    this.#isEnding = true;
+    void this.ctx.blockConcurrencyWhile(() => this.ctx.storage.sync().then(end));
   }
 
   #end(error: unknown): void {

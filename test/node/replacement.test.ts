@@ -90,12 +90,12 @@ describe("a node that finds a bad checksum", () => {
     expect(cluster.node("main/1").status()).toMatchObject({ role: "pre-candidate", currentTerm: 1 });
   });
 
-  it("keeps its rows, and names the members that it knew", () => {
+  it("keeps its rows until it is replaced, and names the members that it knew", () => {
     const cluster = filled();
     grow(cluster, "main/1", [4]);
     cluster.damage("main/2", wrongBatch);
     cluster.ask("main/2", records);
-    untilVoters(cluster, "main/1", [1, 3, 4, 5]);
+    cluster.until(() => configurationAt(cluster, "main/1")?.regions[2] === undefined);
     const node = cluster.node("main/2");
     expect(node.membersAfter(toIndex(0))?.members.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
     expect(cluster.machine("main/2").storage.rows(toIndex(4), toIndex(5), 9_000, 9)).toHaveLength(2);

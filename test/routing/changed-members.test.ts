@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { loseDecommissions } from "../node/lost-decommissions.ts";
 import { Harness, problem } from "../worker/api/harness.ts";
 
 const headers = { "Content-Type": "application/json" };
@@ -117,6 +118,7 @@ describe("once all members were replaced twice", () => {
 
 describe("a member that was not told of the last change", () => {
   test("is asked for the one before, and so on, until the present members are found", async () => {
+    loseDecommissions();
     for (const id of [1, 4, 7]) expect((await replaceAll(id, id + 1, id + 2)).status).toBe(202);
     const sibling = api.sibling();
     sibling.nodes.probed.length = 0;

@@ -2,6 +2,7 @@
 const expected = [
   /^NOSENTRY/,
   /^(uncaught exception; )?exception = .*(a crash was asked for|the node was erased|the disk is full)/,
+  /^(uncaught exception; )?exception = .*the node was decommissioned/,
   /^exception = .*other end of WebSocketPipe was destroyed/,
 ];
 

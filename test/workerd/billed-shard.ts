@@ -146,6 +146,7 @@ export class BilledShard {
       forward: unused,
       ask: unused,
       updateBootstrapRecord: unused,
+      restart: unused,
     };
   }
 

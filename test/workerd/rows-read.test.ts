@@ -55,6 +55,7 @@ class Metered {
       forward: nothing,
       ask: nothing,
       updateBootstrapRecord: nothing,
+      restart: nothing,
       wakeAt: nothing,
       trace: null,
       handlers: this.handlers,

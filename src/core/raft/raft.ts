@@ -13,7 +13,7 @@
  */
 import { onOwnLogDurable, onUnreachable } from "./answers.ts";
 import { boot, changesLog, type RaftInit, takeEffects } from "./boot.ts";
-import { campaign, canLead, hasLiveLeader, onOwnVoteDurable } from "./election.ts";
+import { campaign, canLead, hasLiveLeader, onOwnVoteDurable, onRemoved } from "./election.ts";
 import { committableAt, delegateCommit } from "./follower-commit.ts";
 import { FIRST_FORMAT } from "./format.ts";
 import { appendNoop, appendProposal, quorumHeardAt } from "./leader.ts";
@@ -213,6 +213,12 @@ export class Raft {
     const { role } = this.#state;
     if (role.name === "leader") endLateTransfer(role, now);
     else this.tick(now);
+  }
+
+  /** The host has learned that this node's removal is committed. This has the effect of `Removed`. */
+  removed(now: number): void {
+    this.#expectTaken();
+    onRemoved(this.#state, now);
   }
 
   /** The host has found that the leader does not answer. This has the effect of an election timeout. */

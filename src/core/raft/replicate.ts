@@ -9,7 +9,7 @@ import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
 import { sendChunk } from "./snapshot.ts";
-import { type Leader, type State, termAt } from "./state.ts";
+import { committedConfiguration, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 /** The maximum number of entries per message. It bounds the rows read for a peer that is far behind. */
@@ -29,11 +29,12 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   openRound(leader.reads, heartbeatDue);
   for (const [peer, progress] of leader.peers) {
     probeIfCompacted(state, progress);
-    if (progress.mode === "snapshot") sendChunk(state, peer, progress, ENTRIES_MAX);
+    const getsRows = !isTentative(state, peer);
+    if (getsRows && progress.mode === "snapshot") sendChunk(state, peer, progress, ENTRIES_MAX);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;
-    const entries = entriesFor(state, leader, progress);
+    const entries = getsRows ? entriesFor(state, leader, progress) : [];
     if (!isDue && !isProbeDue && entries.length === 0) continue;
     send(state, leader, peer, progress, entries, now);
     recordSent(progress, entries.length);
@@ -42,6 +43,13 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   // The no-op is sent by the next `replicate`, because only written entries can be sent.
   if (markAbsent(state, leader, now) || readsNeedEntry(state, leader, now)) appendNoop(state);
 }
+
+/**
+ * A learner gets only heartbeats until its addition is committed. Suppose that it copied the log, and a new
+ * leader discarded that change. No configuration would show the node, so nobody would delete its copy.
+ */
+const isTentative = (state: State, peer: NodeId): boolean =>
+  state.configuration.learners.includes(peer) && peer >= committedConfiguration(state).nextId;
 
 /**
  * Sends a sleeping leader's heartbeat to its absent peers. The heartbeat carries no new entry or round, so

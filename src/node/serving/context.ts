@@ -10,6 +10,7 @@ import type { Index, Term } from "../../core/raft/types.ts";
 import type {
   Answer,
   BootstrapRequest,
+  DecommissionRequest,
   Failure,
   FailureReason,
   JoinRequest,
@@ -73,7 +74,7 @@ export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kin
 /** Requests for a node that takes part in its shard. */
 export type MemberRequest = Exclude<
   Request,
-  BootstrapRequest | JoinRequest | SalvageRequest | SalvageBlockRequest
+  BootstrapRequest | JoinRequest | DecommissionRequest | SalvageRequest | SalvageBlockRequest
 >;
 
 /** The failure to report if the leader's answer is lost. Requests that are safe to repeat just time out. */

@@ -46,6 +46,11 @@ export interface Storage extends LogReader {
   start(): void;
   /** Marks the storage as damaged, permanently. `load` returns the reason as `Boot.damage`. */
   markDamaged(reason: string): void;
+  /**
+   * Atomically deletes some rows, and replaces the node's own state with that of a `prepared` node. Returns
+   * true once no rows are left. It verifies nothing, so it also works on damaged storage.
+   */
+  reset(identity: Identity): boolean;
   /** Runs `body` as one transaction, which is rolled back if it throws. Transactions don't nest. */
   transaction<T>(body: () => T): T;
   /** Writes the hard state, the sleep state, the truncation, the snapshot and the entries, in that order. */

@@ -39,6 +39,9 @@ import { SqliteReads } from "./sqlite-reads.ts";
 import { SqliteSweeps } from "./sqlite-sweeps.ts";
 import { toIncarnation } from "./sqlite-view.ts";
 
+/** How many rows one `reset` deletes. Each may hold a megabyte. */
+const RESET_ROWS_MAX = 500;
+
 export class SqliteStorage extends SqliteReads implements Storage {
   readonly #storage: Database;
   readonly #writer: EntryWriter;
@@ -86,6 +89,22 @@ export class SqliteStorage extends SqliteReads implements Storage {
   markDamaged(reason: string): void {
     // Bypass `updateNode`, which throws if the node's own row is the damaged one.
     this.sql.exec("UPDATE node SET damage = ?", reason);
+  }
+
+  reset(identity: Identity): boolean {
+    return this.#atomically(() => {
+      const kept = `SELECT idx FROM entries ORDER BY idx DESC LIMIT 1 OFFSET ${RESET_ROWS_MAX}`;
+      const index = toIndex(firstValue<number>(this.sql, kept) ?? 0);
+      this.sql.exec("DELETE FROM entries WHERE idx > ?", index);
+      this.sql.exec("DELETE FROM emptied");
+      this.sql.exec("DELETE FROM node");
+      insertNode(this.sql, identity);
+      // The remaining rows count as a snapshot, which `load` doesn't verify.
+      updateSnapshot(this.sql, { index, term: 0, readableIndex: index });
+      this.#lastIndex = null;
+      this.#writer.forget();
+      return index === 0;
+    });
   }
 
   transaction<T>(body: () => T): T {

@@ -58,6 +58,7 @@ export class WriteBehind implements Storage {
   readonly prepare: Storage["prepare"] = (...args) => this.#current.prepare(...args);
   readonly start: Storage["start"] = () => this.#current.start();
   readonly markDamaged: Storage["markDamaged"] = (...args) => this.#current.markDamaged(...args);
+  readonly reset: Storage["reset"] = (...args) => this.#current.reset(...args);
   readonly write: Storage["write"] = (...args) => this.#current.write(...args);
   readonly collectGarbage: Storage["collectGarbage"] = (...args) => this.#current.collectGarbage(...args);
   readonly check: Storage["check"] = (...args) => this.#current.check(...args);

@@ -75,7 +75,7 @@ export class Replacer implements BackgroundTask {
     const region = configuration.regions[due.member] ?? "";
     const isWanted = (): boolean =>
       raft.state.configurationIndex === expectedIndex && this.#due()?.member === due.member;
-    this.#join(this.#identityOf(id, region), isWanted, (isJoined) => {
+    this.#join(identityFor(this.#deps, id, region), isWanted, (isJoined) => {
       // The id is taken, for example by a node that an abandoned change has left in another region.
       if (!isJoined) return this.#setUp(id + 1);
       host.updateBootstrapRecord(id);
@@ -96,15 +96,7 @@ export class Replacer implements BackgroundTask {
     this.#owesTombstones = false;
     for (const [at, region] of identity.regions.entries())
       if (!isMember(raft.state.configuration, at + 1))
-        this.#join(this.#identityOf(at + 1, region), () => true);
-  }
-
-  /** The identity for another node of this shard, with the current configuration. */
-  #identityOf(id: NodeId, region: string): Identity {
-    const { configuration, configurationIndex } = this.#deps.raft.state;
-    // Leave out `origin`, or the other node would try to copy the shard that this one was split from.
-    const { origin: _, ...own } = this.#deps.identity;
-    return { ...own, id, region, configuration, configurationIndex };
+        this.#join(identityFor(this.#deps, at + 1, region), () => true);
   }
 
   /**
@@ -132,4 +124,12 @@ export class Replacer implements BackgroundTask {
     raft.changeMembers(change, now());
     write();
   }
+}
+
+/** The identity for another node of this shard, with the current configuration. */
+export function identityFor(deps: Pick<Deps, "raft" | "identity">, id: NodeId, region: string): Identity {
+  const { configuration, configurationIndex } = deps.raft.state;
+  // Leave out `origin`, or the other node would try to copy the shard that this one was split from.
+  const { origin: _, ...own } = deps.identity;
+  return { ...own, id, region, configuration, configurationIndex };
 }

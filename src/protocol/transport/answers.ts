@@ -39,6 +39,7 @@ const answerKinds = {
   salvage: ["salvaged"],
   "salvage-block": ["salvaged-block"],
   join: ["joined"],
+  decommission: ["decommission"],
   query: ["result"],
 } as const satisfies Readonly<Record<Request["kind"], readonly Answer["kind"][]>>;
 

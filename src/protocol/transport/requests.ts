@@ -69,6 +69,7 @@ export type Request = RequestHeader &
     | SalvageRequest
     | SalvageBlockRequest
     | JoinRequest
+    | DecommissionRequest
     | QueryRequest
   );
 
@@ -198,6 +199,19 @@ export interface JoinAnswer {
   readonly kind: "joined";
   readonly isJoined: boolean;
   readonly nonce?: string;
+}
+
+/** Tells a former member to delete its rows. A committed removal is final, so a late copy does no harm. */
+export interface DecommissionRequest {
+  readonly kind: "decommission";
+  /** Its identity from now on, with a committed configuration that it has left. */
+  readonly identity: Identity;
+}
+
+/** The leader repeats its request until `isDone` says that no rows are left. */
+interface DecommissionAnswer {
+  readonly kind: "decommission";
+  readonly isDone: boolean;
 }
 
 /** A query, which any node answers from its own rows. */
@@ -373,6 +387,7 @@ export type Answer = AnswerHeader &
     | Salvaged
     | SalvagedBlock
     | JoinAnswer
+    | DecommissionAnswer
     | QueryAnswer
     | Failure
   );

@@ -8,6 +8,7 @@ import type { Request } from "../../../src/protocol/transport/requests.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
 import { reportOn } from "../../../src/tools/cli/backup/salvage.ts";
 import { options } from "../../node/leader.ts";
+import { loseDecommissions } from "../../node/lost-decommissions.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { stepOf } from "../../node/splitting.ts";
 import { appendTo, persist } from "../../node/storage/fixture.ts";
@@ -123,6 +124,7 @@ describe("a salvage of one shard", () => {
   });
 
   test("names a silent node, which may be newer than a survivor that was replaced long ago", async () => {
+    loseDecommissions();
     const nodes = await lived({ sleepAfterMs: 0 });
     nodes.damage("main/3", "h0");
     nodes.cluster.pass(3_000);

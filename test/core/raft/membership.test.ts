@@ -56,10 +56,19 @@ describe("a node is added", () => {
     expect(votersOf(leader)).toEqual([1, 2, 3, 4]);
   });
 
+  /** The leader reaches only node 4, which stays a learner because node 5 never catches up. */
+  function aloneWithLearner() {
+    const { cluster, leader } = led(5, 3);
+    cluster.partition([1, 2, 3, 4], [5]);
+    leader.change({ add: [4, 5] });
+    cluster.run();
+    cluster.partition([1, 4], [2], [3], [5]);
+    return { cluster, leader };
+  }
+
   test("and does not count before that: neither its copies nor its votes", () => {
-    const { cluster, leader } = led(4, 3);
-    leader.change({ add: [4] });
-    cluster.partition([1, 4], [2], [3]);
+    const { cluster, leader } = aloneWithLearner();
+    leader.propose("a");
     const { commitIndex } = leader.state;
     cluster.run();
     cluster.heartbeat();
@@ -71,12 +80,9 @@ describe("a node is added", () => {
   });
 
   test("and never campaigns while it learns", () => {
-    const { cluster, leader } = led(4, 3);
-    cluster.partition([1, 4], [2], [3]);
-    leader.change({ add: [4] });
-    cluster.run();
+    const { cluster, leader } = aloneWithLearner();
     cluster.heartbeat(leader);
-    expect(cluster.node(4).state.configuration.learners).toEqual([4]);
+    expect(cluster.node(4).state.configuration.learners).toEqual([4, 5]);
     expect(cluster.node(4).raft.wakeAt()).toBeNull();
     cluster.clock.now += 10 * timeout;
     cluster.node(4).wake();

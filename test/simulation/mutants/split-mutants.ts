@@ -151,7 +151,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/core/raft/snapshot.ts",
     original: "Math.max(snapshot.index, snapshot.readableIndex)",
     fault: "snapshot.index",
-    seed: 592,
+    seed: 1017,
     needsRelays: true,
   },
   {

@@ -238,6 +238,14 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "one false alarm",
   },
   {
+    name: "a node is decommissioned before its removal is committed",
+    file: "src/node/tasks/decommissioner.ts",
+    original: " || configurationIndex > commitIndex",
+    fault: "",
+    tests: "test/node/decommission.test.ts",
+    named: "removal is not committed",
+  },
+  {
     name: "commit: a job's effects are not in the transaction of its position",
     file: "src/node/handlers/commit.ts",
     original: "return store.save(cursors, () => {",

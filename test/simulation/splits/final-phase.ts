@@ -47,6 +47,7 @@ export class FinalPhase {
     const { network } = this.#ground;
     await this.#until("all shards serve", () => this.#unserved());
     await this.#until("all logs are read", () => this.#unread());
+    await this.#until("former members are emptied", () => this.#leftover());
     await this.#until("all splits end", () => this.#unrest());
     for (const ledger of network.oracle.ledgers)
       for (const machine of this.#members(ledger)) this.#checkRows(machine, ledger);
@@ -99,6 +100,15 @@ export class FinalPhase {
       if (outcome instanceof ProblemError && outcome.kind !== "storage-full")
         return `${name}: ${outcome.kind}`;
     }
+    return null;
+  }
+
+  #leftover(): string | null {
+    const { machines, oracle } = this.#ground.network;
+    for (const { shard, configuration } of oracle.ledgers)
+      for (const { id, name, disk } of machines.filter((one) => one.shard === shard))
+        if (!isMember(configuration, id) && disk.incarnationsWithRecords.length > 0)
+          return `${name} keeps records`;
     return null;
   }
 

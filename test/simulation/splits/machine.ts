@@ -153,7 +153,7 @@ export class Machine extends BaseMachine<Disk> {
         // An old instance that leads can still hear that its entries are committed.
         if (this.oldInstance.isActive) this.#wire.oracle.committed(this, readable ?? 0);
         const isSalvage = request.kind === "salvage" || request.kind === "salvage-block";
-        if (!isSalvage && !["failure", "bootstrap", "joined"].includes(answer.kind))
+        if (!isSalvage && !["failure", "bootstrap", "joined", "decommission"].includes(answer.kind))
           this.#checkStarted("gives an answer");
         this.#checks.push(() => check(answer, readable));
         this.leave(() => {

@@ -94,8 +94,9 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
       });
     };
     const go = (): void => this.travel(from, to, arrive);
-    // The platform never repeats a command. Calls between shards, and to new members, must bear it.
-    if (from !== null && (from.shard !== shard || request.kind === "join")) this.#repeating(go);
+    // The platform never repeats a command. Calls between shards, and to non-members, must bear it.
+    if (from !== null && (from.shard !== shard || ["join", "decommission"].includes(request.kind)))
+      this.#repeating(go);
     else go();
   }
 

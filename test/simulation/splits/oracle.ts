@@ -77,6 +77,12 @@ export class Oracle {
     return (answer, readable) => {
       if (answer.kind === "failure" || answer.kind === "bootstrap" || answer.kind === "joined") return;
       const ledger = this.#ledgerOf(machine);
+      if (answer.kind === "decommission") {
+        const { configuration } = ledger;
+        const isFormer = machine.id < configuration.nextId && !isMember(configuration, machine.id);
+        require(isFormer, "only former members are decommissioned", () => machine.name);
+        return;
+      }
       checkAnswer(machine.name, request, answer, readable, ledger);
       if (request.kind !== "query" || request.consistency === "local" || answer.kind !== "result") return;
       require(answer.index >= last, "fresh reads", () =>

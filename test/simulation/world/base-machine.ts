@@ -52,6 +52,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   readonly #world: Surroundings;
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
+  #restarts = false;
 
   constructor(name: string, world: Surroundings, bucket: Bucket, createDisk: (faults: DiskFaults) => Disk) {
     this.name = name;
@@ -102,6 +103,8 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.isInStep = true;
     const outcome = this.runAndCheck(input);
     this.isInStep = false;
+    if (this.#restarts) this.crash(0, this.disk.unsyncedUnits);
+    this.#restarts = false;
     // What was sent before a failed write still leaves. Only then does the platform end the object.
     this.gate.open();
     if (outcome === "failed") this.crash(this.random() * this.#world.plan.nemesis.downMsMax);
@@ -178,6 +181,10 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /** The bootstrap record misses all changes of members. See `recordedId` in `splits/isolate.ts`. */
   updateBootstrapRecord(_id: NodeId): void {}
+
+  restart(): void {
+    this.#restarts = true;
+  }
 
   sync(done: () => void): void {
     // An old instance has no writes in flight. Its callback must not run as a step of the new instance,

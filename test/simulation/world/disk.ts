@@ -322,6 +322,7 @@ export class Disk extends BaseDisk implements Storage {
     return this.#inner.listMetadata(range);
   }
 
+  readonly reset: Storage["reset"] = (identity) => this.#inner.reset(identity);
   readonly largeLogs: Storage["largeLogs"] = (...args) => this.#inner.largeLogs(...args);
   readonly sweeps: Storage["sweeps"] = () => this.#inner.sweeps();
 

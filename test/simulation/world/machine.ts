@@ -126,9 +126,13 @@ export class Machine extends BaseMachine<Disk> {
     this.leave(() => this.#wire.forward(this, to, request, timeoutMs, step));
   }
 
-  /** There is only one shard here. */
-  ask({ shard }: NodeAddress): void {
-    throw new Error(`there is no shard ${shard}`);
+  /**
+   * There is only one shard here. Its former members keep their rows and are not told to stop, because that
+   * is harder on consensus. The simulation of splits decommissions them.
+   */
+  ask({ shard }: NodeAddress, { kind }: Request, _timeoutMs: number, answer: (answer: Answer) => void): void {
+    if (kind !== "decommission") throw new Error(`there is no shard ${shard}`);
+    this.after(0, () => answer({ kind, isDone: true }));
   }
 
   /** The watch must know which timers are pending, to tell whether an awake node will go on by itself. */

@@ -21,6 +21,7 @@ const writes: ReadonlySet<PropertyKey> = new Set<keyof Storage>([
   "write",
   "collectGarbage",
   "markDamaged",
+  "reset",
 ]);
 
 /** An instance of an object that was superseded and still finishes its work. */
