@@ -21,13 +21,13 @@ const compilerOptions = {
   jsx: "react-jsx",
 };
 
-/** The runtimes that a block can be for. It is for Workers if it imports what only these have. */
+/** The runtimes that a block can be for. It is for Workers if it uses what only these have. */
 const runtimes = {
   workers: { lib: ["es2024"], types: ["@cloudflare/workers-types"] },
   others: { lib: ["esnext", "dom", "dom.iterable", "dom.asynciterable"], types: ["node"] },
 };
 
-const forWorkers = /from "(timberline|cloudflare:\w+|\.\/worker\.ts)"/;
+const forWorkers = /from "(timberline|cloudflare:\w+|\.\/worker\.ts)"|namespace Cloudflare/;
 
 /** What the compiler says to the `ts` blocks of these pages. */
 export async function typeErrors(pages: readonly Page[], directory: string): Promise<string> {
