@@ -293,6 +293,31 @@ tests:
               runbook: docs/guides/incidents.md#calls-fail
       - { eval_time: 27m, alertname: TimberlineCallsFail }
 
+  - name: a handler is renamed, beside one that has a burst
+    interval: 1m
+    input_series:
+      - { series: 'timberline_handler_blocked{cluster="main",handler="new"}', values: "0x10 1x20" }
+      - { series: 'timberline_handler_blocked{cluster="main",handler="busy"}', values: "0x30" }
+      - { series: 'timberline_handler_held_back_records{cluster="main",handler="old"}', values: "0x10 70x20" }
+      - { series: 'timberline_handler_held_back_records{cluster="main",handler="busy"}', values: "0x20 900x10" }
+    alert_rule_test:
+      - { eval_time: 12m, alertname: TimberlineHandlerBlocked }
+      - eval_time: 14m
+        alertname: TimberlineHandlerBlocked
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: main, handler: new }
+            exp_annotations:
+              summary: The handler new in main is blocked and gets no records, so see why in its status.
+              runbook: docs/guides/incidents.md#a-handler-is-blocked
+      - { eval_time: 25m, alertname: TimberlineHandlerHoldsRetention }
+      - eval_time: 27m
+        alertname: TimberlineHandlerHoldsRetention
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: main, handler: old }
+            exp_annotations:
+              summary: The handler old in main keeps 70 records of a log past their retention, so let it catch up before the log refuses appends.
+              runbook: docs/guides/incidents.md#a-handler-holds-retention-back
+
   - name: a consumer has stopped
     interval: 1m
     input_series:

@@ -117,6 +117,22 @@ groups:
           summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind, so see which logs wait.
           runbook: docs/guides/incidents.md#a-handler-is-behind
 
+      - alert: TimberlineHandlerBlocked
+        expr: timberline_handler_blocked == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} is blocked and gets no records, so see why in its status.
+          runbook: docs/guides/incidents.md#a-handler-is-blocked
+
+      - alert: TimberlineHandlerHoldsRetention
+        expr: timberline_handler_held_back_records > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The handler {{ $labels.handler }} in {{ $labels.cluster }} keeps {{ $value }} records of a log past their retention, so let it catch up before the log refuses appends.
+          runbook: docs/guides/incidents.md#a-handler-holds-retention-back
+
       - alert: TimberlineDeadLetters
         expr: timberline_handler_dead_letters > 0
         labels: { severity: warning }

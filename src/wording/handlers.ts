@@ -1,6 +1,6 @@
 /** Descriptions of handlers, shared by the CLI and the dashboard. */
 import type { DeadLetter, ReplayCount } from "../client/handler.ts";
-import type { HandlerSummary, SlowLog } from "../client/handler-status.ts";
+import type { HandlerSummary, HeldBack, SlowLog } from "../client/handler-status.ts";
 import type { UnmigratedState } from "../client/states.ts";
 import { count, formatList, rounded, span, visible } from "./text.ts";
 
@@ -46,6 +46,11 @@ export const slowLogText = ({ name, lag, recordMs }: SlowLog): string =>
   `${recordMs < 1_000 ? `${rounded(recordMs)} ms` : span(recordMs)}. ` +
   "To go faster, spread them over more logs, as in docs/guides/work-queue.md";
 
+/** The rest of a sentence that starts with the handler, without the full stop. */
+export const heldBackText = ({ log, records, refusesAppends }: HeldBack): string =>
+  `keeps ${count(records, "record")} of ${log} past ${records === 1 ? "its" : "their"} retention` +
+  (refusesAppends ? ", so that log refuses appends" : "");
+
 /** What is wrong with a handler. */
 export interface HandlerIssue {
   readonly name: string;
@@ -57,8 +62,28 @@ export interface HandlerIssue {
 
 const see = (what: string, name: string): string => `. See ${what}: \`timberline handlers get ${name}\`.`;
 
+/** What makes a handler release records, if it never will by itself. */
+function releaseAdvice({ name, status }: HandlerSummary): string | null {
+  if (status === "paused") return `. Resume it: \`timberline handlers resume ${name}\`.`;
+  return status === "removed"
+    ? `. Deploy it again, or delete its data: \`timberline handlers rm ${name}\`.`
+    : null;
+}
+
+/** A running handler holds retention back in every burst. That only matters once a log refuses appends. */
+function retentionIssue(handler: HandlerSummary): HandlerIssue | false {
+  const { name, status, heldBack } = handler;
+  if (heldBack === null) return false;
+  const advice = releaseAdvice(handler);
+  if (advice !== null) return { name, text: `is ${status}, and ${heldBackText(heldBack)}`, advice };
+  return heldBack.refusesAppends && { name, text: heldBackText(heldBack), advice: see("why", name) };
+}
+
 /** The checks of a handler, most severe first. Lag is ignored while a handler is paused. */
 const checks: readonly ((handler: HandlerSummary) => HandlerIssue | false)[] = [
+  ({ name, blockedBy }) =>
+    blockedBy !== null && { name, text: "is blocked, and gets no records", advice: `. ${blockedBy}` },
+  (handler) => handler.heldBack?.refusesAppends === true && retentionIssue(handler),
   ({ name, status }) =>
     status === "missing" && {
       name,
@@ -84,6 +109,7 @@ const checks: readonly ((handler: HandlerSummary) => HandlerIssue | false)[] = [
       text: `is ${span(lagAgeMs)} behind`,
       advice: slowLog ? `. ${slowLogText(slowLog)}.` : see("where", name),
     },
+  retentionIssue,
   ({ name, deadLetters }) =>
     deadLetters > 0 && {
       name,

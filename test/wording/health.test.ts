@@ -267,7 +267,20 @@ describe("the health of handlers", () => {
     ...facts,
   });
 
+  const heldBack = { log: "jobs", records: 5, refusesAppends: false };
+
   test.each<[string, string, Partial<HandlerSummary>]>([
+    ["warning", "bill is blocked, and gets no records. Why.", { status: "blocked", blockedBy: "Why." }],
+    ["warning", "so that log refuses appends", { heldBack: { ...heldBack, refusesAppends: true } }],
+    [
+      "warning",
+      "so that log refuses appends",
+      { status: "failing", heldBack: { ...heldBack, refusesAppends: true } },
+    ],
+    ["warning", "bill is paused, and keeps 5 records of jobs", { status: "paused", heldBack }],
+    ["warning", "`timberline handlers rm bill`", { status: "removed", heldBack }],
+    ["well", "All is well", { status: "removed" }],
+    ["well", "All is well", { lagAgeMs: 10_000, heldBack }],
     ["warning", "bill is failing in 200 logs", { status: "failing", failingLogs: 200 }],
     ["warning", "bill has stopped in 1 log", { status: "stopped", stoppedLogs: 1, deadLetters: 1 }],
     ["warning", "bill has 1 dead letter", { status: "paused", deadLetters: 1 }],

@@ -59,6 +59,8 @@ export class Scheduler implements HandlerParts {
   #suspected: Set<string> | null;
   /** Whether an alarm has found cursors that are due, and some are still to be loaded. */
   #isLoadingDue = true;
+  /** Why the handler was blocked at the last run, if it was. */
+  #blockedBy: string | null = null;
 
   /** `mayHaveLostCalls` says that an earlier leader, or an earlier instance of this one, was making calls. */
   constructor(term: TermContext, handler: Declaration, mayHaveLostCalls: boolean) {
@@ -135,6 +137,7 @@ export class Scheduler implements HandlerParts {
    * stores each change at once.
    */
   run(isAwaited: boolean): boolean {
+    this.#logBlock();
     if (this.#isBlocked) return false;
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
     this.#heldBytes = [...this.#turns.keys()].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
@@ -144,6 +147,14 @@ export class Scheduler implements HandlerParts {
     this.#save(isAwaited);
     const hasDue = this.#isLoadingDue && this.discovery.dueAt === 0;
     return hasControl && (this.discovery.hasNext || hasDue || this.#mayBegin);
+  }
+
+  /** A developer who renames a handler looks at the terminal, and would only see that nothing runs. */
+  #logBlock(): void {
+    const { name } = this.handler;
+    const why = this.term.store.whyBlocked(name);
+    if (why !== null && why !== this.#blockedBy) console.error(`The handler ${name} is blocked. ${why}`);
+    this.#blockedBy = why;
   }
 
   #beginTurns(): void {

@@ -1,8 +1,13 @@
-import { describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it, vi } from "vitest";
 import { define, type HandlerOptions } from "../../../src/runner/definition.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 import { calling } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
+
+beforeEach(() => {
+  const logged = vi.spyOn(console, "error").mockReturnValue();
+  return () => logged.mockRestore();
+});
 
 /** A handler that charges for each record, under its name. */
 const charging = (name: string, options: Partial<HandlerOptions> = {}) =>
@@ -47,6 +52,13 @@ describe.each<Partial<HandlerOptions>>([{}, { state: {} }, { state: {}, from: "t
       expect(app.ask({ kind: "state", handler: "bill", name: "in/a" })).toMatchObject({ refusal });
       expect(app.ask({ kind: "idle", waitMs: 1_000 })).toMatchObject({ state: "blocked", why });
       expect([app.read(), app.read("in/a"), app.status()?.blockedBy]).toEqual([["old 1"], [1, 2], why]);
+    });
+
+    it("says so once in the Worker's log, however many records arrive", async () => {
+      const app = await renamed();
+      app.append("in/a", 3);
+      await app.untilIdle();
+      expect(console.error).toHaveBeenCalledExactlyOnceWith(expect.stringMatching(/bill is blocked.+rm old/));
     });
 
     it("goes on where it was when its name comes back, and waits again after a second rename", async () => {

@@ -131,3 +131,19 @@ test("a state that can't be migrated is listed with the reason, and can be repla
   expect(repair).toMatchObject(ended(0, "overdrawn\n- .balance: -5\n+ .balance: 0"));
   expect(await stateOf("accounts/ben")).toEqual({ balance: 0 });
 });
+
+test("after a rename, each view says why the handler is blocked, and who holds retention back", async () => {
+  await bank.stop();
+  bank = await deploy({ VERSION: "3", NAME: "balances" });
+  await bank.client.log(anna).append([{ json: 1 }, { json: 2 }, { json: 3 }]);
+  await bank.client.log(anna).create({ retention: { records: 1 } });
+  await expect.poll(() => bank.ledger.get(), polling).toMatchObject({ heldBack: { records: 2 } });
+  const blocked = /balances is blocked.+`timberline handlers rm ledger`/;
+  const held = "ledger keeps 2 records of accounts/anna past their retention.";
+  for (const { stdout } of [await run("status"), await run("handlers", "ls")]) {
+    expect(stdout).toMatch(blocked);
+    expect(stdout).toContain(held);
+  }
+  expect((await run("handlers", "get", "balances")).stdout).toMatch(blocked);
+  expect((await run("handlers", "get", "ledger")).stdout).toContain(held);
+});

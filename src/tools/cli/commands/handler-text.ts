@@ -9,7 +9,7 @@ import type {
   HandlerSummary,
 } from "../../../client/handler-status.ts";
 import { jsonTextOf } from "../../../client/json-text.ts";
-import { errorSummary, letterRange, slowLogText } from "../../../wording/handlers.ts";
+import { errorSummary, heldBackText, letterRange, slowLogText } from "../../../wording/handlers.ts";
 import { formatTime, relativeTime, span, visible, visibleLines } from "../../../wording/text.ts";
 import { globalOptions } from "../command.ts";
 import { pairs, table, writeOutput } from "../output.ts";
@@ -33,10 +33,16 @@ export function handlerRow(handler: HandlerSummary): readonly (string | number)[
   return [name, pattern ?? "", status, lagOf(handler), ageText(lagAgeMs), deadLetters, timers];
 }
 
+/** What does not fit into a column: why a handler is blocked, and what it holds back. */
+export function handlerNotes({ name, blockedBy, heldBack }: HandlerSummary): readonly string[] {
+  const notes = [blockedBy && `is blocked. ${blockedBy}`, heldBack && `${heldBackText(heldBack)}.`];
+  return notes.flatMap((note) => (note ? visible(`${name} ${note}`) : []));
+}
+
 export function listText(all: readonly HandlerStatus[]): string {
   if (all.length === 0) return "The Worker declares no handlers.";
   const rows = all.map((one) => [...handlerRow(one), errorText(one)]);
-  return table([...handlerColumns, "last error"], rows);
+  return [table([...handlerColumns, "last error"], rows), ...all.flatMap(handlerNotes)].join("\n\n");
 }
 
 export function statusText(handler: HandlerStatus): string {
@@ -63,7 +69,9 @@ export function statusText(handler: HandlerStatus): string {
   const work = rows.length > 0 && table(["log", "status", "position", "lag", "lag age", "last error"], rows);
   const cause = handler.slowLog && `${slowLogText(handler.slowLog)}.`;
   const call = handler.lastFailedCall && failedCallText(handler.lastFailedCall);
-  return [facts, work, cause, lastError && stackText(lastError), call].filter(Boolean).join("\n\n");
+  return [facts, ...handlerNotes(handler), work, cause, lastError && stackText(lastError), call]
+    .filter(Boolean)
+    .join("\n\n");
 }
 
 const failedCallText = ({ log, seq, at, message }: FailedCall): string =>

@@ -30,7 +30,7 @@ import { basePathOption, command, globalOptions, option, shardOption } from "../
 import { type Client, connect, projectFolder } from "../connect.ts";
 import { CliError, exitCodes, sentenceOf } from "../failure.ts";
 import { printOutput, styled, table } from "../output.ts";
-import { handlerColumns, handlerRow } from "./handler-text.ts";
+import { handlerColumns, handlerNotes, handlerRow } from "./handler-text.ts";
 
 /** The refresh interval of `--watch`. */
 const EVERY_MS = 1_000;
@@ -105,7 +105,10 @@ function statusText(status: ClusterStatus, rate: number | null): string {
 }
 
 function handlersText({ handlers }: ClusterStatus): string {
-  return handlers === undefined ? "" : `\n\n${table(handlerColumns, handlers.map(handlerRow))}`;
+  if (handlers === undefined) return "";
+  return ["", table(handlerColumns, handlers.map(handlerRow)), ...handlers.flatMap(handlerNotes)].join(
+    "\n\n",
+  );
 }
 
 /** A paragraph for each shard whose leader has ever replaced a member. */
