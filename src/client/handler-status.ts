@@ -89,6 +89,8 @@ export interface HandlerError {
   readonly attempts: number;
   /** The time of the next attempt in milliseconds since the epoch, or null if the log has stopped. */
   readonly retryAt: number | null;
+  /** The `from` with which `replay` skips this failure. Null if it is an output that fails. */
+  readonly skipTo: number | null;
 }
 
 /** A record that a handler emitted, or a call and its outcome. */

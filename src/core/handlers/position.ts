@@ -109,15 +109,13 @@ export const reachedBy = ({ position, replay }: Cursor): number => Math.max(posi
 export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
   Math.max(0, position - startOf(from, source).position);
 
-/** Whether a move passes just what a log fails at: one record, or a gap. A state allows no other move. */
-export function skipsFailure(
-  from: Replay["from"],
-  { position, retry }: Cursor,
-  source: HandlerSource,
-): boolean {
-  const next = Math.max(position + 1, source.incarnation.state.earliest);
-  return retry !== null && "seq" in from && from.seq === next;
-}
+/** The position just after what a log fails at: one record, or a gap. Null if neither fails. */
+export const afterFailure = ({ position, retry }: Cursor, source: HandlerSource): number | null =>
+  retry && Math.max(position + 1, source.incarnation.state.earliest);
+
+/** Whether a move passes just what a log fails at. A state allows no other move. */
+export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>
+  "seq" in from && from.seq === afterFailure(cursor, source);
 
 /** Moves a cursor back, or forward past some records. Only a move forward is allowed during a replay. */
 export function replayed(cursor: Cursor, { at, from, emits }: Replay, source: HandlerSource): Cursor {

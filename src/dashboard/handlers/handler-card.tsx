@@ -1,11 +1,12 @@
 import type { Handler } from "../../client/handler.ts";
 import type { FailedCall, HandlerError, HandlerSummary } from "../../client/handler-status.ts";
-import { errorSummary, slowLogText } from "../../wording/handlers.ts";
+import { errorSummary, heldBackText, slowLogText } from "../../wording/handlers.ts";
 import { span, visibleLines } from "../../wording/text.ts";
+import { withCode } from "../cluster-state.tsx";
 import { LogLink } from "../logs/names.tsx";
 import { handlerHref, recordHref, useSession } from "../session.ts";
 import { ChangeButton, type ConfirmedAction, Fact, ReaderCard, Time } from "../widgets.tsx";
-import { replay } from "./replay.tsx";
+import { replay, skipFailure } from "./replay.tsx";
 import { StateAndTimers } from "./stored.tsx";
 
 interface HandlerCardProps {
@@ -18,9 +19,10 @@ interface HandlerCardProps {
 /** A handler's progress across all its logs, with the actions that an operator can take. */
 export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
   const { name, pattern, status, lag, lagAgeMs, complete, lastError, deadLetters, timers, slowLog } = summary;
+  const { blockedBy, heldBack } = summary;
   const { client, allows } = useSession();
   const href = handlerHref(name);
-  const changes = changesOf[status].map((change) => change(client.handler(name), log));
+  const changes = changesOf[status].flatMap((change) => change(client.handler(name), summary, log) ?? []);
   return (
     <ReaderCard kind="Handler" name={name} state={status} href={href}>
       <dl class="facts">
@@ -46,10 +48,14 @@ export function HandlerCard({ of: summary, log, onDone }: HandlerCardProps) {
       </dl>
       {slowLog && <p class="state">{slowLogText(slowLog)}.</p>}
       {status === "removed" && <p>It is no longer in the Worker's code.</p>}
+      {blockedBy && <p class="notice bad">{withCode(blockedBy)}</p>}
+      {heldBack && (
+        <p class={heldBack.refusesAppends ? "notice bad" : undefined}>It {heldBackText(heldBack)}.</p>
+      )}
       {lastError && <LastError of={lastError} />}
       {summary.lastFailedCall && <LastFailedCall of={summary.lastFailedCall} />}
       {(log !== undefined || timers > 0) && <StateAndTimers handler={name} log={log} />}
-      {allows("admin") && (
+      {allows("admin") && changes.length > 0 && (
         <div class="row">
           {changes.map((change) => (
             <ChangeButton key={change.name} change={change} onDone={onDone} />
@@ -107,7 +113,7 @@ const pause = (handler: Handler): ConfirmedAction => ({
   name: "Pause",
   says:
     `The handler ${handler.name} receives no records from any log until you resume it. ` +
-    "Appends are not affected.",
+    "Retention waits for it, and a log that keeps too much past its retention refuses appends.",
   run: () => handler.pause(),
 });
 
@@ -128,11 +134,18 @@ const remove = (handler: Handler): ConfirmedAction => ({
   run: () => handler.delete(),
 });
 
-const changesOf: Readonly<Record<HandlerSummary["status"], readonly (typeof replay)[]>> = {
-  active: [pause, replay],
-  failing: [pause, retryNow, replay],
-  stopped: [pause, resume, replay],
-  paused: [resume, replay],
+type Change = (handler: Handler, summary: HandlerSummary, log: string | undefined) => ConfirmedAction | null;
+
+const replayOrSkip: Change = (handler, { hasState, lastError }, log) => {
+  if (!hasState) return replay(handler, log);
+  return log === undefined || log === lastError?.log ? skipFailure(handler, lastError) : null;
+};
+
+const changesOf: Readonly<Record<HandlerSummary["status"], readonly Change[]>> = {
+  active: [pause, replayOrSkip],
+  failing: [pause, retryNow, replayOrSkip],
+  stopped: [pause, resume, replayOrSkip],
+  paused: [resume, replayOrSkip],
   blocked: [],
   missing: [],
   removed: [remove],

@@ -1,3 +1,4 @@
+import type { Handler } from "../../client/handler.ts";
 import type { HandlerLog } from "../../client/handler-status.ts";
 import { errorSummary, worstFirst } from "../../wording/handlers.ts";
 import { span } from "../../wording/text.ts";
@@ -6,10 +7,12 @@ import { useQuery } from "../hooks.ts";
 import { statusPollMs } from "../intervals.ts";
 import { LogLink } from "../logs/names.tsx";
 import { useSession } from "../session.ts";
-import { type Column, ErrorNotice, Table } from "../widgets.tsx";
+import { ChangeButton, type Column, ErrorNotice, Table } from "../widgets.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import { HandlerCard } from "./handler-card.tsx";
 import { LagChart } from "./lag.tsx";
+import { skipFailure } from "./replay.tsx";
+import { States } from "./states.tsx";
 
 const EXAMPLE = `import { handle } from "timberline";
 
@@ -22,7 +25,7 @@ const BEHIND_MS = 1_000;
 
 /** Shows all handlers, or the one that `rest` names. Polling their status does not wake the cluster. */
 export function HandlersView({ rest: name }: { readonly rest: string }) {
-  const { client } = useSession();
+  const { client, allows } = useSession();
   const cluster = useClusterState();
   const { value, error, refetch } = useQuery(
     (signal) => client.handlers({ signal }),
@@ -35,6 +38,7 @@ export function HandlersView({ rest: name }: { readonly rest: string }) {
     refetch();
     cluster.refetch();
   };
+  const actions = chosen?.hasState && allows("admin") ? [skipColumn(client.handler(name), onDone)] : [];
   if (chosen !== undefined)
     return (
       <>
@@ -54,10 +58,11 @@ export function HandlersView({ rest: name }: { readonly rest: string }) {
         {behind.length > 0 && (
           <section>
             <h2>Logs that are behind</h2>
-            <Table columns={logColumns} rows={behind} by="name" />
+            <Table columns={[...logColumns, ...actions]} rows={behind} by="name" />
           </section>
         )}
         {chosen.deadLetters > 0 && <DeadLetters key={name} of={chosen} onDone={onDone} />}
+        {chosen.hasState && <States key={`states of ${name}`} of={name} />}
       </>
     );
   return (
@@ -97,3 +102,11 @@ const logColumns: readonly Column<HandlerLog>[] = [
       ),
   },
 ];
+
+const skipColumn = (handler: Handler, onDone: () => void): Column<HandlerLog> => ({
+  class: "acts",
+  cell({ lastError }) {
+    const change = skipFailure(handler, lastError);
+    return change && <ChangeButton change={change} onDone={onDone} />;
+  },
+});

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import type { Handler, ReplayOptions } from "../../client/handler.ts";
-import { replaySize } from "../../wording/handlers.ts";
+import type { HandlerError } from "../../client/handler-status.ts";
+import { replaySize, SKIP_WARNING } from "../../wording/handlers.ts";
 import { useQuery } from "../hooks.ts";
 import { Check, type ConfirmedAction, ErrorNotice, Field } from "../widgets.tsx";
 
@@ -20,6 +21,19 @@ export const replay = (handler: Handler, log: string | undefined): ConfirmedActi
     await handler.replay({ ...rangeOf(log, from), emit: emit !== undefined });
   },
 });
+
+/** The only replay that a handler with state allows. Null if there is nothing to skip. */
+export function skipFailure(handler: Handler, error: HandlerError | null): ConfirmedAction | null {
+  if (error === null || error.skipTo === null) return null;
+  const { log, seq, skipTo } = error;
+  const records = skipTo === seq + 1 ? `record ${seq}` : `the trimmed records ${seq}–${skipTo - 1}`;
+  return {
+    name: "Skip",
+    says: `The handler ${handler.name} skips ${records} of ${log}. ${SKIP_WARNING}`,
+    isFinal: true,
+    run: () => handler.replay({ log, from: skipTo }),
+  };
+}
 
 function rangeOf(log: string | undefined, from: string): ReplayOptions {
   if (from === "") return { log };

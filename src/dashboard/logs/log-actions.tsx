@@ -1,9 +1,10 @@
 import type { Log } from "../../client/log.ts";
 import type { LogDescription } from "../../client/log-description.ts";
 import type { Retention } from "../../core/log/settings.ts";
+import { FORCED_TRIM_WARNING } from "../../wording/handlers.ts";
 import { timeUnits, unitOf } from "../../wording/text.ts";
 import { type Access, logHref } from "../session.ts";
-import { type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
+import { Check, type ConfirmedAction, Field, type FormValues, limitField, limitIn } from "../widgets.tsx";
 
 /** The actions on a log that the token allows. */
 export function changesOf(
@@ -69,10 +70,15 @@ const publish = (log: Log, { public: isPublic }: LogDescription): ConfirmedActio
 const trim = (log: Log, { earliest, tail }: LogDescription): ConfirmedAction => ({
   name: "Trim",
   says: "Permanently drops the oldest records. The others keep their numbers.",
-  fields: <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />,
+  fields: (
+    <>
+      <Field label="Drop all records before" {...seqField(earliest, tail)} defaultValue={earliest} />
+      <Check label={`Force the trim. ${FORCED_TRIM_WARNING}`} name="force" type="checkbox" />
+    </>
+  ),
   isFinal: true,
   isDisabled: earliest === tail,
-  run: ({ position }) => log.trim(Number(position)),
+  run: ({ position, force }) => log.trim(Number(position), { force: force !== undefined }),
 });
 
 const close = (log: Log, { closed }: LogDescription): ConfirmedAction => ({

@@ -5,7 +5,7 @@
 
 import { queues } from "../../core/handlers/due.ts";
 import { blockingRetry, handles, hasWork, retryStatus, unlessResumed } from "../../core/handlers/plan.ts";
-import { isReadable } from "../../core/handlers/position.ts";
+import { afterFailure, isReadable } from "../../core/handlers/position.ts";
 import { type Control, type Cursor, keys, noCounts } from "../../core/handlers/state.ts";
 import type { HandlerLogStatus, IdleAnswer, ShardHandlerStatus } from "../../protocol/transport/handlers.ts";
 import { readLastFailedCall } from "./app-state.ts";
@@ -176,6 +176,7 @@ function readStatus({ cursors, term, handler }: Scheduler, name: string): Handle
       at: retry.at,
       attempts: retry.attempts,
       retryAt: retry.backoff?.until ?? null,
+      skipTo: retry === cursor.retry ? afterFailure(cursor, source) : null,
     },
   };
 }

@@ -259,5 +259,7 @@ export interface HandlerLogStatus {
     readonly at: number;
     readonly attempts: number;
     readonly retryAt: number | null;
+    /** Where a replay must begin to skip the failure. Null if it is an output that fails. */
+    readonly skipTo: number | null;
   } | null;
 }

@@ -133,15 +133,14 @@ test("a log shows its state and its timers, and a dead letter its refused output
   await opened.page.close();
 });
 
-test("a handler shows its last failed call, and says that a replay rebuilds its state", async () => {
+test("a handler shows its last failed call, which leaves nothing to skip", async () => {
   const audit = new Timberline({ url: cluster.url }).handler("audit");
   await expect(audit.call("sales/5", { json: "many" })).rejects.toThrow("call-failed");
   const opened = await openView(browser, cluster.url, "logs/sales/5");
   const card = opened.page.getByRole("article", { name: "Handler audit" });
   await card.filter({ hasText: /last failed call was record 0 of sales\/5.+NaN/s }).waitFor();
   await expectSound(opened);
-  await card.getByRole("button", { name: "Replay" }).click();
-  await opened.page.getByRole("dialog").getByText("rebuilds the state").waitFor();
+  expect(await card.getByRole("button").allTextContents()).toEqual(["Pause"]);
   await opened.page.close();
 });
 

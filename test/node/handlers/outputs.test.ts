@@ -127,6 +127,7 @@ it("outputs go on within 5 s after an outage of their shard, whatever the handle
   app.append(source, 1);
   await app.pass(20_000);
   expect(app.read(far)).toEqual([0]);
+  expect(app.status()?.logs).toMatchObject([{ failure: { skipTo: null } }]);
   app.losesAnswers = false;
   await app.pass(5_000);
   expect(app.read(far)).toEqual([0, 1]);

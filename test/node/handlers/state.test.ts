@@ -193,6 +193,7 @@ describe("a replay", () => {
     const app = await new Ledger().open({ onFailure: "stop" });
     app.broken.add(2);
     await app.add(1, 2, 4);
+    expect(app.status()).toMatchObject({ hasState: true, logs: [{ failure: { skipTo: 2 } }] });
     expect(app.replay("in/a", 3)).toMatchObject(refused);
     expect(app.replay("in/a", 2)).toMatchObject({ result: null });
     await app.untilIdle();

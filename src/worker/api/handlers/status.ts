@@ -31,6 +31,10 @@ const errorOutput = z
       .int()
       .nullable()
       .describe("The next attempt, in ms since the epoch. Null if the log has stopped."),
+    skip_to: z
+      .int()
+      .nullable()
+      .describe("Where a replay must begin to skip this failure. Null if it is an output that fails."),
   })
   .meta(z.named("HandlerError"));
 
@@ -226,6 +230,7 @@ function logOf(log: HandlerLogStatus, clock: number): z.infer<typeof logOutput> 
     at: failure.at,
     attempts: failure.attempts,
     retry_at: failure.retryAt && Math.round(failure.retryAt),
+    skip_to: failure.skipTo,
   };
   return { name, status, position, lag, lag_age_ms: ageOf(waitingSince, clock), last_error: error };
 }

@@ -39,7 +39,7 @@ test("the client asks again when a request's time or its rounds are used up", as
 });
 
 test("a failure in any shard rejects with the handler's error", async () => {
-  const failure = { error: "Error: no such table", at: 0, attempts: 1, retryAt: 1 };
+  const failure = { error: "Error: no such table", at: 0, attempts: 1, retryAt: 1, skipTo: null };
   const log = {
     name: "orders",
     position: 7,

@@ -42,7 +42,7 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
     status: "active",
     failure: null,
   } as const;
-  const failure = { error: "503", at: 1_950, attempts: 2, retryAt: 3_000 };
+  const failure = { error: "503", at: 1_950, attempts: 2, retryAt: 3_000, skipTo: 8 };
   const failing = {
     name: "b",
     position: 7,
@@ -58,7 +58,7 @@ test("state, status and metrics add up the shards, by each leader's clock, and w
   );
   const { logs, ...summary } = (await api.send("GET", path)).json;
   expect(summary).toMatchObject({ status: "failing", lag: 6, lag_age_ms: 700, complete: true });
-  expect(summary.last_error).toMatchObject({ log: "b", seq: 7, message: "503", retry_at: 3_000 });
+  expect(summary.last_error).toMatchObject({ log: "b", seq: 7, message: "503", retry_at: 3_000, skip_to: 8 });
   expect(summary.slow_log).toEqual({ name: "a", lag: 5, record_ms: 3_000 });
   expect(logs).toMatchObject([{ name: "b", lag_age_ms: 100 }, { name: "a" }]);
   expect((await api.send("GET", "/v1/cluster")).json.handlers).toEqual([summary]);
