@@ -13,7 +13,7 @@ import { client } from "./worker/own-client.ts";
  * option, a duplicate name, or a call after the Worker has started, as in a lazily imported module.
  *
  * All types are inferred. Without a schema, annotate the record as `HandlerRecord<Order>`, or name the types
- * yourself: `handle<Order, Env, State, Result>`.
+ * yourself: `handle<Order, Env, State, Result>`. By default, `env` has the type `Cloudflare.Env`.
  * @param name up to 64 letters, digits and `._-`. The handler's positions are stored under this name
  * @param run if a caller waits for the record, this returns its result: up to 64 KiB of JSON, or nothing
  * @returns an object that calls the handler, and reads its state

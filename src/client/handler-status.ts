@@ -89,7 +89,7 @@ export interface HandlerError {
   readonly attempts: number;
   /** The time of the next attempt in milliseconds since the epoch, or null if the log has stopped. */
   readonly retryAt: number | null;
-  /** The `from` with which `replay` skips this failure. Null if it is an output that fails. */
+  /** The `from` with which `replay` skips this failure. Null unless a record or a gap causes it. */
   readonly skipTo: number | null;
 }
 

@@ -2,11 +2,11 @@
 // methods here send more than one request, and are not atomic.
 
 import {
-  ArgumentError,
   aCount,
   aDuration,
   aSignal,
   aString,
+  checkedJson,
   checkedOptions,
   checkedValue,
 } from "./arguments.ts";
@@ -21,7 +21,6 @@ import {
 } from "./codec.ts";
 import { type Connection, logPath, pathSegment } from "./connection.ts";
 import { camelCased } from "./errors.ts";
-import { whyNotJson } from "./exact-json.ts";
 import type { HandlerStatus } from "./handler-status.ts";
 import { memberOf, partsOf } from "./json-text.ts";
 import { definitionOf, type LogDefinition } from "./log-definition.ts";
@@ -180,7 +179,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   /**
    * Replaces a log's whole state with up to 128 KiB of JSON, in the shape of the deployed code. The position,
    * the results of calls and the timers stay. Throws `state-changed` unless `revision` is still current, and
-   * a `TypeError` for a value that JSON would change. After an `OutcomeUnknownError`, send the same request
+   * a `TypeError` for a value that JSON would lose. After an `OutcomeUnknownError`, send the same request
    * again: at most one of the two takes effect.
    * @example
    * const ledger = client.handler("ledger");
@@ -190,8 +189,7 @@ export class Handler<In = unknown, State = unknown, Result = unknown> {
   async setState(log: string | LogDefinition, state: State, options: SetStateOptions): Promise<StateSet> {
     const { revision, signal } = checkedOptions(options, { revision: aString, signal: aSignal });
     checkedValue("revision", revision, aString);
-    const flaw = whyNotJson("state", state);
-    if (flaw !== null) throw new ArgumentError(flaw);
+    checkedJson("state", state);
     return this.#connection().ask("PUT", this.#logPath(log, "state"), { json: { state, revision }, signal });
   }
 

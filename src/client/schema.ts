@@ -190,7 +190,7 @@ class Path {
 }
 
 /** Each level scans its text again, so we stop at the depth beyond which the cluster refuses a value. */
-export const DEPTH_MAX = 128;
+const DEPTH_MAX = 128;
 
 /** Edits the keys of a JSON text at every depth. Whatever has no edit keeps its text. */
 function edited(text: string, output: unknown, path: Path, edit: Edit): string {

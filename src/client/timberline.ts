@@ -192,8 +192,7 @@ export class Timberline {
   ): Promise<HandlerActivity> {
     const { from, signal } = checkedOptions(options, { from: aCount, signal: aSignal });
     const query = { log: definitionOf(log).name, from };
-    const call = { path: "handlers", query, signal };
-    return (await this.#connection().json<{ readonly activity: HandlerActivity }>(call)).activity;
+    return this.#connection().json({ path: "handlers-activity", query, signal });
   }
 
   /**

@@ -3,9 +3,9 @@
  * is refused. A `Date` in the state, for example, would be a string at the next record, despite its type.
  */
 
-import { whyNotJson } from "../client/exact-json.ts";
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX, type StoredState } from "../core/handlers/app-state.ts";
 import type { StateShape } from "../isolate/declarations.ts";
+import { JSON_DEPTH_MAX } from "../protocol/http/json-scanner.ts";
 import { describeThrown, NonRetryableError } from "./errors.ts";
 
 type Migrate = (state: unknown, version: number) => unknown;
@@ -40,7 +40,9 @@ function withNewFields(stored: StoredState, initial: StoredState): StoredState {
   const known = new Set(stored.fields);
   if (initial.fields.every((field) => known.has(field))) return stored;
   const added = Object.entries(JSON.parse(initial.json)).filter(([field]) => !known.has(field));
-  const json = stateJson({ ...Object.fromEntries(added), ...JSON.parse(stored.json) });
+  const state: object = JSON.parse(stored.json);
+  const missing = added.filter(([field]) => !Object.hasOwn(state, field));
+  const json = stateJson({ ...state, ...Object.fromEntries(missing) });
   return { ...stored, json, fields: [...known, ...added.map(([field]) => field)] };
 }
 
@@ -98,11 +100,45 @@ export const byteLength = (text: string): number =>
   /[\u0080-\uffff]/.test(text) ? utf8.encode(text).length : text.length;
 
 function exactJson(name: string, value: unknown, bytesMax: number): string {
-  const flaw = whyNotJson(name, value);
-  if (flaw !== null) throw new NonRetryableError(flaw);
+  const flaw = flawIn(value, []);
+  if (flaw !== null) throw new NonRetryableError(`${name}${flaw}, which can't be stored as JSON.`);
   const json = JSON.stringify(value);
   // A UTF-16 code unit takes at most three bytes, so a short text needs no count.
   if (3 * json.length > bytesMax && byteLength(json) > bytesMax)
     throw new NonRetryableError(`${name} has ${byteLength(json)} bytes of JSON. The limit is ${bytesMax}.`);
   return json;
+}
+
+/** The first part of a value that JSON would change, such as `.items[2] is NaN`. Null if there is none. */
+function flawIn(value: unknown, parents: object[]): string | null {
+  if (typeof value === "string" || typeof value === "boolean" || value === null) return null;
+  if (typeof value === "number" || value === undefined) return Number.isFinite(value) ? null : ` is ${value}`;
+  if (typeof value !== "object") return ` is a ${typeof value}`;
+  if (parents.includes(value)) return " is a circular reference";
+  if (parents.length === JSON_DEPTH_MAX) return ` is more than ${JSON_DEPTH_MAX} levels deep`;
+  parents.push(value);
+  const flaw = Array.isArray(value) ? flawInItems(value, parents) : flawInFields(value, parents);
+  parents.pop();
+  return flaw;
+}
+
+function flawInItems(items: readonly unknown[], parents: object[]): string | null {
+  for (let at = 0; at < items.length; at += 1) {
+    const flaw = flawIn(items[at], parents);
+    if (flaw !== null) return `[${at}]${flaw}`;
+  }
+  return Object.values(items).length === items.length ? null : " is an array with named fields";
+}
+
+function flawInFields(object: object, parents: object[]): string | null {
+  const prototype: object | null = Object.getPrototypeOf(object);
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null)
+    return ` is an instance of ${prototype.constructor?.name}`;
+  for (const field of Object.keys(object)) {
+    const member = (object as Record<string, unknown>)[field];
+    // JSON leaves out a field that is undefined, which is how optional fields work anyway.
+    const flaw = member === undefined ? null : flawIn(member, parents);
+    if (flaw !== null) return `.${field}${flaw}`;
+  }
+  return null;
 }

@@ -41,7 +41,7 @@ describe("the state", () => {
 
   it("gets new fields, and keeps unknown ones", async () => {
     const { state } = await runner().run(collecting(), jobOf([1], { state: stored({ old: 1 }, ["old"]) }));
-    expect(state).toEqual(stored({ seen: [1], old: 1 }, ["old", "seen"]));
+    expect(state).toEqual(stored({ old: 1, seen: [1] }, ["old", "seen"]));
   });
 
   it("keeps its own value of a field that the initial state gains", async () => {
@@ -133,7 +133,7 @@ describe("a migration", () => {
 
   it("runs once, and is stored with the next record", async () => {
     const { state } = await runner().run(inCents(toCents), jobOf([0, 1], { state: old }));
-    expect(state).toEqual(stored({ cents: 300, limit: 9, from: 1 }, ["euros", "cents", "limit"], 3));
+    expect(state).toEqual(stored({ cents: 300, from: 1, limit: 9 }, ["euros", "cents", "limit"], 3));
     expect(await runner().run(inCents(toCents), jobOf([2], { state }))).toMatchObject({
       next: 11,
       state: null,

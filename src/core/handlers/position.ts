@@ -109,9 +109,14 @@ export const reachedBy = ({ position, replay }: Cursor): number => Math.max(posi
 export const repeatedBy = (from: Replay["from"], { position }: Cursor, source: HandlerSource): number =>
   Math.max(0, position - startOf(from, source).position);
 
-/** The position just after what a log fails at: one record, or a gap. Null if neither fails. */
-export const afterFailure = ({ position, retry }: Cursor, source: HandlerSource): number | null =>
-  retry && Math.max(position + 1, source.incarnation.state.earliest);
+/**
+ * The position just after what a log fails at: one record, or a gap. Null if neither fails. If a log waits
+ * for a migration or a runner, a skip would lose a good record, and repair nothing.
+ */
+export function afterFailure({ position, retry }: Cursor, source: HandlerSource): number | null {
+  const isAtFault = retry !== null && (retry.attempts > 0 || retry.backoff === null);
+  return isAtFault ? Math.max(position + 1, source.incarnation.state.earliest) : null;
+}
 
 /** Whether a move passes just what a log fails at. A state allows no other move. */
 export const skipsFailure = (from: Replay["from"], cursor: Cursor, source: HandlerSource): boolean =>

@@ -91,6 +91,7 @@ export function operate(store: HandlerStore, cleanup: Cleanup, request: HandlerR
     case "timers":
       return result(waitingTimers(cursors, operation));
     case "states": {
+      if (store.whyNotAdmitted(name) !== null) return refused("handler-blocked");
       const page = pageOfStates(cursors, operation);
       return page && result(page);
     }

@@ -126,6 +126,8 @@ export type HandlerRefusal =
   | "too-many-redrives"
   /** An earlier replay has not finished. */
   | "replay-in-progress"
+  /** The handler looks like a renamed one, and has not begun. */
+  | "handler-blocked"
   /** The handler has state, and the replay would do more than skip a failing record. */
   | "replay-with-state"
   /** A request with a later `at` came first. */
@@ -259,7 +261,7 @@ export interface HandlerLogStatus {
     readonly at: number;
     readonly attempts: number;
     readonly retryAt: number | null;
-    /** Where a replay must begin to skip the failure. Null if it is an output that fails. */
+    /** Where a replay must begin to skip the failure. Null unless a record or a gap causes it. */
     readonly skipTo: number | null;
   } | null;
 }

@@ -15,7 +15,33 @@ import type { Refusal } from "../../core/log/outcome.ts";
 /** The refusals of a leader, and those that the Worker gives for the body or the result of a request. */
 type Reason = Refusal["reason"] | "invalid-body" | "too-large" | "call-failed";
 
-const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = {
+/** Each other reason needs a rule, so the compiler asks about a new one. */
+type SettlesNothing =
+  // The earlier attempt may have succeeded just before the change that causes the refusal.
+  | "stale-producer-epoch"
+  | "version-mismatch"
+  | "log-gone"
+  | "log-exists"
+  | "source-gone"
+  | "overtaken"
+  | "trimmed"
+  | "moved"
+  // The reason can go away before the earlier attempt arrives: a token is set, a lease ends, a log grows.
+  | "fenced"
+  | "lease-held"
+  | "beyond-tail"
+  | "producer-sequence-gap"
+  | "log-not-found"
+  | "log-incomplete"
+  | "source-not-found"
+  | "fork-too-deep"
+  | "unhandled-records"
+  | "handler-behind"
+  | "handler-blocked"
+  // If the first batch is a week old, a trim makes the log forget it, and its key is free again.
+  | "batch-mismatch";
+
+const rules: Readonly<Record<Exclude<Reason, SettlesNothing>, boolean | ((facts: object) => boolean)>> = {
   // Every attempt has the same body.
   "invalid-body": true,
   "too-large": true,
@@ -38,32 +64,6 @@ const rules: Readonly<Record<Reason, boolean | ((facts: object) => boolean)>> = 
 
   // A name never changes its shard.
   "name-taken": true,
-
-  // The earlier attempt may have succeeded just before the change that causes the refusal.
-  "stale-producer-epoch": false,
-  "version-mismatch": false,
-  "log-gone": false,
-  "log-exists": false,
-  "source-gone": false,
-  overtaken: false,
-  trimmed: false,
-  moved: false,
-
-  // The reason can go away before the earlier attempt arrives: a token is set, a lease ends, a log grows.
-  fenced: false,
-  "lease-held": false,
-  "beyond-tail": false,
-  "producer-sequence-gap": false,
-  "log-not-found": false,
-  "log-incomplete": false,
-  "source-not-found": false,
-  "fork-too-deep": false,
-  "unhandled-records": false,
-  "handler-behind": false,
-  "handler-blocked": false,
-
-  // If the first batch is a week old, a trim makes the log forget it, and its key is free again.
-  "batch-mismatch": false,
 };
 
 function hasTailPassed(facts: object): boolean {
@@ -79,7 +79,7 @@ function hasTailPassed(facts: object): boolean {
  * @example settlesEarlierAttempts("sequence-mismatch", { expectedSeq: 1, tail: 0 }); // false
  */
 export function settlesEarlierAttempts(reason: string, facts: object): boolean {
-  const rule = Object.hasOwn(rules, reason) && rules[reason as Reason];
+  const rule = Object.hasOwn(rules, reason) && rules[reason as keyof typeof rules];
   return typeof rule === "function" ? rule(facts) : rule;
 }
 

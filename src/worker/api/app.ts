@@ -55,6 +55,9 @@ const modules = [
     listStates: `get ${HANDLER}/states`,
     setHandlerState: `put ${HANDLER}/logs/{log}/state`,
   }),
+  routesIn(() => import("./handlers/activity.ts"), "handlers", {
+    getHandlerActivity: "get /v1/handlers-activity",
+  }),
   routesIn(() => import("./handlers/idle.ts"), "handlers", { handlersIdle: "get /v1/handlers-idle" }),
   routesIn(() => import("./handlers/control.ts"), "handlers", {
     pauseHandler: `post ${HANDLER}/pause`,

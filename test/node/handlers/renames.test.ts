@@ -50,6 +50,9 @@ describe.each<Partial<HandlerOptions>>([{}, { state: {} }, { state: {}, from: "t
       const refusal = { reason: "handler-blocked", why };
       expect(app.ask(calling("in/a", 3, "x"))).toMatchObject({ outcome: { refusal } });
       expect(app.ask({ kind: "state", handler: "bill", name: "in/a" })).toMatchObject({ refusal });
+      expect(app.operate({ kind: "states", log: null, after: null, limit: 1 })).toMatchObject({
+        reason: "handler-blocked",
+      });
       expect(app.ask({ kind: "idle", waitMs: 1_000 })).toMatchObject({ state: "blocked", why });
       expect([app.read(), app.read("in/a"), app.status()?.blockedBy]).toEqual([["old 1"], [1, 2], why]);
     });

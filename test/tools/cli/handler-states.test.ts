@@ -75,7 +75,7 @@ test("bad input says what is wrong, and changes nothing", async () => {
     [["-"], 2, "must be a JSON object"],
     [["[1]"], 2, "must be a JSON object"],
     [["{balance:1}"], 2, "is not JSON"],
-    [['{"balance":1e999}'], 2, "state.balance is Infinity"],
+    [['{"balance":1e999}'], 2, "but is Infinity"],
     [["{}", "--revision", ""], 3, "revision"],
     [["--file", "nowhere"], 1, "There is no file"],
     [file("latin", '{"name":"Zoë"}'), 2, "not UTF-8"],
@@ -146,4 +146,14 @@ test("after a rename, each view says why the handler is blocked, and who holds r
   }
   expect((await run("handlers", "get", "balances")).stdout).toMatch(blocked);
   expect((await run("handlers", "get", "ledger")).stdout).toContain(held);
+});
+
+test("a restore of one log asks before it leaves out the state of a handler that the cluster lacks", async () => {
+  const restore = ["restore", join(directory, "bank.backup"), "--log", anna];
+  expect(await run("backup", join(directory, "bank.backup"))).toMatchObject({ code: 0 });
+  expect(await run(...restore, "--as", "accounts/copy")).toMatchObject({ code: 0 });
+  await using other = await startTimberline({ nodes: 1 });
+  expect(await run(...restore, "--url", other.url)).toMatchObject(ended(2, "lacks the handler ledger"));
+  expect((await other.client.logsPage()).logs).toEqual([]);
+  expect(await run(...restore, "--url", other.url, "--yes")).toMatchObject({ code: 0 });
 });

@@ -3,16 +3,17 @@
  * remembers its source, so running the same command again resumes it, and other logs are never overwritten.
  */
 
+import type { Timberline } from "../../../client/timberline.ts";
 import { allLogs, type Contents, contentsOf, oneLog, type Selection } from "../../../core/backup/contents.ts";
 import { stepsOf } from "../../../core/backup/replay.ts";
 import { suspectHandlers } from "../../../core/backup/suspect-states.ts";
 import { shardIdOf } from "../../../core/log/slot.ts";
 import { isIncomplete } from "../../../core/log/state.ts";
-import { count } from "../../../wording/text.ts";
+import { count, formatList } from "../../../wording/text.ts";
 import { connect } from "../connect.ts";
 import { CliError, exitCodes, misuse } from "../failure.ts";
 import { assertRegularFile } from "../files/inputs.ts";
-import { printOutput, resumable, withProgress } from "../output.ts";
+import { askToConfirm, printOutput, resumable, withProgress } from "../output.ts";
 import { suspectText } from "./salvage.ts";
 import { momentOf, sectionsIn, timeOf } from "./sections-in.ts";
 import { assertRestored, sendControls, sendSteps, tailsOf } from "./send-steps.ts";
@@ -22,6 +23,7 @@ interface RestoreOptions {
   readonly log?: string;
   readonly as?: string;
   readonly keepAll?: true;
+  readonly yes?: true;
 }
 
 /** Restores a whole backup, or the log that the options select. */
@@ -37,6 +39,7 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   const text = (): string => [headline(found, timeOf(contents.shards)), ...warnings].join("\n");
   if (verify) return printOutput(found, () => `${path} is intact. ${text()}`);
   const { timberline, connection } = connect();
+  if (log !== undefined) await confirmLostStates(timberline, selection, options);
   const from = `${nameOf(contents)}${as === log ? "" : ` ${log}`}`;
   const wanted = new Set(selection.targets.map(({ name }) => name));
   const tails = await tailsOf(timberline, from, wanted, as ?? null);
@@ -52,6 +55,25 @@ export async function restoreBackup(path: string, options: RestoreOptions): Prom
   await assertRestored(timberline, survivingNames(selection, keepAll), as ?? null);
   await printOutput(found, () => `${restoredText(as ?? "The cluster", found)} ${text()}`);
   if (found.incomplete.length > 0) process.exitCode = exitCodes.failed;
+}
+
+/** A single log brings no handlers with it. One that is deployed later would compute its state again. */
+async function confirmLostStates(
+  client: Timberline,
+  { targets }: Selection,
+  { yes }: RestoreOptions,
+): Promise<void> {
+  const found = targets.flatMap(({ log }) => (log.deleted ? [] : log.handlers));
+  const stored = found.filter(({ control, appState }) => control.hasState && appState !== null);
+  if (stored.length === 0 || yes) return;
+  const known = new Set((await client.handlers()).map(({ name }) => name));
+  const lost = stored.map(({ name }) => name).filter((name) => !known.has(name));
+  if (lost.length === 0) return;
+  await askToConfirm(
+    `The cluster lacks the ${formatList("handler", lost)}, whose state in this log would be left out. ` +
+      "To keep it, deploy that code first.",
+    yes,
+  );
 }
 
 /** The logs that exist after a restore. Expired logs are deleted immediately. */

@@ -1,6 +1,6 @@
 import { logPath } from "../../../client/connection.ts";
 import { readLines } from "../../../client/reading.ts";
-import { argument, command, log, name, option } from "../command.ts";
+import { argument, command, log, name, option, yes } from "../command.ts";
 import { connect } from "../connect.ts";
 import { CliError } from "../failure.ts";
 import { importFormats } from "../files/records.ts";
@@ -33,6 +33,7 @@ export const restore = command({
       "--keep-all",
       "leave out retention and expiry settings, which could delete old records immediately",
     ),
+    yes,
   },
   run: async ({ file, ...options }) => (await import("../backup/restore.ts")).restoreBackup(file, options),
 });

@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
-import { whyNotJson } from "../../../client/exact-json.ts";
+import { checkedJson } from "../../../client/arguments.ts";
 import type { ListedState } from "../../../client/states.ts";
 import { stateCaption, statePreview, unmigratedText } from "../../../wording/handlers.ts";
 import { visible } from "../../../wording/text.ts";
@@ -97,13 +97,9 @@ function textOf(bytes: Uint8Array): string {
 function parseState(text: string): object {
   if (!text.trimStart().startsWith("{"))
     throw misuse(`The state must be a JSON object, such as '{"balance":25}'.`);
-  let state: object;
   try {
-    state = JSON.parse(text);
+    return checkedJson("state", JSON.parse(text));
   } catch (error) {
     throw misuse(`The state is not JSON: ${visible((error as Error).message)}`);
   }
-  const flaw = whyNotJson("state", state);
-  if (flaw !== null) throw misuse(visible(flaw));
-  return state;
 }

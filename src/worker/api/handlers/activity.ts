@@ -10,7 +10,7 @@ import * as z from "../../../protocol/http/zod.ts";
 import type { CallOutcome } from "../../../protocol/transport/handlers.ts";
 import type { PageResult } from "../../../protocol/transport/requests.ts";
 import { ask, found, notOlderThan, type RequestContext } from "../../../routing/context.ts";
-import { queryWith } from "../../http/api-route.ts";
+import { json, noLog, queryWith, route } from "../../http/api-route.ts";
 import { inquire, nullIfUnknown } from "./operations.ts";
 
 /** How much of the log one request looks at. */
@@ -43,19 +43,23 @@ export const activityOutput = z
 
 type RecordActivity = z.infer<typeof recordActivity>;
 
-export const activityQuery = queryWith({
-  log: logName.optional().meta({
-    description:
-      "Return this log's calls with their outcomes, and its emitted records, instead of the list. A page " +
-      `covers up to ${pageLimits.recordsMax} records. Like a local read, it may miss the newest.`,
+/** `GET /v1/handlers-activity`. Results and errors are private, so the token must cover all logs. */
+export const getHandlerActivity = route({
+  summary: "List a log's calls with their outcomes, and its emitted records",
+  description: `A page covers up to ${pageLimits.recordsMax} records. It may miss the newest ones.`,
+  allows: "read",
+  problems: noLog,
+  query: queryWith({
+    log: logName,
+    from: naturalParameter()
+      .default(0)
+      .meta({ description: "The first sequence number. Trimmed records are skipped.", default: 0 }),
   }),
-  from: naturalParameter()
-    .optional()
-    .describe("With `log`, the first sequence number. Trimmed records are skipped."),
+  responses: { 200: json("One page.", activityOutput) },
+  handle: async ({ c, query, context }) => c.json(await activityIn(await context(), query.log, query.from)),
 });
 
-/** One page. Results and errors are private, so the caller's token must cover all logs. */
-export async function activityIn(ctx: RequestContext, name: string, from: number) {
+async function activityIn(ctx: RequestContext, name: string, from: number) {
   const query = { kind: "page", name, from: { at: "seq", seq: from }, until: null, ...pageLimits } as const;
   const answer = await ask(ctx, query, notOlderThan(0));
   const page = found(answer, name);

@@ -59,6 +59,8 @@ export async function send<O extends HandlerOperation>(
       `Too many retries are waiting in one log. Is ${handler} paused?`,
     );
   if (answer.reason === "replay-in-progress") throw replayInProgress(handler);
+  if (answer.reason === "handler-blocked")
+    throw new ProblemError("handler-blocked", `${handler} waits for a removed handler. Its status says why.`);
   if (answer.reason === "replay-with-state") throw replayWithState(handler);
   throw new ProblemError("overtaken", `Another request has changed ${handler} meanwhile.`);
 }

@@ -93,7 +93,7 @@ export const listStates = route({
     "A page may be short or empty, and still have a `cursor`. Each state is current when it is read, but " +
     "the list is no snapshot of one moment.",
   allows: "read",
-  problems: ["not-found", "log-not-found"],
+  problems: ["not-found", "log-not-found", "handler-blocked"],
   params: handlerParams,
   query: queryWith({
     log: logName.optional().meta({ description: "Select only this log's state." }),

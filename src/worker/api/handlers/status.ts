@@ -9,9 +9,8 @@ import {
   worstHeldFirst,
 } from "../../../protocol/transport/handlers.ts";
 import type { RequestContext } from "../../../routing/context.ts";
-import { json, noLog, route } from "../../http/api-route.ts";
+import { json, route } from "../../http/api-route.ts";
 import { type ShardReport, statusOfCluster, withGrace } from "../cluster/cluster-status.ts";
-import { activityIn, activityOutput, activityQuery } from "./activity.ts";
 import { handlerNotFound, handlerParams } from "./operations.ts";
 
 /** The maximum number of logs that a handler's status lists. */
@@ -34,7 +33,7 @@ const errorOutput = z
     skip_to: z
       .int()
       .nullable()
-      .describe("Where a replay must begin to skip this failure. Null if it is an output that fails."),
+      .describe("Where a replay must begin to skip this failure. Null unless a record or a gap causes it."),
   })
   .meta(z.named("HandlerError"));
 
@@ -238,26 +237,16 @@ function logOf(log: HandlerLogStatus, clock: number): z.infer<typeof logOutput> 
 const reportsOf = (ctx: RequestContext) => statusOfCluster(withGrace(ctx));
 
 const handlersOutput = z
-  .object({
-    handlers: z.array(handlerOutput).optional().describe("In the order of their names. Absent with `log`."),
-    activity: activityOutput.optional().describe("Present with `log`."),
-  })
+  .object({ handlers: z.array(handlerOutput) })
   .meta({ ...z.named("Handlers"), example: { handlers: [example] } });
 
 /** `GET /v1/handlers`. */
 export const listHandlers = route({
   summary: "List handlers and their progress",
-  description:
-    "Without `log`, this request wakes no shard. All handler routes require a token that covers all logs.",
+  description: "This request wakes no shard. All handler routes require a token that covers all logs.",
   allows: "read",
-  problems: noLog,
-  query: activityQuery,
-  responses: { 200: json("The handlers, or their activity in one log.", handlersOutput) },
-  async handle({ c, query: { log, from }, context }) {
-    if (log !== undefined) return c.json({ activity: await activityIn(await context(), log, from ?? 0) });
-    if (from !== undefined) throw new ProblemError("invalid-request", "from needs log.");
-    return c.json({ handlers: knownHandlers(await reportsOf(await context())) });
-  },
+  responses: { 200: json("The handlers, in the order of their names.", handlersOutput) },
+  handle: async ({ c, context }) => c.json({ handlers: knownHandlers(await reportsOf(await context())) }),
 });
 
 /** `GET /v1/handlers/{handler}`. */

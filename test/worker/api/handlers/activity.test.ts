@@ -30,8 +30,8 @@ async function setUp(prefix = "") {
   await app.deployAll([bill]);
   const harness = new Harness({ TIMBERLINE_ADMIN_TOKEN: "secret" }, new ScriptedNodes(app.cluster));
   const api = harness.within("", { authorize: () => ({ actions: ["read", "append", "admin"], prefix }) });
-  const get = (query: string) => api.send("GET", `/v1/handlers?${query}`);
-  const page = async (from = 0, log = "in/a") => (await get(`log=${log}&from=${from}`)).json.activity;
+  const get = (query: string) => api.send("GET", `/v1/handlers-activity?${query}`);
+  const page = async (from = 0, log = "in/a") => (await get(`log=${log}&from=${from}`)).json;
   return { app, api, get, page };
 }
 

@@ -61,6 +61,7 @@ describe("a migration", () => {
     await app.add(2);
     const refused = await as(["read"], "in/").send("GET", `${path}/state`);
     expect([refused.status, refused.json.detail]).toEqual([409, expect.not.stringContaining("secret")]);
+    await expect(bill.replay({ log: "in/a", from: 2 })).rejects.toHaveProperty("problem.kind", "conflict");
     const { state, unmigrated, revision } = await listed(bill);
     expect(state).toBeNull();
     expect(unmigrated).toEqual({ state: { sum: 5 }, version: 0, error: expect.stringContaining("secret") });
@@ -180,7 +181,7 @@ describe("setting a state", () => {
     expect(await put(valid, api, `${path}x`)).toMatchObject(problem(404, "log-not-found"));
     for (const token of [as(["read", "append"], ""), as(["read", "admin"], "in/")])
       expect(await put(valid, token)).toMatchObject(problem(403, "forbidden"));
-    await expect(bill.setState("in/a", { sum: Number.NaN }, { revision })).rejects.toThrow("sum is NaN");
+    await expect(bill.setState("in/a", { sum: Number.NaN }, { revision })).rejects.toThrow(/sum .*NaN/);
     expect([app.entries, app.state()]).toEqual([entries, [5, 1]]);
   });
 });

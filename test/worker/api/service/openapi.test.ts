@@ -89,6 +89,7 @@ describe("the OpenAPI document", () => {
       "get /metrics",
       "post /v1/erase",
       "get /v1/handlers",
+      "get /v1/handlers-activity",
       "get /v1/handlers-idle",
       "get /v1/handlers/{handler}",
       "post /v1/handlers/{handler}/logs/{log}/calls",
