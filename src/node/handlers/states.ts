@@ -1,6 +1,6 @@
 /**
  * Reads, lists and sets the states of logs (decision 49). Each function looks at the leader's whole Raft log,
- * so its answer must wait until that much is committed. Null means that the leader can't accept an entry now.
+ * so its answer must wait until that much is committed. Null means that the leader can't answer now.
  */
 
 import { stateBytes } from "../../core/handlers/app-state.ts";
@@ -32,6 +32,10 @@ const PAGE_BYTES_MAX = 262_144;
 export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
   const refusal = refusalOf(store, handler, name);
   if (refusal !== null) return { kind: "state-refused", refusal };
+  // Suppose that a rename has reached the Worker, but not this leader. A seat that is sold would read as
+  // free. Only the new code can tell whether the handler must wait, so the Worker has to ask again.
+  const control = store.control(handler)?.value;
+  if (store.declaration(handler) === undefined && !control?.pattern && !control?.isDeleted) return null;
   const source = livingSource(store, handler, name);
   if (source === null) return { kind: "state", state: null, position: 0 };
   const cursors = store.cursorsOf(handler);

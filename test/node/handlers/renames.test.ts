@@ -81,6 +81,15 @@ describe.each<Partial<HandlerOptions>>([{}, { state: {} }, { state: {}, from: "t
   },
 );
 
+it("a leader that does not have a new name yet shows no state under it", async () => {
+  const app = await aged({ state: {} });
+  const read = () => app.ask({ kind: "state", handler: "bill", name: "in/a" });
+  expect(read()).toMatchObject({ kind: "failure" });
+  await app.deployAll([charging("bill", { state: {} })]);
+  await app.deployAll([charging("old", { state: {} })]);
+  expect(read()).toMatchObject({ kind: "failure" });
+});
+
 it("a handler that has run beside another goes on when that is removed, also after a restore", async () => {
   const app = await aged();
   await app.deployAll([charging("old"), charging("bill")]);
