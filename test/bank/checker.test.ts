@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type BankCall, type BankRead, checkBank, historyBefore } from "./checker.ts";
+import { type BankCall, type BankRead, checkBank, historyBefore, type LetterRequest } from "./checker.ts";
 import type { Account, Command } from "./handler.ts";
 
 function answered(command: Command, invoked: number, balance: number, nonce = 0): BankCall {
@@ -16,7 +16,8 @@ function soundRun() {
   ann.statement.push(["deposit", "d", 0], ["hold", "h", 10], ["transfer", "t", 20], ["release", "h", 60]);
   const bob: Account = { balance: 5, statement: [["credit", "t", 65]] };
   const read: BankRead = { account: "ann", invoked: 12, returned: 13, balance: 6, lines: 2 };
-  return { calls: [deposit, hold, transfer, deposit], reads: [read], read, ann, bob };
+  const letters: LetterRequest[] = [];
+  return { calls: [deposit, hold, transfer, deposit], reads: [read], letters, read, ann, bob };
 }
 
 type Run = ReturnType<typeof soundRun>;
@@ -55,4 +56,72 @@ test("a restore may only lose the calls that were answered after its backup bega
   run.calls.push(answered({ kind: "deposit", id: "late", amount: 1 }, 90, 6));
   expect(findingsIn({ ...run, ...historyBefore(run, 80) })).toBe("");
   expect(findingsIn({ ...run, ...historyBefore(run, 100) })).toContain("late was answered");
+});
+
+const refused = (call: BankCall, invoked: number): BankCall => ({
+  ...call,
+  invoked,
+  returned: invoked + 1,
+  outcome: "refused",
+});
+const appended: BankCall = { ...answered({ kind: "deposit", id: "a", amount: 2 }, 70, 7), outcome: "stored" };
+const correction = answered({ kind: "correction", id: "c", amount: 2 }, 70, 7);
+
+const dismissal: LetterRequest = { action: "dismiss", kind: "credit", id: "t", invoked: 80, returned: 81 };
+const retry: LetterRequest = { ...dismissal, action: "retry", invoked: 70, returned: 71 };
+const noCredit: Account = { balance: 0, statement: [] };
+
+/** The sound run, with more requests and other final states. */
+function findingsWith({ calls = [], reads = [], ...rest }: Partial<Run>): string {
+  const run = soundRun();
+  return findingsIn({ ...run, ...rest, calls: [...run.calls, ...calls], reads: [...run.reads, ...reads] });
+}
+
+const annAfter = ({ command: { kind, id } }: BankCall): Account => ({
+  balance: 7,
+  statement: [...soundRun().ann.statement, [kind, id, 70]],
+});
+
+test.each<[string, Partial<Run>]>([
+  ["an append that is applied", { calls: [appended], ann: annAfter(appended) }],
+  ["a dismissed append", { calls: [appended], letters: [{ ...dismissal, kind: "deposit", id: "a" }] }],
+  ["a correction", { calls: [correction], ann: annAfter(correction) }],
+  ["a refusal before a retry that succeeds", { calls: [refused(hold, 5)] }],
+  ["a dismissed credit", { letters: [dismissal], bob: noCredit }],
+  ["a credit whose dismissal was lost", { letters: [{ ...dismissal, returned: Infinity }] }],
+  ["a retry that was faster than a dismissal", { letters: [retry, dismissal] }],
+])("maintenance allows %s", (_, more) => expect(findingsWith(more)).toBe(""));
+
+test.each<[string, Partial<Run>]>([
+  ["a was stored, but is not in ann", { calls: [appended], letters: [dismissal], bob: noCredit }],
+  ["c was answered, but is not in ann", { calls: [correction] }],
+  [
+    "c failed, but had an effect",
+    { calls: [{ ...correction, outcome: "failed" }], ann: annAfter(correction) },
+  ],
+  ["h was answered, and later refused", { calls: [refused(hold, 30)] }],
+  ["a was refused, but had an effect", { calls: [refused(appended, 70)], ann: annAfter(appended) }],
+  [
+    "not linearizable: deposit a",
+    {
+      calls: [{ ...appended, outcome: "unknown" }, refused(appended, 90)],
+      reads: [{ account: "ann", invoked: 80, returned: 81, balance: 7, lines: 5 }],
+      ann: annAfter(appended),
+    },
+  ],
+  ["t was dismissed, but had an effect", { letters: [dismissal, { ...retry, invoked: 90, returned: 91 }] }],
+  ["t has 0 outputs", { letters: [retry, { ...dismissal, kind: "transfer" }], bob: noCredit }],
+  [
+    "not linearizable: credit t",
+    {
+      letters: [retry, dismissal],
+      reads: [{ account: "bob", invoked: 90, returned: 91, balance: 0, lines: 0 }],
+    },
+  ],
+])("finds in maintenance: %s", (finding, more) => expect(findingsWith(more)).toContain(finding));
+
+test("a restore may only undo the dismissals that were answered after its backup began", () => {
+  const run = { ...soundRun(), letters: [dismissal] };
+  expect(findingsIn({ ...run, ...historyBefore(run, 80) })).toBe("");
+  expect(findingsIn({ ...run, ...historyBefore(run, 100) })).toContain("was dismissed");
 });

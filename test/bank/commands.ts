@@ -25,3 +25,11 @@ export function drawCommand(
     { ...common, kind: "transfer", to, delayMs },
   ]);
 }
+
+/** Draws a command that emits nothing. It fails at first with the chance `failures`. */
+export const drawSimpleCommand = (random: Random, id: string, failures: number): Command => ({
+  kind: random.pick(["deposit", "deposit", "withdrawal"] as const),
+  id,
+  amount: random.between(1, 9),
+  failsUntil: random.chance(failures) ? Date.now() + 1_000 : 0,
+});

@@ -3,7 +3,13 @@ import { isProblem, TimberlineError } from "../../../src/client/errors.ts";
 import type { Handler } from "../../../src/client/handler.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
 import { SLOTS } from "../../../src/core/log/slot.ts";
-import { type BankCall, type BankHistory, checkBank, historyBefore } from "../../bank/checker.ts";
+import {
+  type BankCall,
+  type BankHistory,
+  checkBank,
+  emptyHistory,
+  historyBefore,
+} from "../../bank/checker.ts";
 import { drawCommand } from "../../bank/commands.ts";
 import type { Account, Receipt } from "../../bank/handler.ts";
 import type { Random } from "../../simulation/world/random.ts";
@@ -37,7 +43,7 @@ export class Bank implements RunningBank {
   readonly #name: string;
   readonly #history: BankHistory;
 
-  constructor(scene: Scene, name = "bank", history: BankHistory = { calls: [], reads: [] }) {
+  constructor(scene: Scene, name = "bank", history: BankHistory = emptyHistory()) {
     this.#scene = scene;
     this.#name = name;
     this.#history = history;

@@ -18,6 +18,7 @@ export function simulateGlobals(world: SplitWorld): () => void {
       randomUUID: () => `${word()}-${word()}`,
       getRandomValues: (words: Uint32Array) => Object.assign(words, words.map(word)),
     }),
+    replace(console, { log: (line: string) => world.say(() => line) }),
     replace(globalThis, timersOf(world)),
     simulateWebSockets(),
   ];

@@ -15,6 +15,13 @@ const results = "src/core/handlers/results.ts";
 
 export const handlerMutants: readonly HandlerMutant[] = [
   {
+    name: "handlers: retention waits only for handlers with state",
+    file: "src/node/handlers/retention.ts",
+    original: "const needs = this.#needsBefore(incarnation, before);",
+    fault: "const needs = this.#needsBefore(incarnation, before).filter(({ hasState }) => hasState);",
+    needs: feature("retention"),
+  },
+  {
     name: "handlers: outputs go to another shard before their cursor is committed",
     file: "src/node/handlers/turn-context.ts",
     original: "while (this.deps.raft.state.commitIndex < index) yield;",

@@ -13,7 +13,7 @@ import type {
 } from "../../../src/protocol/transport/requests.ts";
 import { require } from "../checks/finding.ts";
 import { decodeBatch, recordsIn } from "../clients/payload.ts";
-import type { Ledger, Version } from "./ledger.ts";
+import { type Ledger, TRIMMED, type Version } from "./ledger.ts";
 import type { Machine } from "./machine.ts";
 
 export const listQuery = { kind: "names", prefix: "log", after: null, limit: 1_000 } as const;
@@ -60,7 +60,9 @@ export function checkAnswer(
     const { outcome } = answer;
     if (outcome.kind !== "appended") return;
     const stored = ledger.version(command.name, outcome.index)?.records.slice(outcome.start, outcome.end);
-    require(isDeepStrictEqual(stored, decodeBatch(command.records)), "exactly once", () =>
+    const sent = decodeBatch(command.records);
+    const due = outcome.duplicate && stored?.[0] === TRIMMED ? sent.map(() => TRIMMED) : sent;
+    require(isDeepStrictEqual(stored, due), "exactly once", () =>
       `${node} acknowledges records at ${outcome.start} of ${command.name}, where ${stored} are`);
   }
   if (request.kind !== "query" || answer.kind !== "result") return;

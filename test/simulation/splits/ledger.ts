@@ -5,7 +5,7 @@ import { toNatural, unpack } from "../../../src/core/log/packed.ts";
 import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type SplitStep, stepKey } from "../../../src/core/log/splits.ts";
 import { isIncomplete } from "../../../src/core/log/state.ts";
-import type { LogEntry, LogState } from "../../../src/core/log/types.ts";
+import type { Batch, LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
 import { toLogEntry } from "../../../src/node/storage/row.ts";
@@ -176,6 +176,12 @@ export class Ledger {
   }
 }
 
+/** Stands for a record of a producer's trimmed batch. A restore brings such a batch back without records. */
+export const TRIMMED = -2;
+
+const numbersIn = ({ count, records }: Batch): readonly number[] =>
+  records.length === 0 ? new Array(count).fill(TRIMMED) : decodeBatch(records);
+
 function changed(before: Version, logged: LogEntry, index: number): Version {
   const batch = batchOf(logged);
   const version = {
@@ -184,7 +190,7 @@ function changed(before: Version, logged: LogEntry, index: number): Version {
     timestamp: logged.timestamp,
     state: "state" in logged ? logged.state : before.state,
     deleted: logged.kind === "delete",
-    records: batch === null ? before.records : [...before.records, ...decodeBatch(batch.records)],
+    records: batch === null ? before.records : [...before.records, ...numbersIn(batch)],
   };
   if (logged.kind !== "metadata") return version;
   const metadata = new Map(before.metadata);

@@ -40,7 +40,10 @@ export class Audit {
     this.#open = open.filter(({ output }) => output === null);
     this.#letters = all.filter(({ output }) => output === null);
     this.#outputs = new OutputAudit(stage, open, all);
-    for (const input of this.#inputs()) this.#checkAtMostOnce(input);
+    for (const input of this.#inputs()) {
+      this.#checkAtMostOnce(input);
+      this.#checkRetention(input);
+    }
   }
 
   /** Describes some unfinished work outside of the `excused` logs, or returns null if there is none. */
@@ -75,6 +78,15 @@ export class Audit {
     const sets = this.#setsOf(input);
     const allowed = 1 + this.#replaysOf(input).filter(({ emit }) => emit).length;
     require(sets <= allowed, "one set of outputs", () => `${input.log} ${input.seq} has ${sets}`);
+  }
+
+  /** Nobody trims a customer's log by hand if it has retention. */
+  #checkRetention({ log, seq, version: { state } }: Input): void {
+    if (state.retention.records === null || seq >= state.earliest || this.#stage.mayBeRemoved) return;
+    const letters = covering(this.#letters, log, seq);
+    const hasGot = this.#journal.attempts(log, seq).length + letters.length > 0;
+    const hasGap = letters.some(({ timestamp }) => timestamp === null);
+    require(hasGot && !hasGap, "retention waits for handlers", () => `${log} ${seq}`);
   }
 
   #checkLetters(input: Input): void {

@@ -1,81 +1,123 @@
-import { isProblem, TimberlineError } from "../../../../src/client/errors.ts";
+import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
 import { SLOTS, slotOf } from "../../../../src/core/log/slot.ts";
-import {
-  type Definition,
-  define,
-  type HandlerContext,
-  type HandlerRecord,
-} from "../../../../src/runner/definition.ts";
-import { type BankCall, type BankHistory, checkBank, historyBefore } from "../../../bank/checker.ts";
-import { drawCommand } from "../../../bank/commands.ts";
-import {
-  type Account,
-  applyCommand,
-  bankOptions,
-  type Command,
-  type Receipt,
-} from "../../../bank/handler.ts";
+import { historyBefore } from "../../../bank/checker.ts";
+import { drawCommand, drawSimpleCommand } from "../../../bank/commands.ts";
+import { bankOptions } from "../../../bank/handler.ts";
 import { require } from "../../checks/finding.ts";
+import type { Oracle } from "../../splits/oracle.ts";
 import type { SplitWorld } from "../../splits/world.ts";
-import { asProblem } from "../checker.ts";
 import type { ClusterNetwork } from "../network.ts";
+import { accountIn, accountLogs, BANK, type BankCode, RENAMED } from "./bank-code.ts";
+import { BankOperator } from "./bank-operator.ts";
 import { send } from "./operators.ts";
+import type { Feature } from "./plan.ts";
+import { type Order, Teller } from "./teller.ts";
 
-const NAME = "bank";
-const logs = "log-accounts/*";
+/** For how long after the faults a log may refuse calls, because the handler is still behind. */
+const BEHIND_MS_MAX = 120_000;
 
-/** The bank's handler as it was before it had state. It must get no record after a rollback. */
-export const statelessBank = define(NAME, { logs }, { form: "record", run: () => {} });
-
-/** Runs the bank of `test/bank/` through the real client, and notes what its callers see. */
+/** The accounts and the customers of the bank in `test/bank/`. */
 export class Bank {
-  readonly definition: Definition;
   readonly #world: SplitWorld;
+  readonly #features: readonly Feature[];
+  readonly #code: BankCode;
+  readonly #teller: Teller;
+  readonly #operator: BankOperator;
   readonly #accounts: readonly string[];
-  #history: BankHistory = { calls: [], reads: [] };
-  #lastId = 0;
+  /** The calls that can be repeated. */
+  readonly #orders: Order[] = [];
 
-  constructor(world: SplitWorld, hasLargeStates: boolean) {
-    const { random } = world;
+  constructor(world: SplitWorld, features: readonly Feature[], client: Timberline, code: BankCode) {
     this.#world = world;
-    this.#accounts = Array.from({ length: random.between(2, 3) }, (_, at) => this.#drawAccount(at));
-    const failures = random.pick([0, 0.1]);
-    const waits = random.pick([0, 0.3]);
-    // Large results leave the entry of the state, and get pages of their own.
-    const padding = " ".repeat(random.pick([0, 1_500]));
-    const run = async (record: HandlerRecord, context: HandlerContext<unknown, string, Account>) => {
-      const receipt = applyCommand(record, context);
-      if (world.strikes(waits, "the bank waits")) await world.sleep(random.float() * 600);
-      if (world.strikes(failures, "the bank fails")) throw new Error("A service is down.");
-      return { receipt, padding };
-    };
-    const options = {
-      ...bankOptions,
-      state: { ...bankOptions.state, padding: " ".repeat(hasLargeStates ? 5_000 : 0) },
-      logs,
-      maxBatchSize: random.pick([2, 100]),
-      retryDelay: 50,
-      timeout: 500,
-    };
-    this.definition = define(NAME, options, { form: "record", run });
+    this.#features = features;
+    this.#code = code;
+    this.#teller = new Teller(world, client);
+    this.#accounts = Array.from({ length: world.random.between(2, 3) }, (_, at) => this.#drawAccount(at));
+    this.#operator = new BankOperator(world, this.#teller, code, this.#accounts);
   }
 
   /** Neighboring accounts are in different halves of the slots, so any two shards part them. */
   #drawAccount(at: number): string {
-    const name = logs.replace("*", `${at}-${this.#world.random.below(100)}`);
+    const name = accountLogs.replace("*", `${at}-${this.#world.random.below(100)}`);
     return Math.floor((2 * slotOf(name)) / SLOTS) === at % 2 ? name : this.#drawAccount(at);
   }
 
   /** A call, and perhaps a read. A read right after an answer is the most likely one to be stale. */
-  async transact(client: Timberline): Promise<void> {
+  async transact(retryChance = 0.2): Promise<void> {
     const { random } = this.#world;
-    const { calls } = this.#history;
-    const retry = calls.length > 0 && random.chance(0.2) ? random.pick(calls) : null;
+    const teller = this.#teller;
+    const { name } = this.#code.inWorker;
+    const retry = this.#orders.length > 0 && random.chance(retryChance) ? random.pick(this.#orders) : null;
     const account = retry?.account ?? random.pick(this.#accounts);
-    await this.#call(client, { account, command: retry?.command ?? this.#drawCommand(account) });
-    if (random.chance(0.4))
-      await this.#read(client, random.pick([account, ...this.#accounts])).catch(asProblem);
+    if (retry !== null || name === BANK) await teller.call(retry ?? this.#newOrder(account));
+    else await teller.call({ account, command: drawSimpleCommand(random, teller.nextId(), 0) }, name);
+    if (random.chance(0.4)) await this.#read(random.pick([account, ...this.#accounts]));
+  }
+
+  async #read(account: string): Promise<void> {
+    const { name } = this.#code.inWorker;
+    await send(this.#world, `read of a state of ${name}`, this.#teller.read(account, name));
+  }
+
+  #newOrder(account: string): Order {
+    const others = this.#accounts.filter((other) => other !== account);
+    const isFirst = !this.#orders.some((order) => order.account === account);
+    const order = {
+      account,
+      command: drawCommand(this.#world.random, this.#teller.nextId(), others, isFirst),
+    };
+    this.#orders.push(order);
+    return order;
+  }
+
+  /** What this seed does again and again, beside the calls. */
+  maintenance(oracle: Oracle): readonly (() => Promise<void>)[] {
+    const operator = this.#operator;
+    const anyAccount = () => this.#world.random.pick(this.#accounts);
+    const acts: readonly (readonly [Feature, (account: string) => Promise<void>])[] = [
+      ["replays of the bank", (account) => operator.replay(account)],
+      ["corrections", (account) => operator.correct(account)],
+      ["trims", (account) => this.#trimBacklog(account, oracle)],
+      ["retention", (account) => this.#exceedRetention(account)],
+      [
+        "letters of the bank",
+        (account) => this.#append(account, 2, 0.7).then(() => operator.decideLetters()),
+      ],
+      ["stricter schemas", () => operator.decideLetters()],
+      // A deployment leaves most customers waiting for an answer. These go on.
+      ["stricter schemas", () => this.transact(1)],
+      ["migrations", (account) => this.#append(account, 1, 0).then(() => this.#read(account))],
+      ["renames", (account) => this.#read(account)],
+    ];
+    return acts
+      .filter(([feature]) => this.#features.includes(feature))
+      .map(
+        ([, act]) =>
+          () =>
+            act(anyAccount()),
+      );
+  }
+
+  async #trimBacklog(account: string, oracle: Oracle): Promise<void> {
+    this.#code.stall(account, this.#world.random.pick([0, 600]));
+    await this.#append(account, 2, 0);
+    await this.#operator.trim(account, oracle.find(account)?.records.length ?? 0);
+  }
+
+  /** A leader checks once a second whether a log holds back too much. So the second append may be refused. */
+  async #exceedRetention(account: string): Promise<void> {
+    await this.#operator.limit(account);
+    this.#code.stall(account, this.#world.random.pick([0, 2_000]));
+    await this.#append(account, 5, 0);
+    await this.#world.sleep(1_000);
+    await this.#append(account, 1, 0);
+  }
+
+  /** Nobody waits for these commands. So they make a backlog, and one that fails gets a dead letter. */
+  #append(account: string, length: number, failures: number): Promise<void> {
+    const draw = () => drawSimpleCommand(this.#world.random, this.#teller.nextId(), failures);
+    return this.#teller.append(account, Array.from({ length }, draw));
   }
 
   /** Reads each account whose shard has two leaders from both, as two Workers might. */
@@ -84,97 +126,63 @@ export class Bank {
     for (const name of this.#accounts) {
       const leaders = network.leadersOf(name);
       for (const leader of leaders.length > 1 ? leaders : [])
-        leader.request({ kind: "state", handler: NAME, name }, this.#world.timeoutMs, false, (answer) => {
+        leader.request({ kind: "state", handler: BANK, name }, this.#world.timeoutMs, false, (answer) => {
           if (answer.kind !== "state") return;
-          this.#noteRead(
-            name,
-            invoked,
-            answer.state === null ? bankOptions.state : JSON.parse(answer.state.json),
-          );
+          const state = answer.state === null ? bankOptions.state : accountIn(JSON.parse(answer.state.json));
+          this.#teller.noteRead(name, invoked, state);
         });
     }
   }
 
-  /** Asks for a replay of one account or of all. No state may change. */
-  async replay(client: Timberline): Promise<void> {
-    const world = this.#world;
-    const options = world.random.pick([{}, { log: world.random.pick(this.#accounts) }]);
-    await send(world, "replay of the bank", client.handler(NAME).replay(options));
-  }
-
   /** From now on, the callers use a cluster that was restored from a backup of this time. */
   goBackTo(time: number): void {
-    this.#history = historyBefore(this.#history, time);
+    this.#teller.history = historyBefore(this.#teller.history, time);
   }
 
-  /** Repeats each call after the faults, which shows any result that an election has undone. */
-  async retryAll(client: Timberline, mayHaveExpired = false): Promise<void> {
-    const { calls } = this.#history;
-    const retry = async (call: BankCall): Promise<void> => {
-      const answer = await this.#call(client, call);
-      const hasExpired = mayHaveExpired && answer instanceof Error && isProblem(answer.cause, "result-gone");
-      require(outcomeOf(answer) !== "unknown" || hasExpired, "calls are answered", () =>
-        JSON.stringify(call));
+  /**
+   * Repeats each call after the faults, which shows any result that an election has undone. A call that was
+   * only ever refused is left out, because its repeat would hide that it had an effect.
+   */
+  async retryAll(mayHaveExpired = false): Promise<void> {
+    const world = this.#world;
+    const deadline = world.scheduler.now + BEHIND_MS_MAX;
+    const retry = async (order: Order): Promise<void> => {
+      const error = await this.#teller.call(order);
+      const hasExpired = mayHaveExpired && isProblem(error?.cause, "result-gone");
+      // With retention, the operator may have created the account while this call was in flight.
+      const mayPass =
+        this.#features.includes("retention") &&
+        [error, error?.cause].some((one) => isProblem(one, "handler-behind", "overtaken"));
+      if (mayPass && world.scheduler.now < deadline) return world.sleep(3_000).then(() => retry(order));
+      const isAnswered = error === null || hasExpired || isProblem(error, "call-failed");
+      require(isAnswered, "calls are answered", () => `${JSON.stringify(order)} ${error}`);
     };
-    await Promise.all(new Map(calls.map((call) => [call.command.id, call])).values().map(retry));
+    const mayBeStored = ({ command }: Order): boolean =>
+      this.#teller.history.calls.some((call) => call.command === command && call.outcome !== "refused");
+    await Promise.all(this.#orders.filter(mayBeStored).map(retry));
+  }
+
+  /** A name that was rolled back keeps its cursors until it is deleted. No account may change. */
+  async deleteRenamed(): Promise<void> {
+    if (!this.#features.includes("renames")) return;
+    await send(this.#world, "deletion of the new name", this.#teller.client.handler(RENAMED).delete());
   }
 
   /** All outputs and timers must have arrived. Throws `Finding`. */
-  async check(client: Timberline): Promise<void> {
-    const { plan, coverage } = this.#world;
-    const reads = this.#accounts.map(
-      async (account) => [account, await this.#read(client, account)] as const,
-    );
+  async check(): Promise<void> {
+    const teller = this.#teller;
+    if (this.#features.some((one) => one === "letters of the bank" || one === "stricter schemas"))
+      await this.#operator.retryAllLetters();
+    const reads = this.#accounts.map(async (account) => [account, await teller.read(account)] as const);
     const finals = new Map(await Promise.all(reads));
-    const [broken] = checkBank(this.#history, finals, plan.clock.isExact ? 0 : Infinity);
-    require(broken === undefined, "the bank", () => `${broken}`);
+    teller.check(finals);
     for (const { statement } of finals.values())
-      for (const [kind] of statement) coverage.count(`bank: a ${kind}`);
+      for (const [kind] of statement) this.#world.coverage.count(`bank: a ${kind}`);
   }
 
-  #drawCommand(account: string): Command {
-    const others = this.#accounts.filter((other) => other !== account);
-    const isFirst = !this.#history.calls.some((call) => call.account === account);
-    return drawCommand(this.#world.random, `c${++this.#lastId}`, others, isFirst);
+  countTrims(oracle: Oracle): void {
+    const isTrimmed = this.#accounts.some((account) => oracle.find(account)?.state.earliest);
+    if (isTrimmed && !this.#features.includes("trims"))
+      this.#world.coverage.count("bank: retention trimmed an account");
   }
-
-  async #call(client: Timberline, { account, command }: Pick<BankCall, "account" | "command">) {
-    const world = this.#world;
-    const { scheduler, random } = world;
-    const { calls } = this.#history;
-    const call: BankCall = {
-      account,
-      command,
-      invoked: scheduler.now,
-      returned: Infinity,
-      outcome: "unknown",
-    };
-    const at = calls.push(call) - 1;
-    const options = { id: command.id, timeout: world.healed ? 120_000 : random.pick([1_000, 5_000]) };
-    const answer = await client.handler(NAME).call(account, { json: command }, options).catch(asProblem);
-    calls[at] = { ...call, returned: scheduler.now, outcome: outcomeOf(answer) };
-    world.say(() => `bank: ${JSON.stringify(calls[at])} ${answer}`);
-    world.coverage.count(`bank: call, ${answer instanceof TimberlineError ? answer.problem.kind : "done"}`);
-    return answer;
-  }
-
-  async #read(client: Timberline, account: string): Promise<Account> {
-    const invoked = this.#world.scheduler.now;
-    const state = (await client.handler(NAME).state(account)).state as Account;
-    this.#noteRead(account, invoked, state);
-    return state;
-  }
-
-  #noteRead(account: string, invoked: number, { balance, statement }: Account): void {
-    const returned = this.#world.scheduler.now;
-    this.#history.reads.push({ account, invoked, returned, balance, lines: statement.length });
-    this.#world.say(() => `bank: ${account} has ${balance} after ${JSON.stringify(statement)}`);
-  }
-}
-
-function outcomeOf(answer: unknown): BankCall["outcome"] {
-  if (isProblem(answer, "call-failed")) return "failed";
-  if (answer instanceof TimberlineError) return "unknown";
-  require(answer instanceof Object && "receipt" in answer, "the bank", () => `a call returned ${answer}`);
-  return answer.receipt as Receipt;
 }

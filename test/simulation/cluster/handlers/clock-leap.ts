@@ -15,7 +15,7 @@ const LEAP_MS = 6.5 * 86_400_000;
 const BACKOFF_MS = 2 * 3_600_000;
 
 /** Whether a letter is for a timer that came due so long ago that it was not sent. */
-export const isLateTimer = ({ error }: Letter): boolean => error.includes("six days late");
+export const isLateTimer = ({ error }: Pick<Letter, "error">): boolean => error.includes("six days late");
 
 /** Sets the clocks of nodes days ahead, and back again. In the end all are ahead, as after a long outage. */
 export class ClockLeap {

@@ -62,6 +62,8 @@ export class Customers {
     start("trims", () => this.#trim(random.pick(this.#logs)));
     start("deletions", () => this.#deleteOrCreate(random.pick(this.#logs)));
     start("expiry", () => this.#createShortLived());
+    // Retention could trim between a replay and its dry run.
+    if (this.#plan.ending !== "replay") start("retention", () => this.#exceedRetention());
     start("refusals", () => this.#refuse(random.pick(this.#stage.targets)));
   }
 
@@ -141,6 +143,14 @@ export class Customers {
     const command = createCommand(`log-in/0/brief-${random.below(4)}`, { batch: this.#batch(2) });
     const expiresAt = (this.#leaderOf(command.name)?.now() ?? 0) + random.pick([20, 300, 2_000]);
     this.#send({ ...command, settings: { ...command.settings, expiresAt } });
+  }
+
+  #exceedRetention(): void {
+    const command = createCommand("log-in/0/capped", { batch: this.#batch(3) });
+    const { name, settings } = command;
+    if (this.#network.oracle.find(name)?.deleted === false) this.append(name);
+    else
+      this.#send({ ...command, settings: { ...settings, retention: { ...settings.retention, records: 1 } } });
   }
 
   /** A backup lacks the records of a deleted target, so they could not be audited after a restore. */

@@ -1,14 +1,19 @@
 import type { Definition } from "../../../../src/runner/definition.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
+import type { Random } from "../../world/random.ts";
 import { VersionAudit } from "./versions.ts";
 
-type Code = readonly Definition[];
+export type Code = readonly Definition[];
 
 export interface Release {
   readonly version: number;
   readonly code: Code;
 }
+
+/** What a deployment makes of a handler: it stays, is replaced with its variant, or is removed. */
+export const drawVariant = (random: Random, usual: Definition, ...variant: Code): Code =>
+  random.pick([[usual], [usual], [usual], variant, variant, []]);
 
 /**
  * The release on each machine. Writers get a new one at once, and the machines restart one by one. A runner
@@ -17,14 +22,12 @@ export interface Release {
 export class Deployments {
   readonly versions = new VersionAudit();
   readonly #world: SplitWorld;
-  readonly #usual: Code;
   readonly #running = new Map<Machine, Release>();
   #newest: Release;
 
-  constructor(world: SplitWorld, usual: Code) {
+  constructor(world: SplitWorld, code: Code) {
     this.#world = world;
-    this.#usual = usual;
-    this.#newest = { version: 0, code: usual };
+    this.#newest = { version: 0, code };
   }
 
   get newest(): Release {
@@ -42,18 +45,13 @@ export class Deployments {
     return own === this.#newest ? own : this.#world.random.pick([own, this.#newest]);
   }
 
-  /** Each deployment may remove a handler, or replace it with the variant of the same name. */
-  start(variants: Code): void {
+  start(drawCode: () => Code): void {
     const world = this.#world;
     const { random } = world;
     // A leader whose clock is a minute off takes a rollout for a rollback.
     this.versions.isPromised = world.plan.clock.jumpEveryMs === 0;
     world.repeat(3_000, () => {
-      const code = this.#usual.flatMap((usual) => {
-        const variant = variants.filter(({ name }) => name === usual.name);
-        return random.pick([[usual], [usual], [usual], variant, variant, []]);
-      });
-      this.#release(code);
+      this.#release(drawCode());
       world.coverage.count("fault: a deployment");
       const spreadMs = random.pick([0, 2_000]);
       for (const machine of this.#running.keys())
@@ -61,9 +59,9 @@ export class Deployments {
     });
   }
 
-  /** Brings the usual code back at once. */
-  end(): void {
-    if (this.#newest.code !== this.#usual) this.#release(this.#usual);
+  /** Deploys the last code everywhere at once. */
+  end(code: Code): void {
+    this.#release(code);
     for (const machine of this.#running.keys()) this.#update(machine);
   }
 

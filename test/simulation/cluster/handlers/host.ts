@@ -114,7 +114,11 @@ export class SimulatedHandlerHost implements HandlerHost {
       after: world.after,
       now: () => Date.now(),
       outages: () => 0,
-      logError: (line, thrown) => world.say(() => `${line} ${thrown}`),
+      logError: (line, thrown) => {
+        world.say(() => `${line} ${thrown}`);
+        if (`${thrown}`.includes("Deploy the newer code"))
+          world.coverage.count("handlers: old code met a newer state");
+      },
     });
     const instance = { ...release, runner };
     this.#runners.set(name, instance);

@@ -35,7 +35,6 @@ export class Pipeline {
   readonly clockLeap: ClockLeap;
   readonly #world: SplitWorld;
   readonly #network: ClusterNetwork;
-  readonly #others: readonly Definition[];
   readonly #names: readonly string[];
 
   /** The `others` run beside the stages, and have checks of their own. */
@@ -48,7 +47,6 @@ export class Pipeline {
     this.clockLeap = new ClockLeap(world);
     this.#world = world;
     this.#network = network;
-    this.#others = others;
     this.#names = code.map(({ name }) => name);
     network.handlers = {
       hostOf: (machine) => {
@@ -66,12 +64,16 @@ export class Pipeline {
   }
 
   /** Shuts this cluster down, and moves to one that will be restored from a backup with these `tails`. */
-  moveTo(network: ClusterNetwork, tails: ReadonlyMap<string, number>): Pipeline {
+  moveTo(
+    network: ClusterNetwork,
+    tails: ReadonlyMap<string, number>,
+    others: readonly Definition[],
+  ): Pipeline {
     const { machines, oracle } = this.#network;
     for (const machine of machines) machine.crash(foreverMs);
     for (const stage of this.stages)
       stage.journal = stage.journal.restored(network.oracle, allLetters(oracle, stage.name), tails);
-    return new Pipeline(this.#world, network, this.stages, this.#others);
+    return new Pipeline(this.#world, network, this.stages, others);
   }
 
   /** A random subset of what operators do. */

@@ -10,16 +10,28 @@ const shares = {
   expiry: 0.4,
   refusals: 0.4,
   "bad logs": 0.25,
-  deployments: 0.25,
+  deployments: 0.35,
   "replays of the bank": 0.3,
   timers: 0.3,
   erasures: 0.2,
   forgetting: 0.2,
-  "clock leaps": 0.15,
+  "clock leaps": 0.175,
   "large values": 0.15,
+  retention: 0.35,
+  corrections: 0.35,
+  "letters of the bank": 0.3,
+  // These are shares of the seeds with deployments.
+  migrations: 0.6,
+  "stricter schemas": 0.4,
+  renames: 0.35,
 };
 
 export type Feature = keyof typeof shares;
+
+const codeChanges: readonly Feature[] = ["migrations", "stricter schemas", "renames"];
+
+export const changesBankCode = (features: readonly Feature[]): boolean =>
+  codeChanges.some((change) => features.includes(change));
 
 /** What a seed decides for `npm run sim -- --handlers`. */
 export interface HandlerPlan extends SplitPlan {
@@ -40,6 +52,7 @@ export const tinyPool = { connections: 2, waitsMax: 2, runnersMax: 2, jobsMax: 3
 function drawFeatures(random: Random, ending: HandlerPlan["ending"]): readonly Feature[] {
   const features = new Set((Object.keys(shares) as Feature[]).filter((one) => random.chance(shares[one])));
   if (features.has("forgetting")) features.add("deletions");
+  if (!features.has("deployments")) for (const change of codeChanges) features.delete(change);
   // A leap would end the wait for new code at once. And a restored cluster would be days behind its records.
   if (features.has("deployments") || ending === "restore") features.delete("clock leaps");
   return [...features];
@@ -68,6 +81,7 @@ export function drawHandlerPlan(seed: number): HandlerPlan {
   const forgetting = features.includes("forgetting")
     ? { afterMs: 0, everyMs: 1_000, pageRows: hasManyLogs ? 500 : random.pick([20, 500]) }
     : plan.options.forgetting;
+  const heldBackMax = { ...plan.options.heldBackMax, ...random.pick([{}, { records: 1 }, { bytes: 200 }]) };
   return {
     ...plan,
     logs,
@@ -77,7 +91,7 @@ export function drawHandlerPlan(seed: number): HandlerPlan {
     nodes,
     regions: regions.slice(0, nodes),
     splitEveryMs: splits ? random.pick([2_000, 5_000]) : 0,
-    options: { ...plan.options, ...limits, trailingEntries, forgetting },
+    options: { ...plan.options, ...limits, trailingEntries, forgetting, heldBackMax },
     // A backup only refers to archived records, and the restored cluster has a bucket of its own.
     archive: { ...plan.archive, isThere: plan.archive.isThere && !hasManyLogs && ending !== "restore" },
   };

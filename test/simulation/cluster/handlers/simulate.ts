@@ -4,7 +4,6 @@
  */
 
 import { Timberline } from "../../../../src/client/timberline.ts";
-import { declarations } from "../../../../src/isolate/declarations.ts";
 import { endFaults } from "../../splits/final-phase.ts";
 import { bootstrap, judged } from "../../splits/simulate.ts";
 import { SplitWorld } from "../../splits/world.ts";
@@ -15,11 +14,14 @@ import { ClusterNetwork } from "../network.ts";
 import { regions } from "../plan.ts";
 import { runToEnd, startFaults } from "../simulate.ts";
 import { Backup } from "./backups.ts";
-import { Bank, statelessBank } from "./bank.ts";
+import { Bank } from "./bank.ts";
+import { BankCode } from "./bank-code.ts";
 import { Customers, patterns } from "./customers.ts";
+import { drawVariant } from "./deployments.ts";
 import { Erasures } from "./erasures.ts";
+import { GiftCards } from "./gift-cards.ts";
 import { Pipeline } from "./pipeline.ts";
-import { drawHandlerPlan, type HandlerPlan, MANY_LOGS } from "./plan.ts";
+import { changesBankCode, drawHandlerPlan, type HandlerPlan, MANY_LOGS } from "./plan.ts";
 import { drawChain } from "./stage.ts";
 
 /** Runs both workloads under faults for about `events` events. Then it ends the faults, and judges. */
@@ -40,7 +42,9 @@ class HandlerRun {
   readonly #network: ClusterNetwork;
   readonly #edge: Edge;
   readonly #client: Timberline;
+  readonly #bankCode: BankCode;
   readonly #bank: Bank;
+  readonly #giftCards: GiftCards;
   readonly #pipeline: Pipeline;
   readonly #customers: Customers;
   readonly #erasures: Erasures;
@@ -55,32 +59,33 @@ class HandlerRun {
     this.#network = network;
     this.#edge = edge;
     this.#client = new Timberline({ ...edge.clientOptions, WebSocket: null });
-    this.#bank = new Bank(world, plan.features.includes("large values"));
-    this.#pipeline = new Pipeline(world, network, stages, [this.#bank.definition]);
+    this.#bankCode = new BankCode(world, plan.features);
+    this.#bank = new Bank(world, plan.features, this.#client, this.#bankCode);
+    this.#giftCards = new GiftCards(world, network, this.#client);
+    this.#pipeline = new Pipeline(world, network, stages, [this.#bankCode.inWorker]);
     this.#customers = new Customers(world, plan, network, this.#pipeline);
     this.#erasures = new Erasures(world, network.oracle, stages);
     for (const stage of stages) {
       if (plan.features.includes("timers")) stage.timerShare = 0.3;
       if (plan.features.includes("large values")) stage.largeShare = 0.3;
       stage.mayBeLate = plan.features.includes("clock leaps");
+      stage.mayBeRemoved = plan.features.includes("deployments");
     }
-    // The Worker looks here for the handler of a call.
-    declarations.splice(0, declarations.length, this.#bank.definition);
   }
 
   async play(events: number): Promise<void> {
     const world = this.#world;
     const { random, scheduler } = world;
-    const client = this.#client;
     bootstrap(world, this.#network);
     startFaults(world, this.#network, [this.#edge]);
     this.#customers.start();
     world.repeat(400, () => this.#bank.readFromRivals(this.#network));
-    for (let left = random.between(2, 4); left > 0; left -= 1)
-      this.#repeat(800, () => this.#bank.transact(client));
+    for (let left = random.between(2, 4); left > 0; left -= 1) this.#repeat(800, () => this.#bank.transact());
     this.#actors.push(this.#startChanges());
     world.spawn(Promise.all(this.#actors));
-    await world.runUntil(() => scheduler.events >= events);
+    // A rollback takes two deployments, with some calls after each.
+    const lastEvent = changesBankCode(this.#plan.features) ? 2 * events : events;
+    await world.runUntil(() => scheduler.events >= lastEvent);
     await runToEnd(world, this.#end());
   }
 
@@ -97,15 +102,25 @@ class HandlerRun {
     }
     this.#customers.startLosses();
     for (const operator of pipeline.drawWorkloads()) this.#repeat(4_000, () => operator({ world, client }));
-    if (features.includes("replays of the bank")) this.#repeat(4_000, () => this.#bank.replay(client));
+    for (const act of this.#bank.maintenance(this.#network.oracle)) this.#repeat(2_500, act);
+    if (features.includes("expiry")) this.#repeat(1_500, () => this.#giftCards.use());
     if (features.includes("erasures"))
       this.#repeat(4_000, () => this.#customers.erase((log) => this.#erasures.erase(client, log)));
     if (features.includes("clock leaps")) pipeline.clockLeap.start();
-    const narrow = { ...pipeline.stages[0].definition, pattern: patterns.narrow };
-    if (features.includes("deployments")) pipeline.deployments.start([narrow, statelessBank]);
+    if (features.includes("deployments")) this.#startDeployments();
     if (ending !== "restore") return;
     await world.sleep(random.float() * 4_000);
     this.#backup = await Backup.take(world, this.#edge);
+  }
+
+  #startDeployments(): void {
+    const { random } = this.#world;
+    const [{ definition: first }, { definition: second }] = this.#pipeline.stages;
+    this.#pipeline.deployments.start(() => [
+      ...drawVariant(random, first, { ...first, pattern: patterns.narrow }),
+      ...drawVariant(random, second),
+      ...this.#bankCode.deployNext(),
+    ]);
   }
 
   #repeat(thinkMsMax: number, act: () => Promise<unknown>): void {
@@ -128,12 +143,15 @@ class HandlerRun {
     await pipeline.awaitHealthyLogs(client);
     await this.#customers.checkIsolation();
     if (features.includes("forgetting")) await this.#customers.reuseNames();
+    await this.#bank.deleteRenamed();
     await pipeline.settle(client);
     const { length } = pipeline.stages[0].sources;
     if (length >= MANY_LOGS) this.#world.coverage.count("handlers: hundreds of logs");
     if (ending === "replay") await pipeline.checkReplays(client);
     if (ending === "abandon") await pipeline.abandon(client, () => this.#lastRequests());
-    await this.#bank.check(client);
+    await this.#bank.check();
+    this.#bank.countTrims(this.#network.oracle);
+    await this.#giftCards.check();
     this.#erasures.check();
     if (this.#backup !== null) await this.#restore(this.#backup);
   }
@@ -143,18 +161,19 @@ class HandlerRun {
     const client = this.#client;
     const { features } = this.#plan;
     const leaps = features.includes("clock leaps");
-    deployments.end();
+    if (features.includes("deployments"))
+      deployments.end([...stages.map(({ definition }) => definition), this.#bankCode.deployLast()]);
     if (leaps) clockLeap.end();
     endFaults(this.#world, this.#network);
     // A sleeping shard only meets new code with its next request.
     if (features.includes("deployments")) await client.handler(stages[0].name).deadLetters().next();
     if (leaps) await this.#pipeline.recoverFromLeap(client);
-    await Promise.all([...this.#actors, this.#bank.retryAll(client, leaps)]);
+    await Promise.all([...this.#actors, this.#bank.retryAll(leaps)]);
   }
 
   async #lastRequests(): Promise<void> {
     this.#customers.append(`log-in/0/late-${this.#world.random.below(100)}`);
-    await this.#bank.transact(this.#client);
+    await this.#bank.transact();
   }
 
   /** Restores the backup into a new cluster, which must finish the work that was in flight. */
@@ -162,14 +181,15 @@ class HandlerRun {
     const world = this.#world;
     const network = new ClusterNetwork(world);
     world.say(() => "the backup is restored");
-    const pipeline = this.#pipeline.moveTo(network, await backup.tails());
+    const pipeline = this.#pipeline.moveTo(network, await backup.tails(), [this.#bankCode.inWorker]);
     this.#bank.goBackTo(backup.beganAt);
     this.#edge.restart(network);
     bootstrap(world, network);
     await backup.restore(this.#edge);
-    await this.#bank.retryAll(this.#client);
+    await this.#bank.retryAll();
+    await this.#bank.deleteRenamed();
     await pipeline.settle(this.#client);
-    await this.#bank.check(this.#client);
+    await this.#bank.check();
     world.coverage.count("handlers: a backup was restored");
     for (const { disk } of network.machines) disk.recycle();
   }

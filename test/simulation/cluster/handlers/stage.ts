@@ -55,6 +55,8 @@ export class Stage {
   largeShare = 0;
   /** Whether its timers may seem to be days late. */
   mayBeLate = false;
+  /** Whether a deployment may remove it. Retention does not wait for it then. */
+  mayBeRemoved = false;
   readonly #world: SplitWorld;
   readonly #chances: Readonly<Record<"transient" | "permanent" | "long" | "io", number>>;
 
