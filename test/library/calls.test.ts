@@ -25,7 +25,7 @@ test("an account is never overdrawn, and can pay any account but itself", async 
   expect((await handlers("state", "ledger", "accounts/typo")).stdout).toContain("The initial state");
   expect((await handlers("ls")).stdout).toMatch(/record 2 of accounts\/anna .+would wait for itself/);
   expect((await handlers("get", "ledger")).stdout).toMatch(/last failed call.+would wait for itself/s);
-  expect((await handlers("replay", "ledger")).stderr).toContain("rebuilds the state");
+  expect((await handlers("replay", "ledger")).stderr).toContain("can't be computed again");
   await bank.client.handler("ledger").pause();
   const pending = await handlers("call", "ledger", "accounts/ben", '{"amount":1}', "--timeout", "1s");
   expect(pending).toMatchObject({ code: 4, stderr: expect.stringMatching(/paused\. Pass the id with --id/) });

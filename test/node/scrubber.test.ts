@@ -1,9 +1,13 @@
 import { beforeEach, expect, it, vi } from "vitest";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, options } from "./leader.ts";
-import { damageAt } from "./splitting.ts";
 
-beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
+beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
+
+/** A damaged node is soon replaced and emptied, so only the Worker's log still tells what it found. */
+function expectDamageAt(index: number): void {
+  expect(console.error).toHaveBeenCalledWith(expect.stringContaining(`replaced: entry ${index} is damaged`));
+}
 
 /** Node 1 leads, and all have the same rows: a log, and its batches from entry 3 on. */
 function filled(batches: number): ScriptedCluster {
@@ -23,7 +27,7 @@ it.each([
   const cluster = filled(40);
   cluster.damage(node, flip, index);
   cluster.pass(20 * options.heartbeatMs);
-  expect(damageAt(cluster, node)).toBe(`entry ${index} is damaged`);
+  expectDamageAt(index);
 });
 
 it("a pass keeps up with a log that grows fast", () => {
@@ -35,5 +39,5 @@ it("a pass keeps up with a log that grows fast", () => {
   for (let checks = 0; checks < 16; checks += 1) grow();
   cluster.damage("main/2", flip, 700);
   for (let checks = 0; checks < 4; checks += 1) grow();
-  expect(damageAt(cluster, "main/2")).toBe("entry 700 is damaged");
+  expectDamageAt(700);
 });

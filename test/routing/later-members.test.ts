@@ -7,6 +7,15 @@ import { api, beginScene, change, high, low, members, nodes } from "./split-scen
 
 beforeEach(beginScene);
 
+// A leader's next call would tell a former member what it has missed. These tests are about the time before.
+beforeEach(() => {
+  const { network } = nodes.cluster;
+  const call = network.call.bind(network);
+  vi.spyOn(network, "call").mockImplementation((from, to, request, terms, done) => {
+    if (request.kind !== "decommission") call(from, to, request, terms, done);
+  });
+});
+
 /** Sends a request while the status of a silent node never comes. From the first such call on, `ms` pass. */
 async function whileHanging<T>(ms: number, send: () => Promise<T>): Promise<T> {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });

@@ -82,6 +82,10 @@ test("a new call does not get the position and the result of a record that a sal
   await copy.pass(5 * minuteMs);
   await restore(await copy.open(), file);
   copy.operate({ kind: "resume", at: 9 });
+  await copy.untilIdle();
+  // Nothing shows whether the state has the lost record, so the operator has to say so.
+  expect(copy.status()?.logs).toMatchObject([{ position: 2, status: "stopped" }]);
+  copy.replay(low, 3);
   expect(await copy.call(8, "8", low)).toMatchObject(returned(15));
   expect(copy.state(low)).toEqual([15, 4]);
 });
