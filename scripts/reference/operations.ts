@@ -17,6 +17,7 @@ const notRun: readonly string[] = [
   "splitShard",
   "cancelSplit",
   "purgeCluster",
+  "getHandlerActivity",
   "listProblems",
   "describeProblem",
 ];

@@ -16,19 +16,22 @@ export function stateShapeOf(state: object, version: number, migrate: Migrate | 
   const initial = { json, version, fields: Object.keys(JSON.parse(json)) };
   return {
     initial,
-    migrated: (stored) => (stored ? withNewFields(atVersion(stored, version, migrate), initial) : initial),
+    migrated: (stored) => (stored ? withNewFields(atVersion(stored, initial, migrate), initial) : initial),
     toJson: stateJson,
   };
 }
 
-function atVersion(stored: StoredState, version: number, migrate: Migrate | undefined): StoredState {
+function atVersion(stored: StoredState, initial: StoredState, migrate: Migrate | undefined): StoredState {
+  const { version } = initial;
   if (stored.version === version) return stored;
   if (stored.version > version)
     throw new Error(
       `The state has version ${stored.version}, but the code has only ${version}. Deploy the newer code.`,
     );
+  // If this version has dropped a field and later code uses its name again, that is a new field.
+  const fields = stored.fields.filter((field) => initial.fields.includes(field));
   try {
-    return { ...stored, version, json: stateJson(migrate?.(JSON.parse(stored.json), stored.version)) };
+    return { version, fields, json: stateJson(migrate?.(JSON.parse(stored.json), stored.version)) };
   } catch (cause) {
     const [summary] = describeThrown(cause).split("\n");
     throw new Error(`The migration from version ${stored.version} to ${version} failed: ${summary}`);

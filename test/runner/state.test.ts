@@ -133,7 +133,7 @@ describe("a migration", () => {
 
   it("runs once, and is stored with the next record", async () => {
     const { state } = await runner().run(inCents(toCents), jobOf([0, 1], { state: old }));
-    expect(state).toEqual(stored({ cents: 300, from: 1, limit: 9 }, ["euros", "cents", "limit"], 3));
+    expect(state).toEqual(stored({ cents: 300, from: 1, limit: 9 }, ["cents", "limit"], 3));
     expect(await runner().run(inCents(toCents), jobOf([2], { state }))).toMatchObject({
       next: 11,
       state: null,

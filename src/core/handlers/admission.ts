@@ -17,7 +17,7 @@ export type RemovedHandlers = readonly (readonly [name: string, control: Control
  * the removed handler is not a rename: that is how a projection is replaced.
  */
 export function whyNotAdmitted(
-  { name, pattern }: Declaration,
+  { name, pattern, from }: Declaration,
   admitted: Control["pattern"],
   removed: RemovedHandlers,
 ): string | null {
@@ -27,7 +27,8 @@ export function whyNotAdmitted(
   if (old === undefined) return null;
   return (
     `The removed handler ${old} still has data for the logs of ${name}. If you renamed it, bring the old ` +
-    `name back. To let ${name} start afresh, delete that data: \`timberline handlers rm ${old}\`.`
+    `name back. To let ${name} start afresh, delete that data: \`timberline handlers rm ${old}\`.` +
+    (from ? "" : ' It then handles all old records again, with their effects, unless it has from: "tail".')
   );
 }
 

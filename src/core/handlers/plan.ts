@@ -36,14 +36,18 @@ export const handles = ({ pattern }: Pick<Declaration, "pattern">, log: string):
  */
 const DEPLOYMENT_MS = 60_000;
 
-export function firstControl({ from, hasState }: Declaration, secret: string, now: number): Control {
+/** See `Control.from`. */
+export const startTime = ({ from }: Declaration, createdAt: number): number =>
+  from === "tail" ? createdAt : (from ?? 0);
+
+export function firstControl(handler: Declaration, secret: string, now: number): Control {
   const createdAt = Math.max(0, now - DEPLOYMENT_MS);
   return {
     createdAt,
-    from: from === "tail" ? createdAt : (from ?? 0),
+    from: startTime(handler, createdAt),
     secrets: [[0, secret]],
     pattern: null,
-    hasState,
+    hasState: handler.hasState,
     isPaused: false,
     resumedAt: 0,
     changedAt: 0,

@@ -8,7 +8,7 @@
 import { whyNotAdmitted, whyStateless } from "../../core/handlers/admission.ts";
 import { queues } from "../../core/handlers/due.ts";
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import { firstControl } from "../../core/handlers/plan.ts";
+import { firstControl, handles, startTime } from "../../core/handlers/plan.ts";
 import type { HandlerSource } from "../../core/handlers/position.ts";
 import {
   type Control,
@@ -204,12 +204,28 @@ export class HandlerMetadata {
     const hasState = handler.hasState || stored?.hasState === true;
     if (stored?.pattern === pattern && stored.hasState === hasState) return true;
     const control = stored ?? firstControl(handler, host.handlers.secret(), host.now());
-    return this.writeControl(name, { ...control, pattern, hasState });
+    // A handler that has waited for a removed one may have got its option `from` since.
+    const from = control.pattern === null ? startTime(handler, control.createdAt) : control.from;
+    return this.writeControl(name, { ...control, from, pattern, hasState });
   }
 
   /** Undefined if the leader's code does not have the handler. */
   declaration(handler: string): Declaration | undefined {
     return this.deps.host.handlers.declarations.find(({ name }) => name === handler);
+  }
+
+  /**
+   * Suppose that a rename has reached the Worker, but not this leader. A seat that is sold would read as
+   * free, and the old handler would apply a call whose caller can never get the result. Only the new code can
+   * tell whether the handler must wait, so the Worker has to ask again.
+   */
+  mayBeRenamed(handler: string, log: string): boolean {
+    if (this.declaration(handler) !== undefined || this.control(handler)?.value.pattern) return false;
+    const others = [
+      ...this.deps.host.handlers.declarations,
+      ...this.handlers.map((one) => this.controlOf(one)),
+    ];
+    return others.some(({ pattern }) => pattern !== null && handles({ pattern }, log));
   }
 
   /** Why a handler in the code waits for a removed one, or null if it does not. */

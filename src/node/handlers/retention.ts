@@ -21,7 +21,7 @@ type Store = HandlerMetadata & { cursorsOf(handler: string): Cursors };
 /** For how long a log that has room takes appends without another check. */
 const CHECK_MS = 1_000;
 
-/** The share of `heldBackMax` that applies when storage is short. A full shard could store no new state. */
+/** The share of `heldBackMax` that applies when storage is short. */
 const SHORT_SHARE = 0.01;
 
 /** How many logs are remembered for each handler's status. */
@@ -69,12 +69,15 @@ export class RetentionGuard {
   }
 
   /**
-   * A refused output waits in an outbox, and its source gets no job meanwhile. Suppose that two logs emit to
-   * each other, and both keep too much. They would wait for ever. So a handler that has an outbox in this log
-   * holds up no outputs to it.
+   * A refused output waits in an outbox, and its source gets no job meanwhile. One tenant's stuck log would
+   * stop a source that serves all tenants. So outputs are only refused once storage is short.
+   *
+   * Suppose that two logs then emit to each other, and both keep too much. They would wait for ever. So a
+   * handler that has an outbox in this log holds up no outputs to it.
    */
   refusalOfAppend(name: string, by: "client" | "handler"): Refusal | null {
-    const { logs, now } = this.#store.deps;
+    const { logs, now, storageLimit } = this.#store.deps;
+    if (by === "handler" && !storageLimit.isShort) return null;
     const incarnation = logs.incarnation(name);
     if (incarnation === null || !hasRetention(incarnation)) return null;
     if (now() - this.#checked.at >= CHECK_MS) this.#checked = { at: now(), logs: new Set() };
@@ -85,6 +88,12 @@ export class RetentionGuard {
     if (handler === undefined) return null;
     this.#remember(handler, incarnation.id);
     return { reason: "handler-behind", handler };
+  }
+
+  /** Whether a handler keeps records in a log beyond its retention. */
+  holdsBack(handler: string, name: string): boolean {
+    const incarnation = this.#store.deps.logs.incarnation(name);
+    return incarnation !== null && this.#heldIn(incarnation).some((one) => one.handler === handler);
   }
 
   /** The worst of the logs that a handler was last seen to hold back, if it still does. */

@@ -32,10 +32,7 @@ const PAGE_BYTES_MAX = 262_144;
 export function readState(store: HandlerStore, { handler, name }: StateRequest): StateAnswer | null {
   const refusal = refusalOf(store, handler, name);
   if (refusal !== null) return { kind: "state-refused", refusal };
-  // Suppose that a rename has reached the Worker, but not this leader. A seat that is sold would read as
-  // free. Only the new code can tell whether the handler must wait, so the Worker has to ask again.
-  const control = store.control(handler)?.value;
-  if (store.declaration(handler) === undefined && !control?.pattern && !control?.isDeleted) return null;
+  if (store.mayBeRenamed(handler, name)) return null;
   const source = livingSource(store, handler, name);
   if (source === null) return { kind: "state", state: null, position: 0 };
   const cursors = store.cursorsOf(handler);
@@ -79,7 +76,8 @@ export function setState(store: HandlerStore, request: SetStateRequest): SetStat
   const cursors = store.cursorsOf(handler);
   const before = stateOf(cursors, source);
   if (before.revision !== request.revision) return { kind: "state-changed" };
-  const fields = [...new Set([...(before.state?.fields ?? []), ...state.fields])];
+  const known = before.state?.version === state.version ? before.state.fields : [];
+  const fields = [...new Set([...known, ...state.fields])];
   const isWritten = store.save(cursors, () => {
     writeAppState(cursors, source.incarnation, { state: { ...state, fields }, results: [] });
     // A job in flight began with the old state, and would overwrite this one. The move drops its result. A

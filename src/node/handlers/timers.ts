@@ -211,8 +211,9 @@ export class Timers {
 
   #block(timer: Timer): void {
     if (this.#isBlocked(timer.log)) return;
+    // The oldest timer sets the pace. Otherwise each new one would have all others read again in seconds.
+    if (this.#blocked.size === 0) this.#retryAt = this.#nextAttemptAt(timer);
     this.#blocked.add(timer.log);
-    this.#retryAt = Math.min(this.#retryAt, this.#nextAttemptAt(timer));
   }
 
   #nextAttemptAt({ at }: Timer): number {

@@ -164,9 +164,18 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
     if (result.kind === "lost") return afterLostCall(cursor, job, context);
     const effects = afterJob(cursor, job, result, context);
     // A full shard still accepts new positions, so that a backlog can be handled and then trimmed.
-    return isOnlyCursor(effects) || !deps.storageLimit.isFull ? effects : postponed(FULL);
+    return isOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
   });
   return null;
+}
+
+/**
+ * Suppose that a shard is full of records that retention keeps for this handler. Only the handler can free
+ * that space, so it may use the reserve.
+ */
+function hasSpace({ deps, term, handler, item }: TurnContext): boolean {
+  const { isFull, hasReserve } = deps.storageLimit;
+  return !isFull || (hasReserve && term.store.retention.holdsBack(handler.name, item.log));
 }
 
 function nextJob(turn: TurnContext, source: HandlerSource, batches: readonly StoredBatch[]): Job {

@@ -24,6 +24,10 @@ export function serveCall(
   { pending, awaitsResult }: ServeContext,
   append: (appending: PendingRequest) => void,
 ): void {
+  if (deps.handlers.store?.mayBeRenamed(call.handler, call.log)) {
+    pending.answer(failure(deps, "not-leader"));
+    return;
+  }
   let incarnation = 0;
   const appending = new PendingRequest((answer) => {
     awaitsResult();

@@ -128,6 +128,11 @@ export class StorageLimit implements BackgroundTask {
     return this.#usedBytes > this.#limit;
   }
 
+  /** Whether a full shard can still afford a write that lets it free space afterwards. */
+  get hasReserve(): boolean {
+    return this.#usedBytes <= this.highWaterMark + this.#reserveBytes / 4;
+  }
+
   /** Whether this node is close to refusing records. */
   get isShort(): boolean {
     return this.bytes > this.highWaterMark - this.#reserveBytes;

@@ -81,10 +81,26 @@ describe.each<Partial<HandlerOptions>>([{}, { state: {} }, { state: {}, from: "t
   },
 );
 
-it("a leader that does not have a new name yet shows no state under it", async () => {
+it("a renamed handler warns that it would repeat old records, and can still get a from", async () => {
+  const app = await aged();
+  await app.deployAll([charging("bill")]);
+  expect(app.status()?.blockedBy).toContain('from: "tail"');
+  app.append("in/a", 2);
+  await app.pass(2 * minuteMs);
+  await app.deployAll([charging("bill", { from: "tail" })]);
+  deleteOld(app);
+  await app.untilIdle();
+  expect(app.read()).toEqual(["old 1", "bill 2"]);
+});
+
+it("a leader that does not have a new name yet shows no state and takes no call under it", async () => {
   const app = await aged({ state: {} });
   const read = () => app.ask({ kind: "state", handler: "bill", name: "in/a" });
-  expect(read()).toMatchObject({ kind: "failure" });
+  expect([read(), app.ask(calling("in/a", 2, "x", 0))]).toMatchObject([
+    { kind: "failure" },
+    { kind: "failure" },
+  ]);
+  expect(app.read("in/a")).toEqual([1]);
   await app.deployAll([charging("bill", { state: {} })]);
   await app.deployAll([charging("old", { state: {} })]);
   expect(read()).toMatchObject({ kind: "failure" });

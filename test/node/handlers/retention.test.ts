@@ -115,7 +115,7 @@ describe("a log that keeps too much for a handler", () => {
     },
   );
 
-  it("refuses them before it fills a small shard, where its handler could store no state", async () => {
+  it("refuses them before it fills a small shard", async () => {
     const app = await new Ledger({ nodes: 1, options: { storageBytesMax: 2_000_000 } }).open();
     app.do(keeping({ records: 1 }));
     pause(app);
@@ -130,8 +130,18 @@ describe("a log that keeps too much for a handler", () => {
     expect(app.read("in/a")).toHaveLength(1);
   });
 
-  it("makes outputs to it wait, and loses none", async () => {
-    const app = new HandlerApp({ options });
+  /** An app whose storage is short, but not full. */
+  function crowded(): HandlerApp {
+    const app = new HandlerApp({ options: { ...options, storageBytesMax: 8_000_000 } });
+    for (const _ of range(0, 40)) app.append("filler", "x".repeat(100_000));
+    return app;
+  }
+
+  it.each([
+    ["takes outputs, so that their source goes on", () => new HandlerApp({ options }), 11],
+    ["makes outputs wait if storage is short, and loses none", crowded, 10],
+  ])("%s", async (_, create, length) => {
+    const app = create();
     await app.deploy({ allowLoops: true, timeout: "10m" }, async ({ json }, { emit }) => {
       if (json === "slow") await app.io(20_000);
       if (json === "send") emit("in/a", { json: "sent" });
@@ -141,13 +151,13 @@ describe("a log that keeps too much for a handler", () => {
     await app.pass(2_000);
     app.append("in/b", "send");
     await app.pass(10_000);
-    expect(app.read("in/a")).toHaveLength(10);
+    expect(app.read("in/a")).toHaveLength(length);
     await app.untilIdle();
     expect([app.read().at(-1), app.letters()]).toEqual(["sent", []]);
   });
 
   it("takes the outputs of a log that it emits to, so that the two don't wait for each other", async () => {
-    const app = new HandlerApp({ options });
+    const app = crowded();
     await app.deploy({ allowLoops: true, maxBatchSize: 1 }, ({ json }, { emit, log }) => {
       if (json === 1) emit(log === "in/a" ? "in/b" : "in/a", { json: 0 });
     });
@@ -161,6 +171,21 @@ describe("a log that keeps too much for a handler", () => {
     await app.untilIdle(5 * minuteMs);
     expect(app.read()).toHaveLength(40);
   });
+});
+
+it("a shard that is full of records for a handler with state recovers when that is resumed", async () => {
+  const app = await new Ledger({ nodes: 1, options: { storageBytesMax: 3_000_000 } }).open();
+  for (const at of range(0, 30)) app.do(keeping({ records: 1 }, `in/${at}`));
+  pause(app);
+  const append = (log: string, bytes: number) => app.ask(doing(appending(log, ["1".padEnd(bytes)])));
+  for (let at = 0; append(`in/${at % 30}`, 20_000).kind === "outcome"; ) at += 1;
+  expect(append("other", 1)).toMatchObject({ reason: "storage-full" });
+  resume(app);
+  for (const _ of range(0, 30)) {
+    append("other", 1);
+    await app.pass(1_000);
+  }
+  expect([app.status()?.lag, append("other", 1).kind]).toEqual([0, "outcome"]);
 });
 
 describe("a trim by hand", () => {

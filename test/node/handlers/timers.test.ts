@@ -1,5 +1,6 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
+import { HandlerMetadata } from "../../../src/node/handlers/metadata.ts";
 import { range } from "../../core/handlers/records.ts";
 import { doing, newNodes } from "../splitting.ts";
 import { appending, deployed, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
@@ -190,6 +191,20 @@ it.each<[string, (app: HandlerApp) => unknown, number]>([
   app.do({ kind: "delete", name: "filler" });
   await app.pass(3 * minuteMs);
   expect(fired()).toEqual(logs.map(() => delays));
+});
+
+it("a full shard reads its waiting timers ever more rarely, although new ones come due", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1, options: { storageBytesMax: 2_000_000 } }));
+  for (const at of range(0, 150)) app.append(`in/${at}`, [`in/${at}`, 20_000 + 4_000 * at]);
+  await app.pass(1_000);
+  const fill = (bytes: number) => app.ask(doing(appending("filler", ["x".repeat(bytes)])));
+  for (const bytes of [200_000, 5_000]) while (fill(bytes).kind === "outcome");
+  const read = vi.spyOn(HandlerMetadata.prototype, "read");
+  await app.pass(10 * minuteMs);
+  const reads = read.mock.calls.filter(([key]) => key.startsWith("timer ")).length;
+  read.mockRestore();
+  expect(reads).toBeGreaterThan(150);
+  expect(reads).toBeLessThan(150 * 20);
 });
 
 it("timers that are due next week wake no node until then", async () => {

@@ -9,7 +9,7 @@ import type { Created } from "../../../core/log/outcome.ts";
 import { type Settings, settingKeys, settingsTable } from "../../../core/log/settings.ts";
 import { createCommand, plainSettings } from "../../../core/log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../../core/log/types.ts";
-import { assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
+import { allows, assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
 import {
   consistencyQuery,
   fencingToken,
@@ -19,6 +19,7 @@ import {
   nativeProducerHeaders,
   producerOf,
 } from "../../../protocol/http/parameters.ts";
+import { ProblemError } from "../../../protocol/http/problem.ts";
 import { invalidBody } from "../../../protocol/http/validation.ts";
 import * as z from "../../../protocol/http/zod.ts";
 import type { Description, LogsQuery, LogsResult } from "../../../protocol/transport/requests.ts";
@@ -297,13 +298,16 @@ const trimInput = z
 /** `POST …/logs/{log}/trim`. */
 export const trimLog = route({
   summary: "Trim the oldest records",
-  description: "A trim can't be undone. Idempotent.",
+  description: "A trim can't be undone. Idempotent. `force` needs `admin` on all logs.",
   allows: "admin",
   problems: [...noWrite, "beyond-tail", "unhandled-records"],
   params: logParams,
   body: trimInput,
   responses: changed,
-  async handle({ c, params: { log: name }, body, context }) {
+  async handle({ c, params: { log: name }, body, grant, context }) {
+    // A tenant could otherwise drop a debit before it reaches the balance, and keep that balance.
+    if (body.force && !allows(grant, "admin", ""))
+      throw new ProblemError("forbidden", "To force a trim, the token must allow `admin` on all logs.");
     const answer = await change(await context(), { kind: "trim", name, ...body });
     purgeCachedPages(c, name);
     return answer;

@@ -200,7 +200,7 @@ test("a renamed handler is blocked in the status, and for those who wait for it"
 });
 
 test("a handler that is behind refuses trims and then appends, until a trim is forced", async () => {
-  const { app, api, client, bill } = await setUp();
+  const { app, api, as, client, bill } = await setUp();
   const log = client.log("in/a");
   await log.create({ retention: { records: 1 } });
   await bill.pause();
@@ -213,6 +213,30 @@ test("a handler that is behind refuses trims and then appends, until a trim is f
   );
   expect(await api.appendRecords("in/a", { json: 1 })).toMatchObject(problem(409, "handler-behind"));
   expect((await bill.get()).heldBack).toEqual({ log: "in/a", records: 100_999, refusesAppends: true });
+  const forced = as(["admin"], "in/").sendJson("POST", "/v1/logs/in%2Fa/trim", { before: 1, force: true });
+  expect(await forced).toMatchObject(problem(403, "forbidden"));
   await log.trim(100_000, { force: true });
   expect(await log.append({ json: 1 })).toMatchObject({ start: 101_000 });
+});
+
+const keepingSum = { version: 1, migrate: ({ sum }: { sum: number }) => ({ sum }) };
+
+test("a state that is set during a rollback gets the newer code's field again", async () => {
+  const { app, bill } = await setUp();
+  const newer = app.definition({ ...keepingSum, state: { sum: 0, limit: 100 } });
+  await deploy(app, newer);
+  await bill.call("in/a", { json: 5 });
+  await deploy(app, app.definition());
+  for await (const { log, revision } of bill.states()) await bill.setState(log, { sum: 6 }, { revision });
+  await deploy(app, newer);
+  expect((await bill.state("in/a")).state).toEqual({ sum: 6, limit: 100 });
+});
+
+test("a field that a migration has dropped can be added again", async () => {
+  const { app, bill } = await setUp({ state: { sum: 0, limit: 1 } });
+  await bill.call("in/a", { json: 5 });
+  await deploy(app, app.definition(keepingSum));
+  await bill.call("in/a", { json: 1 });
+  await deploy(app, app.definition({ ...keepingSum, state: { sum: 0, limit: 100 } }));
+  expect((await bill.state("in/a")).state).toEqual({ sum: 6, limit: 100 });
 });
