@@ -37,6 +37,7 @@ const above: Readonly<Record<string, RegExp>> = {
   "core/log": /^core\/backup\//,
   "protocol/transport": /^protocol\/(?!transport)/,
   "node/storage": /^(isolate|protocol|routing)\//,
+  "node/store": /^(isolate|protocol|routing|core\/(handlers|backup|log(?!\/(bytes|packed))))\//,
   "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
@@ -49,7 +50,7 @@ const above: Readonly<Record<string, RegExp>> = {
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
   ["storage", "alarm.ts", "measures.ts"],
-  ["known-splits.ts", "transactions.ts"],
+  ["store", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],

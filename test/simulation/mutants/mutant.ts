@@ -39,3 +39,13 @@ export const hasSnapshots = (plan: Plan): boolean =>
 
 export const hasSegments = (plan: Plan): boolean =>
   isLively(plan) && plan.options.archive.rule.afterBytes === 1 && plan.options.archive.segmentBytes === 1;
+
+/**
+ * A known fault in code that the simulator does not run, or reaches only once in many thousand seeds. So
+ * tests must find it.
+ */
+export interface TestedMutant extends Mutant {
+  /** The file of these tests, and a part of their names. */
+  readonly tests: string;
+  readonly named: string;
+}

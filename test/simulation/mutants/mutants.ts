@@ -20,11 +20,11 @@ import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { type HandlerMutant, handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
-import type { Mutant } from "./mutant.ts";
+import type { Mutant, TestedMutant } from "./mutant.ts";
 import { mutants } from "./mutant-list.ts";
 import { MutatedCopy } from "./mutated-copy.ts";
 import { type SplitMutant, splitMutants } from "./split-mutants.ts";
-import { type TestedMutant, testedMutants } from "./tested-mutants.ts";
+import { testedMutants } from "./tested-mutants.ts";
 
 const seedsMax = 5_000;
 

@@ -1,14 +1,5 @@
-import type { Mutant } from "./mutant.ts";
-
-/**
- * A known fault in code that the simulator does not run, or reaches only once in many thousand seeds. So
- * tests must find it.
- */
-export interface TestedMutant extends Mutant {
-  /** The file of these tests, and a part of their names. */
-  readonly tests: string;
-  readonly named: string;
-}
+import type { TestedMutant } from "./mutant.ts";
+import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
   {
@@ -261,4 +252,5 @@ export const testedMutants: readonly TestedMutant[] = [
     tests: "test/node/handlers/commit.test.ts",
     named: "stored once",
   },
+  ...storeMutants,
 ];

@@ -1,0 +1,263 @@
+/**
+ * The rows of the write-ahead log: a queue in which each row has a number. Overwriting a row is billed once,
+ * and inserting and deleting it twice. So rows are allocated in extents of 64, which are used again. The
+ * directory is one more row. It lists the extents in order, and changes only when one is filled or freed.
+ *
+ * Invariants, which make a lost or stale row show:
+ * - All rows of an extent exist. An unused one is blank, or has a number from an earlier use.
+ * - The last extent is never full, because its last row is written together with the next directory.
+ */
+
+import { listOf, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { crc32c } from "../../core/raft/crc32c.ts";
+import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import { column, firstValue, type Sql } from "../storage/database.ts";
+import { damage, verified, withChecksum } from "./checksums.ts";
+
+export const EXTENT_ROWS = 64;
+
+/** An unused row keeps its bytes up to this size. A larger one is worth a write that clears it. */
+export const KEPT_BYTES_MAX = 4_096;
+
+/** Has a column of its own, so that finding an entry reads no other row's data. */
+export interface RowHeader {
+  /** Counts all rows that the log has had. It is 0 in a blank row. */
+  readonly number: number;
+  /** The row replaces all entries from this index on, with its own `count` entries. */
+  readonly from: Index;
+  readonly count: number;
+  /** The size of the data in all earlier rows, and in this one. */
+  readonly offset: number;
+  readonly bytes: number;
+  readonly dataChecksum: number;
+}
+
+/** The last entry that the log has dropped. */
+export interface CompactionPoint {
+  readonly index: Index;
+  readonly term: Term;
+}
+
+interface Extent {
+  /** Its rows are at the slots from `id * EXTENT_ROWS` on. */
+  readonly id: number;
+  /** The lowest `from` of its rows. It is 0 until the extent is full. */
+  readonly from: number;
+}
+
+interface Directory {
+  readonly compacted: CompactionPoint;
+  /** The number of the first row in use, which is in the first extent. */
+  readonly first: number;
+  readonly extents: readonly Extent[];
+  /** The ids of the unused extents. */
+  readonly spares: readonly number[];
+}
+
+const headerCodec = tuple<RowHeader>({
+  number: toNatural,
+  from: toRaftIndex,
+  count: toNatural,
+  offset: toNatural,
+  bytes: toNatural,
+  dataChecksum: toNatural,
+});
+
+const directoryCodec = tuple<Directory>({
+  compacted: tuple<CompactionPoint>({ index: toRaftIndex, term: toNatural }),
+  first: toNatural,
+  extents: listOf(tuple<Extent>({ id: toNatural, from: toNatural })),
+  spares: listOf({ read: toNatural, write: (id) => id }),
+});
+
+const blank = { number: 0, from: toIndex(0), count: 0, offset: 0, bytes: 0, dataChecksum: 0 };
+
+/** The number of the first row in the same extent. */
+const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
+
+/** Reads throw `StorageError`. Changes must be made in a transaction, unless their comment says otherwise. */
+export class LogRows {
+  readonly #sql: Sql;
+  #directory: Directory;
+  /** The headers of the extents that were needed so far, by `extentStart`. */
+  readonly #headers = new Map<number, RowHeader[]>();
+  #next: number;
+
+  constructor(sql: Sql) {
+    this.#sql = sql;
+    const stored = firstValue(sql, "SELECT data FROM wal_directory");
+    this.#directory = verified(directoryCodec, stored, "the log's directory");
+    const { first, extents } = this.#directory;
+    const start = extentStart(first) + (extents.length - 1) * EXTENT_ROWS;
+    const used = this.#headersAround(start).findLastIndex(({ number }) => number >= start) + 1;
+    if (used === EXTENT_ROWS) throw damage("the log's directory is stale");
+    this.#next = start + used;
+    for (let number = Math.max(first, start); number < this.#next; number += 1) this.header(number);
+  }
+
+  /** Creates a queue without a row. */
+  static create(sql: Sql): void {
+    const compacted = { index: toIndex(0), term: 0 };
+    const directory = { compacted, first: EXTENT_ROWS, extents: [{ id: 0, from: 0 }], spares: [] };
+    sql.exec("CREATE TABLE wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
+    sql.exec("CREATE TABLE wal_directory (data BLOB)");
+    sql.exec("INSERT INTO wal_directory VALUES (?)", withChecksum(directoryCodec, directory));
+    allocate(sql, 0);
+  }
+
+  get compacted(): CompactionPoint {
+    return this.#directory.compacted;
+  }
+
+  get first(): RowHeader {
+    return this.header(this.#directory.first);
+  }
+
+  get last(): RowHeader {
+    return this.header(this.#next - 1);
+  }
+
+  /** Whether the next `push` is a single statement, which needs no transaction. */
+  get hasRoom(): boolean {
+    return (this.#next + 1) % EXTENT_ROWS !== 0;
+  }
+
+  header(number: number): RowHeader {
+    const header = this.#headersAround(number)[number % EXTENT_ROWS];
+    if (header?.number !== number) throw damage(`row ${number} of the log is stale`);
+    return header;
+  }
+
+  data({ number, dataChecksum }: RowHeader): Uint8Array {
+    const stored = firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", this.#slotOf(number));
+    const data = typeof stored === "object" && stored !== null ? new Uint8Array(stored) : null;
+    if (data === null || crc32c(data) !== dataChecksum) throw damage(`row ${number} of the log is damaged`);
+    return data;
+  }
+
+  /**
+   * The newest row that begins at or before `index`. Its entries from `until` on were replaced by later rows.
+   */
+  find(index: number): { readonly row: RowHeader; readonly until: number } {
+    const { first, extents } = this.#directory;
+    let until = Infinity;
+    for (let number = this.#next - 1; number >= first; number -= 1) {
+      const lowest = extents[this.#extentOf(number)]?.from ?? 0;
+      if (lowest > index) {
+        until = Math.min(until, lowest);
+        number = extentStart(number);
+        continue;
+      }
+      const row = this.header(number);
+      if (row.from <= index) return { row, until };
+      until = Math.min(until, row.from);
+    }
+    throw damage(`the log has no row for entry ${index}`);
+  }
+
+  push(from: Index, count: number, data: Uint8Array): RowHeader {
+    const number = this.#next;
+    const { offset, bytes } = number === this.#directory.first ? blank : this.last;
+    const header = {
+      number,
+      from,
+      count,
+      offset: offset + bytes,
+      bytes: data.length,
+      dataChecksum: crc32c(data),
+    };
+    const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ? RETURNING slot";
+    const slot = firstValue(this.#sql, update, withChecksum(headerCodec, header), data, this.#slotOf(number));
+    // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
+    if (slot === null) throw damage(`row ${number} of the log is missing`);
+    this.#headersAround(number)[number % EXTENT_ROWS] = header;
+    this.#next += 1;
+    if (this.#next % EXTENT_ROWS === 0) this.#beginExtent();
+    return header;
+  }
+
+  #beginExtent(): void {
+    const { first, extents, spares } = this.#directory;
+    const used = this.#headersAround(this.#next - 1).filter(({ number }) => number >= first);
+    const from = Math.min(...used.map((row) => row.from));
+    const full = extents.map((extent) => (extent === extents.at(-1) ? { ...extent, from } : extent));
+    const id = spares[0] ?? 1 + Math.max(...extents.map((extent) => extent.id));
+    if (spares.length === 0) allocate(this.#sql, id);
+    this.#headers.set(this.#next, []);
+    this.#write({ extents: [...full, { id, from: 0 }], spares: spares.slice(1) });
+  }
+
+  /** Frees the rows before the number `first`. */
+  shift(first: number, compacted: CompactionPoint): void {
+    const { first: old, extents, spares } = this.#directory;
+    for (let number = old; number < first; number += 1)
+      if (this.header(number).bytes > KEPT_BYTES_MAX) this.#clear(number, 1);
+    for (const start of this.#headers.keys()) if (start < extentStart(first)) this.#headers.delete(start);
+    const freed = extents.slice(0, this.#extentOf(first)).map(({ id }) => id);
+    this.#write({ first, compacted, extents: extents.slice(freed.length), spares: [...spares, ...freed] });
+  }
+
+  get spareRows(): number {
+    return this.#directory.spares.length * EXTENT_ROWS;
+  }
+
+  /** Deletes up to `count` unused extents. */
+  dropSpares(count: number): void {
+    const { spares } = this.#directory;
+    for (const id of spares.slice(0, count))
+      this.#sql.exec(
+        "DELETE FROM wal WHERE slot >= ? AND slot < ?",
+        id * EXTENT_ROWS,
+        (id + 1) * EXTENT_ROWS,
+      );
+    this.#write({ spares: spares.slice(count) });
+  }
+
+  /** Clears the unused rows before the first row and after the last one, in their two extents. */
+  clearEnds(): void {
+    const { first } = this.#directory;
+    this.#clear(extentStart(first), first % EXTENT_ROWS);
+    this.#clear(this.#next, EXTENT_ROWS - (this.#next % EXTENT_ROWS));
+  }
+
+  #clear(number: number, count: number): void {
+    const slot = this.#slotOf(number);
+    const update = "UPDATE wal SET header = ?, data = x'' WHERE slot >= ? AND slot < ? AND length(data) > 0";
+    this.#sql.exec(update, withChecksum(headerCodec, blank), slot, slot + count);
+  }
+
+  #write(change: Partial<Directory>): void {
+    this.#directory = { ...this.#directory, ...change };
+    this.#sql.exec("UPDATE wal_directory SET data = ?", withChecksum(directoryCodec, this.#directory));
+  }
+
+  /** Which of the directory's extents has a row. */
+  #extentOf(number: number): number {
+    return (extentStart(number) - extentStart(this.#directory.first)) / EXTENT_ROWS;
+  }
+
+  #slotOf(number: number): number {
+    const extent = this.#directory.extents[this.#extentOf(number)];
+    if (extent === undefined) throw damage(`the log's directory lacks row ${number}`);
+    return extent.id * EXTENT_ROWS + (number % EXTENT_ROWS);
+  }
+
+  #headersAround(number: number): RowHeader[] {
+    const start = extentStart(number);
+    const known = this.#headers.get(start);
+    if (known !== undefined) return known;
+    const slot = this.#slotOf(start);
+    const query = "SELECT header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
+    const stored = column(this.#sql, query, slot, slot + EXTENT_ROWS);
+    if (stored.length < EXTENT_ROWS) throw damage("a row of the log is missing");
+    const headers = stored.map((header) => verified(headerCodec, header, "a header in the log"));
+    this.#headers.set(start, headers);
+    return headers;
+  }
+}
+
+function allocate(sql: Sql, extent: number): void {
+  const header = withChecksum(headerCodec, blank);
+  for (let at = 0; at < EXTENT_ROWS; at += 1)
+    sql.exec("INSERT INTO wal VALUES (?, ?, x'')", extent * EXTENT_ROWS + at, header);
+}

@@ -1,0 +1,50 @@
+/**
+ * The memory that all stores of an isolate share. Several nodes may live in one isolate, and the platform
+ * evicts them without notice. So nothing has to be given back: what a lost node has used ages out.
+ */
+
+import { LRUCache } from "lru-cache";
+
+export interface MemoryLimits {
+  /** Decoded pages and rows. */
+  readonly cacheBytes: number;
+  /** Changes that no checkpoint has taken yet. Running checkpoints can hold as much again. */
+  readonly changeBytes: number;
+}
+
+export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 8_000_000, changeBytes: 6_000_000 };
+
+export class StoreMemory {
+  readonly #cache: LRUCache<object, () => void>;
+  readonly #changes: LRUCache<symbol, true>;
+
+  constructor(limits = defaultMemoryLimits) {
+    this.#cache = new LRUCache({ maxSize: limits.cacheBytes, dispose: (forget) => forget() });
+    this.#changes = new LRUCache({ maxSize: limits.changeBytes });
+  }
+
+  /** Counts an item that its owner has cached. `forget` is called when it must go, which may be at once. */
+  cache(item: object, bytes: number, forget: () => void): void {
+    if (bytes > this.#cache.maxSize) forget();
+    else this.#cache.set(item, forget, { size: bytes });
+  }
+
+  touch(item: object): void {
+    this.#cache.get(item);
+  }
+
+  evict(item: object): void {
+    this.#cache.delete(item);
+  }
+
+  /** Notes how much a store's changes take. If that is too much, the quietest stores lose their room. */
+  reserve(store: symbol, bytes: number): void {
+    this.#changes.delete(store);
+    if (bytes > 0) this.#changes.set(store, true, { size: bytes });
+  }
+
+  /** A store that has changes and no room must begin a checkpoint. */
+  hasRoom(store: symbol): boolean {
+    return this.#changes.has(store);
+  }
+}

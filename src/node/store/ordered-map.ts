@@ -1,0 +1,192 @@
+/**
+ * A durable ordered map. Changes collect in memory, and a checkpoint writes them to pages in small steps.
+ * What a crash loses, the caller applies again from its log: see `store.ts`.
+ *
+ * A checkpoint takes the changes so far, and later ones collect on top of them. So it ends under any load,
+ * and a range that it deletes can't take a later key with it.
+ *
+ * Invariant: a page's start is a prefix of its first key. Suppose that a customer's name is in a key, and is
+ * erased. No bound may keep that name.
+ */
+
+import { toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
+import { type Database, firstValue, type Sql } from "../storage/database.ts";
+import { verified, withChecksum } from "./checksums.ts";
+import { AFTER_KEYS, type KeyValue, type MapChange, type MapView } from "./keys.ts";
+import type { StoreMemory } from "./memory.ts";
+import { Memtable } from "./memtable.ts";
+import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
+import { PageTable } from "./page-table.ts";
+
+export interface MapOptions {
+  /** The largest page with more than one key. */
+  readonly pageBytes: number;
+  /** A step ends once it has read or written about this much. */
+  readonly stepBytes: number;
+}
+
+/** The pages have all changes up to `complete`, some up to `begun`, and no later one. */
+export interface CheckpointIndexes {
+  readonly complete: Index;
+  readonly begun: Index;
+}
+
+const indexesCodec = tuple<CheckpointIndexes>({ complete: toRaftIndex, begun: toRaftIndex });
+
+interface Checkpoint {
+  readonly changes: Memtable;
+  /** The changes before this place are in the pages. */
+  next: string;
+}
+
+export class OrderedMap implements MapView {
+  readonly #database: Pick<Database, "sql" | "transactionSync">;
+  readonly #options: MapOptions;
+  readonly #pages: PageTable;
+  #recent: Memtable;
+  #checkpoint: Checkpoint | null = null;
+  #indexes: CheckpointIndexes;
+
+  /** The caller must apply the changes after `indexes.complete` up to `indexes.begun` before any read. */
+  constructor(database: Pick<Database, "sql" | "transactionSync">, memory: StoreMemory, options: MapOptions) {
+    this.#database = database;
+    this.#options = options;
+    this.#pages = new PageTable(database.sql, memory);
+    this.#recent = new Memtable(this.#pages);
+    const stored = firstValue(database.sql, "SELECT data FROM checkpoint");
+    this.#indexes = verified(indexesCodec, stored, "the checkpoint");
+  }
+
+  static create(sql: Sql): void {
+    const none = { complete: toIndex(0), begun: toIndex(0) };
+    PageTable.create(sql);
+    sql.exec("CREATE TABLE checkpoint (data BLOB)");
+    sql.exec("INSERT INTO checkpoint VALUES (?)", withChecksum(indexesCodec, none));
+  }
+
+  get indexes(): CheckpointIndexes {
+    return this.#indexes;
+  }
+
+  /** The memory of the changes that no checkpoint has taken yet. */
+  get recentBytes(): number {
+    return this.#recent.bytes;
+  }
+
+  get isCheckpointing(): boolean {
+    return this.#checkpoint !== null;
+  }
+
+  get(key: string): Uint8Array | null {
+    return this.#recent.get(key);
+  }
+
+  scan(from: string, until: string): Iterable<KeyValue> {
+    return this.#recent.scan(from, until);
+  }
+
+  /** Reads nothing and writes nothing. */
+  apply(change: MapChange): void {
+    this.#recent.apply(change);
+  }
+
+  /** Takes all changes so far, which must be those up to `index`. */
+  beginCheckpoint(index: Index): void {
+    invariant(this.#checkpoint === null && index >= this.#indexes.begun, "a checkpoint can't begin");
+    this.#writeIndexes({ ...this.#indexes, begun: index });
+    this.#checkpoint = { changes: this.#recent, next: this.#recent.nextChange("") };
+    this.#recent = new Memtable(this.#recent);
+  }
+
+  /** Writes the next pages, in one transaction. The last step moves `indexes.complete`. */
+  continueCheckpoint(): void {
+    const checkpoint = this.#checkpoint;
+    invariant(checkpoint !== null, "no checkpoint is running");
+    this.#database.transactionSync(() => {
+      let room = this.#options.stepBytes;
+      while (room > 0 && checkpoint.next < AFTER_KEYS) room -= this.#rewrite(checkpoint, room);
+      if (checkpoint.next < AFTER_KEYS) return;
+      this.#writeIndexes({ ...this.#indexes, complete: this.#indexes.begun });
+      this.#recent.base = this.#pages;
+      this.#checkpoint = null;
+    });
+  }
+
+  #writeIndexes(indexes: CheckpointIndexes): void {
+    this.#database.sql.exec("UPDATE checkpoint SET data = ?", withChecksum(indexesCodec, indexes));
+    this.#indexes = indexes;
+  }
+
+  /** Rewrites the page of the next change, with any neighbors that it joins. Returns the bytes that took. */
+  #rewrite(checkpoint: Checkpoint, room: number): number {
+    const { pageBytes, stepBytes } = this.#options;
+    const merge = new PageMerge(checkpoint, this.#pages.pageAt(checkpoint.next), stepBytes);
+    // This is also how a large range goes: its pages come out empty, and each joins the next.
+    while (merge.hasShrunkBelow(SMALL_SHARE * pageBytes) && merge.oldBytes < room)
+      merge.append(this.#pages.pageAfter(merge.last));
+    if (merge.hasLostStart) merge.prepend(this.#pages.pageBefore(merge.first));
+    this.#pages.replace(merge.old, paginate(merge.first.from, merge.last.until, merge.items, pageBytes));
+    checkpoint.next = checkpoint.changes.nextChange(merge.reached);
+    return Math.max(merge.oldBytes, merge.bytes, SMALL_SHARE * pageBytes);
+  }
+}
+
+/** Consecutive pages, and their items after a checkpoint's changes. */
+class PageMerge {
+  readonly old: MapPage[] = [];
+  first: MapPage;
+  last: MapPage;
+  items: KeyValue[] = [];
+  oldBytes = 0;
+  bytes = 0;
+  /** The items have the changes before this place. */
+  reached = "";
+  readonly #checkpoint: Checkpoint;
+  readonly #bytesMax: number;
+
+  constructor(checkpoint: Checkpoint, page: MapPage, bytesMax: number) {
+    this.#checkpoint = checkpoint;
+    this.#bytesMax = bytesMax;
+    this.first = page;
+    this.last = page;
+    this.append(page);
+  }
+
+  /** Whether the next page should join these. One that was small before has a large value as its neighbor. */
+  hasShrunkBelow(bytes: number): boolean {
+    const hasNext = this.reached === this.last.until && this.reached < AFTER_KEYS;
+    return hasNext && this.bytes < Math.min(bytes, this.oldBytes);
+  }
+
+  /** Whether the first bound came from a key that is gone. */
+  get hasLostStart(): boolean {
+    return !(this.items[0]?.[0] ?? "").startsWith(this.first.from);
+  }
+
+  append(page: MapPage): void {
+    const { changes, next } = this.#checkpoint;
+    this.old.push(page);
+    this.last = page;
+    this.oldBytes += page.bytes;
+    this.reached = page.until;
+    for (const item of changes.scan(page.from, page.until)) {
+      // All changes may be in one page's range, as when one log is busy. The rest waits for the next step.
+      if (this.bytes >= this.#bytesMax && item[0] > next) {
+        this.reached = item[0];
+        break;
+      }
+      this.items.push(item);
+      this.bytes += itemBytes(item);
+    }
+    for (const item of page.scan(this.reached, page.until)) this.items.push(item);
+  }
+
+  /** The checkpoint has passed this page, so it has no changes left. */
+  prepend(page: MapPage): void {
+    this.old.unshift(page);
+    this.first = page;
+    this.oldBytes += page.bytes;
+    this.items = [...page.scan(page.from, page.until), ...this.items];
+  }
+}

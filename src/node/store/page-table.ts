@@ -1,0 +1,106 @@
+/**
+ * The pages in SQLite, which finds each by the start of its range.
+ *
+ * Invariant: the ranges cover all possible keys, without a gap. So a key that no page covers means that a row
+ * is lost. It never means that the key is absent.
+ */
+
+import type { Sql, SqlValue } from "../storage/database.ts";
+import { damage, verified, withChecksum } from "./checksums.ts";
+import { AFTER_KEYS, type KeyValue, keyTree, type MapView } from "./keys.ts";
+import type { StoreMemory } from "./memory.ts";
+import { MapPage, pageCodec } from "./page.ts";
+
+export class PageTable implements MapView {
+  readonly #sql: Sql;
+  readonly #memory: StoreMemory;
+  readonly #cached = keyTree<MapPage>();
+
+  constructor(sql: Sql, memory: StoreMemory) {
+    this.#sql = sql;
+    this.#memory = memory;
+  }
+
+  static create(sql: Sql): void {
+    // `WITHOUT ROWID` would save a row for each new page, but a search would read whole pages on its way.
+    sql.exec("CREATE TABLE pages (start TEXT PRIMARY KEY, data BLOB)");
+    insert(sql, MapPage.of("", AFTER_KEYS, []));
+  }
+
+  get(key: string): Uint8Array | null {
+    return key < AFTER_KEYS ? this.pageAt(key).get(key) : null;
+  }
+
+  *scan(from: string, until: string): Generator<KeyValue> {
+    if (from >= until || from >= AFTER_KEYS) return;
+    for (let page = this.pageAt(from); ; page = this.pageAfter(page)) {
+      yield* page.scan(from, until);
+      if (page.until >= until || page.until === AFTER_KEYS) return;
+    }
+  }
+
+  /** The page whose range has a key. Like the next two methods, it throws `StorageError`. */
+  pageAt(key: string): MapPage {
+    const cached = this.#cached.getPairOrNextLower(key)?.[1];
+    const page = cached !== undefined && key < cached.until ? cached : this.#read("<=", key);
+    if (key >= page.until) throw damage("a page is missing");
+    this.#memory.touch(page);
+    return page;
+  }
+
+  pageAfter({ until }: MapPage): MapPage {
+    const page = this.pageAt(until);
+    if (page.from !== until) throw damage("two pages overlap");
+    return page;
+  }
+
+  pageBefore({ from }: MapPage): MapPage {
+    const cached = this.#cached.nextLowerPair(from)?.[1];
+    const page = cached?.until === from ? cached : this.#read("<", from);
+    if (page.until !== from) throw damage("two pages don't meet");
+    return page;
+  }
+
+  /** Replaces consecutive pages with others for the same range. Must be called in a transaction. */
+  replace(old: readonly MapPage[], pages: readonly MapPage[]): void {
+    const starts = new Set(pages.map(({ from }) => from));
+    for (const { from } of old.filter((page) => !starts.has(page.from))) {
+      this.#sql.exec("DELETE FROM pages WHERE start = ?", from);
+      this.#evict(from);
+    }
+    for (const page of pages) {
+      const before = old.find(({ from }) => from === page.from);
+      if (before?.equals(page)) continue;
+      if (before === undefined) insert(this.#sql, page);
+      else this.#sql.exec("UPDATE pages SET data = ? WHERE start = ?", rowOf(page), page.from);
+      this.#cache(page);
+    }
+  }
+
+  #read(comparison: "<" | "<=", key: string): MapPage {
+    const query = `SELECT start, data FROM pages WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
+    const [row] = this.#sql.exec<{ start: SqlValue; data: SqlValue }>(query, key).toArray();
+    const page = new MapPage(verified(pageCodec, row?.data, "a page"));
+    if (page.from !== row?.start) throw damage("a page is in the wrong row");
+    this.#cache(page);
+    return page;
+  }
+
+  #cache(page: MapPage): void {
+    const cached = this.#cached;
+    this.#evict(page.from);
+    cached.set(page.from, page);
+    this.#memory.cache(page, page.memoryBytes, () => cached.delete(page.from));
+  }
+
+  #evict(from: string): void {
+    const page = this.#cached.get(from);
+    if (page !== undefined) this.#memory.evict(page);
+  }
+}
+
+const rowOf = ({ stored }: MapPage): Uint8Array => withChecksum(pageCodec, stored);
+
+function insert(sql: Sql, page: MapPage): void {
+  sql.exec("INSERT INTO pages VALUES (?, ?)", page.from, rowOf(page));
+}

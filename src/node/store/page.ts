@@ -1,0 +1,170 @@
+/** A page has all keys of one range, and is one row. This file has its format, and says where pages end. */
+
+import { ByteWriter, viewOf } from "../../core/log/bytes.ts";
+import { toBytes, toText, tuple } from "../../core/log/packed.ts";
+import type { KeyValue, MapView } from "./keys.ts";
+
+/** The stored form. Its checksum covers both bounds, so a page proves that a key between them is absent. */
+export interface StoredPage {
+  readonly from: string;
+  readonly until: string;
+  /** The keys in order, with a line feed between each two. */
+  readonly keys: Uint8Array;
+  /** Where each value ends in `values`, in four bytes. */
+  readonly ends: Uint8Array;
+  readonly values: Uint8Array;
+}
+
+export const pageCodec = tuple<StoredPage>({
+  from: toText,
+  until: toText,
+  keys: toBytes,
+  ends: toBytes,
+  values: toBytes,
+});
+
+const END_BYTES = 4;
+
+/** What V8 needs for a page's objects, and for each key besides its characters. */
+const PAGE_OVERHEAD_BYTES = 1_000;
+const KEY_OVERHEAD_BYTES = 40;
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+/** What a key and its value add to a page. */
+export const itemBytes = ([key, value]: KeyValue): number => key.length + 1 + END_BYTES + value.length;
+
+/** Immutable. Its reads only answer for the keys between its bounds. */
+export class MapPage implements MapView {
+  readonly stored: StoredPage;
+  readonly from: string;
+  readonly until: string;
+  readonly #keys: readonly string[];
+  readonly #ends: DataView;
+
+  constructor(stored: StoredPage) {
+    this.stored = stored;
+    this.from = stored.from;
+    this.until = stored.until;
+    this.#keys = stored.keys.length === 0 ? [] : decoder.decode(stored.keys).split("\n");
+    this.#ends = viewOf(stored.ends);
+  }
+
+  static of(from: string, until: string, items: readonly KeyValue[]): MapPage {
+    const ends = new ByteWriter(END_BYTES * items.length);
+    const values = new Uint8Array(items.reduce((sum, [, value]) => sum + value.length, 0));
+    let end = 0;
+    for (const [, value] of items) {
+      values.set(value, end);
+      end += value.length;
+      ends.number(end, END_BYTES);
+    }
+    const keys = encoder.encode(items.map(([key]) => key).join("\n"));
+    return new MapPage({ from: detached(from), until: detached(until), keys, ends: ends.finish(), values });
+  }
+
+  /** The sum of `itemBytes`. */
+  get bytes(): number {
+    const { keys, ends, values } = this.stored;
+    return keys.length === 0 ? 0 : keys.length + 1 + ends.length + values.length;
+  }
+
+  get memoryBytes(): number {
+    return (
+      PAGE_OVERHEAD_BYTES + this.bytes + this.stored.keys.length + KEY_OVERHEAD_BYTES * this.#keys.length
+    );
+  }
+
+  equals({ stored: other }: MapPage): boolean {
+    const { from, until, keys, ends, values } = this.stored;
+    if (from !== other.from || until !== other.until) return false;
+    return areEqual(values, other.values) && areEqual(keys, other.keys) && areEqual(ends, other.ends);
+  }
+
+  get(key: string): Uint8Array | null {
+    const at = this.#firstFrom(key);
+    return this.#keys[at] === key ? this.#value(at) : null;
+  }
+
+  *scan(from: string, until: string): Generator<KeyValue> {
+    const end = this.#firstFrom(until);
+    for (let at = this.#firstFrom(from); at < end; at += 1) yield [this.#keys[at] ?? "", this.#value(at)];
+  }
+
+  #value(at: number): Uint8Array {
+    const start = at === 0 ? 0 : this.#ends.getUint32(END_BYTES * (at - 1));
+    return this.stored.values.subarray(start, this.#ends.getUint32(END_BYTES * at));
+  }
+
+  #firstFrom(key: string): number {
+    let low = 0;
+    let high = this.#keys.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#keys[middle] ?? "") < key) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** A copy. In V8, a part of a string keeps the whole alive, which here is all keys of an older page. */
+const detached = (text: string): string => decoder.decode(encoder.encode(text));
+
+function areEqual(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false;
+  for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;
+  return true;
+}
+
+/** A page that shrinks below this share of the largest size joins its neighbor. */
+export const SMALL_SHARE = 0.25;
+
+/** Cuts the items of a range into pages of at most `bytesMax`. A larger value gets a page of its own. */
+export function paginate(
+  from: string,
+  until: string,
+  items: readonly KeyValue[],
+  bytesMax: number,
+): MapPage[] {
+  const pages: MapPage[] = [];
+  let restBytes = items.reduce((sum, item) => sum + itemBytes(item), 0);
+  let first = 0;
+  while (restBytes > bytesMax && first < items.length - 1) {
+    const next = bestCut(items, first, restBytes, bytesMax);
+    const page = MapPage.of(pages.at(-1)?.until ?? from, separatorAt(items, next), items.slice(first, next));
+    pages.push(page);
+    restBytes -= page.bytes;
+    first = next;
+  }
+  return [...pages, MapPage.of(pages.at(-1)?.until ?? from, until, items.slice(first))];
+}
+
+/**
+ * Where the page that begins at `first` should end: at the shortest separator that leaves neither side small
+ * (Bayer and Unterauer, "Prefix B-trees", 1977). Keys with a common prefix, such as those of one log, then
+ * tend to share a page. So a change to several of them writes one row.
+ */
+function bestCut(items: readonly KeyValue[], first: number, restBytes: number, bytesMax: number): number {
+  let best = { at: first + 1, length: Infinity };
+  let bytes = 0;
+  for (let at = first + 1; at < items.length; at += 1) {
+    const item = items[at - 1];
+    bytes += item ? itemBytes(item) : 0;
+    if (bytes > bytesMax) break;
+    const isBalanced = Math.min(bytes, restBytes - bytes) >= SMALL_SHARE * bytesMax;
+    const length = isBalanced ? separatorAt(items, at).length : Infinity;
+    if (length <= best.length) best = { at, length };
+  }
+  return best.at;
+}
+
+/** The shortest prefix of a key that sorts after the key before it. */
+function separatorAt(items: readonly KeyValue[], at: number): string {
+  const before = items[at - 1]?.[0] ?? "";
+  const key = items[at]?.[0] ?? "";
+  let shared = 0;
+  while (shared < before.length && before.charCodeAt(shared) === key.charCodeAt(shared)) shared += 1;
+  return key.slice(0, shared + 1);
+}

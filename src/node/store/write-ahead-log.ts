@@ -1,0 +1,248 @@
+/**
+ * The Raft log (paper figure 2). One write is one row, with its entries and the node's other durable state.
+ *
+ * No row in use is ever changed. To replace entries, a later row begins at an earlier index, as in etcd's
+ * log. So a truncation and the entries that follow it are atomic too.
+ */
+
+import {
+  listOf,
+  nullable,
+  pack,
+  packEntry,
+  toBytes,
+  tuple,
+  unpack,
+  unpackEntry,
+} from "../../core/log/packed.ts";
+import { type Entry, type Index, invariant, type Term, toIndex } from "../../core/raft/types.ts";
+import type { Database, Sql } from "../storage/database.ts";
+import { damage } from "./checksums.ts";
+import { type CompactionPoint, EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
+import type { StoreMemory } from "./memory.ts";
+
+/** What one cycle makes durable. */
+export interface LogWrite {
+  /** The entries from this index on are removed. Without it, the new ones follow the last. */
+  readonly truncateFrom?: Index;
+  readonly entries: readonly Entry[];
+  /** The encoded term, vote and sleep state. Without it, they stay. Each row repeats it, so keep it small. */
+  readonly state?: Uint8Array;
+}
+
+export interface LogSize {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+export interface WalOptions {
+  /** A larger write takes several rows. An entry is never cut. */
+  readonly rowBytes: number;
+  /** How many unused rows are kept, so that they can be overwritten. */
+  readonly spareRows: number;
+  /** A step of a compaction frees about this much. */
+  readonly stepBytes: number;
+}
+
+interface RowData {
+  readonly entries: readonly Entry[];
+  /** Null in all rows of a write but the last. */
+  readonly state: Uint8Array | null;
+}
+
+const dataCodec = tuple<RowData>({
+  entries: listOf({ write: packEntry, read: unpackEntry }),
+  state: nullable(toBytes),
+});
+
+/** What an entry takes besides its data: at most this in a row, and about this in memory. */
+const FRAMING_BYTES = 32;
+const OVERHEAD_BYTES = 300;
+
+/** The most extents that one step frees or deletes. */
+const STEP_EXTENTS = 16;
+
+/** Reads throw `StorageError` if a row is damaged, stale or missing. */
+export class WriteAheadLog {
+  readonly #database: Pick<Database, "sql" | "transactionSync">;
+  readonly #memory: StoreMemory;
+  readonly #options: WalOptions;
+  readonly #rows: LogRows;
+  readonly #cached = new Map<number, RowData>();
+  #state: Uint8Array;
+
+  /** Reads the end of the log, and writes nothing. */
+  constructor(database: Pick<Database, "sql" | "transactionSync">, memory: StoreMemory, options: WalOptions) {
+    this.#database = database;
+    this.#memory = memory;
+    this.#options = options;
+    this.#rows = new LogRows(database.sql);
+    const { state } = this.#read(this.#rows.last);
+    if (state === null) throw damage("the log ends inside a write");
+    this.#state = new Uint8Array(state);
+  }
+
+  static create(sql: Sql, state: Uint8Array): void {
+    LogRows.create(sql);
+    new LogRows(sql).push(toIndex(1), 0, pack(dataCodec.write({ entries: [], state })));
+  }
+
+  /** The state from the last write that had one. */
+  get state(): Uint8Array {
+    return this.#state;
+  }
+
+  get compacted(): CompactionPoint {
+    return this.#rows.compacted;
+  }
+
+  get lastIndex(): Index {
+    const { from, count } = this.#rows.last;
+    return toIndex(from + count - 1);
+  }
+
+  /** Null before the compaction point, and after the last entry. */
+  term(index: Index): Term | null {
+    if (index === this.compacted.index) return this.compacted.term;
+    if (index < this.compacted.index || index > this.lastIndex) return null;
+    const [entry] = this.entries(index, index);
+    return entry?.term ?? null;
+  }
+
+  /** The entries from `from` to `to`, both included. It reads a row only when it gets there. */
+  *entries(from: Index, to: Index): Generator<Entry> {
+    invariant(from > this.compacted.index && to <= this.lastIndex, "the log does not have these entries");
+    for (let index: number = from; index <= to; ) {
+      const { row, until } = this.#rows.find(index);
+      const entries = this.#read(row).entries.slice(index - row.from, Math.min(until, to + 1) - row.from);
+      if (entries.length === 0) throw damage(`the log lacks entry ${index}`);
+      yield* entries;
+      index += entries.length;
+    }
+  }
+
+  /** What the rows take that a compaction up to `upTo` would free, beyond one up to `after`. */
+  sizeOf(after: Index, upTo: Index): LogSize {
+    return sizeBetween(this.#rows.find(after + 1).row, this.#rows.find(upTo + 1).row);
+  }
+
+  /** Stores all of a write or none of it. */
+  write({ truncateFrom, entries, state = this.#state }: LogWrite): void {
+    const from = truncateFrom ?? toIndex(this.lastIndex + 1);
+    invariant(this.compacted.index < from && from <= this.lastIndex + 1, "a write begins outside of the log");
+    invariant(
+      entries.every(({ index }, at) => index === from + at),
+      "a write leaves a gap in the log",
+    );
+    const rows = inRows(entries, state, this.#options.rowBytes);
+    const pushAll = (): void => {
+      let next = from;
+      for (const row of rows) {
+        const data = pack(dataCodec.write(row));
+        this.#cache(this.#rows.push(next, row.entries.length, data), data);
+        next = toIndex(next + row.entries.length);
+      }
+    };
+    if (rows.length === 1 && this.#rows.hasRoom) pushAll();
+    else this.#database.transactionSync(pushAll);
+    this.#state = state;
+  }
+
+  /**
+   * Takes one step towards dropping the entries up to `index`, and returns whether it wrote anything. A few
+   * small rows are not worth a write, so they stay.
+   */
+  compact(index: Index): boolean {
+    const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
+    if (rows < EXTENT_ROWS && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
+      return this.#dropSpares(this.#options.spareRows);
+    this.#shift(index);
+    return true;
+  }
+
+  /** The last entry in the row that has `index`. If that row is compacted, `index` itself. */
+  endOfRow(index: Index): Index {
+    if (index < this.#firstNeeded(this.compacted.index).from) return index;
+    const { row, until } = this.#rows.find(index);
+    return toIndex(Math.min(until, row.from + row.count) - 1);
+  }
+
+  /**
+   * Takes one step towards removing the bytes of the entries up to `index`, which must come from `endOfRow`.
+   * Returns whether all are gone.
+   */
+  erase(index: Index): boolean {
+    // The last row must stay, because it has the state. So it must not be one with entries.
+    if (index === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
+    if (this.#rows.first.number < this.#firstNeeded(index).number) {
+      this.#shift(index);
+      return false;
+    }
+    if (this.#dropSpares(0)) return false;
+    this.#database.transactionSync(() => this.#rows.clearEnds());
+    return true;
+  }
+
+  #firstNeeded(compactedIndex: Index): RowHeader {
+    return this.#rows.find(Math.max(compactedIndex, this.compacted.index) + 1).row;
+  }
+
+  #shift(wanted: Index): void {
+    const index = toIndex(Math.max(wanted, this.compacted.index));
+    const term = this.term(index);
+    invariant(term !== null, "a compaction passes the end of the log");
+    const { first } = this.#rows;
+    const end = Math.min(this.#firstNeeded(index).number, first.number + STEP_EXTENTS * EXTENT_ROWS);
+    let kept = first;
+    while (kept.number < end && sizeBetween(first, kept).bytes < this.#options.stepBytes)
+      kept = this.#rows.header(kept.number + 1);
+    this.#database.transactionSync(() => this.#rows.shift(kept.number, { index, term }));
+  }
+
+  #dropSpares(keptRows: number): boolean {
+    const count = Math.min(STEP_EXTENTS, Math.ceil((this.#rows.spareRows - keptRows) / EXTENT_ROWS));
+    if (count > 0) this.#database.transactionSync(() => this.#rows.dropSpares(count));
+    return count > 0;
+  }
+
+  #read(header: RowHeader): RowData {
+    const row = this.#cached.get(header.number) ?? this.#cache(header, this.#rows.data(header));
+    this.#memory.touch(row);
+    return row;
+  }
+
+  /** Even a new row is decoded, because the caller's entries may be parts of a much larger buffer. */
+  #cache({ number, count }: RowHeader, data: Uint8Array): RowData {
+    const cached = this.#cached;
+    const row = dataCodec.read(unpack(data));
+    cached.set(number, row);
+    this.#memory.cache(row, data.length + (count + 2) * OVERHEAD_BYTES, () => cached.delete(number));
+    return row;
+  }
+}
+
+const sizeBetween = (from: RowHeader, until: RowHeader): LogSize => ({
+  rows: until.number - from.number,
+  bytes: until.offset - from.offset,
+});
+
+/** The state follows the last entry, in a row of its own if it does not fit beside that. */
+function inRows(entries: readonly Entry[], state: Uint8Array, rowBytes: number): readonly RowData[] {
+  const full: RowData[] = [];
+  let open: Entry[] = [];
+  let bytes = 0;
+  const makeRoom = (more: number): void => {
+    if (open.length > 0 && bytes + more > rowBytes) {
+      full.push({ entries: open, state: null });
+      open = [];
+      bytes = 0;
+    }
+    bytes += more;
+  };
+  for (const entry of entries) {
+    makeRoom(FRAMING_BYTES + entry.data.length);
+    open.push(entry);
+  }
+  makeRoom(state.length);
+  return [...full, { entries: open, state }];
+}

@@ -1,0 +1,59 @@
+/** A state machine for tests of the store: each entry is a list of changes. Values are text. */
+import { pack, unpack } from "../../../src/core/log/packed.ts";
+import { createEntry } from "../../../src/core/raft/messages.ts";
+import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { AFTER_KEYS, type MapChange, type MapView } from "../../../src/node/store/keys.ts";
+import {
+  defaultStoreOptions,
+  type LogPins,
+  type Store,
+  type StoreOptions,
+} from "../../../src/node/store/store.ts";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder();
+
+export const bytesOf = (text: string): Uint8Array => encoder.encode(text);
+export const textOf = (bytes: Uint8Array | null): string | null => bytes && decoder.decode(bytes);
+
+export const put = (key: string, value: string): MapChange => ({ kind: "put", key, value: bytesOf(value) });
+export const remove = (key: string): MapChange => ({ kind: "delete", key });
+export const removePrefix = (from: string): MapChange => ({
+  kind: "delete-range",
+  from,
+  until: from + AFTER_KEYS,
+});
+
+export const entryOf = (index: number, changes: readonly MapChange[], term = 1): Entry =>
+  createEntry(toIndex(index), term, "command", pack(changes));
+
+export const changesIn = ({ data }: Entry) => unpack(data) as readonly MapChange[];
+
+export const contents = (map: MapView, from = "", until = AFTER_KEYS) =>
+  Array.from(map.scan(from, until), ([key, value]) => [key, textOf(value)]);
+
+/** Writes one entry, and commits it. */
+export function change(store: Store, ...changes: readonly MapChange[]): void {
+  store.write({ entries: [entryOf(store.log.lastIndex + 1, changes)] });
+  store.commit(store.log.lastIndex);
+}
+
+/** Takes steps until there is nothing to do. */
+export function settle(store: Store, pins: LogPins = {}): void {
+  for (let steps = 0; store.step(pins); steps += 1)
+    if (steps === 10_000) throw new Error("The background work does not end.");
+}
+
+export function checkpoint(store: Store, pins: LogPins = {}): void {
+  store.requestCheckpoint();
+  settle(store, pins);
+}
+
+/** Options with which a few keys fill many pages, and a checkpoint takes many steps. */
+export const tiny: StoreOptions = {
+  ...defaultStoreOptions,
+  pageBytes: 200,
+  stepBytes: 600,
+  rowBytes: 1_000,
+  spareRows: 128,
+};

@@ -1,0 +1,51 @@
+import type { Binding } from "../../../src/node/storage/database.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { Store } from "../../../src/node/store/store.ts";
+import { isRead, NodeDatabase, type Rows } from "../storage/node-database.ts";
+import { bytesOf, changesIn, tiny } from "./changes.ts";
+
+/** A database with an empty store, whose statements a test can watch and fail. */
+export class StoreDisk extends NodeDatabase {
+  /** Called before each statement that writes. It may throw. */
+  beforeWrite = (): void => {};
+  /** Called whenever a write has become durable: after a lone statement, or after a transaction. */
+  afterWrite = (): void => {};
+  /** The bytes that statements have read and written. */
+  traffic = 0;
+
+  constructor() {
+    super();
+    Store.create(this, bytesOf("first"));
+  }
+
+  open(options = tiny, memory = new StoreMemory()): Store {
+    return new Store(this, changesIn, memory, options);
+  }
+
+  /** All rows of a table, each with its rowid first. */
+  rows(table: string) {
+    return [...super.exec(`SELECT rowid, * FROM ${table}`, []).raw()];
+  }
+
+  /** Whether any row of any table has this text. */
+  has(text: string): boolean {
+    const tables = [...super.exec("SELECT name FROM sqlite_schema WHERE type = 'table'", []).raw()];
+    const columns = tables.flatMap(([table]) => this.rows(`${table}`).flat());
+    return columns.some((one) => (one instanceof Uint8Array ? Buffer.from(one) : `${one}`).includes(text));
+  }
+
+  protected override exec(query: string, bindings: readonly Binding[]): Rows {
+    if (!isRead(query)) this.beforeWrite();
+    const rows = super.exec(query, bindings);
+    for (const value of [...bindings, ...[...rows.raw()].flat()])
+      if (value instanceof Uint8Array) this.traffic += value.length;
+    if (!isRead(query) && !this.isOpen) this.afterWrite();
+    return rows;
+  }
+
+  override transactionSync<T>(body: () => T): T {
+    const result = super.transactionSync(body);
+    if (!this.isOpen) this.afterWrite();
+    return result;
+  }
+}

@@ -1,0 +1,224 @@
+/** Random histories, in which a store must behave like a list of entries and a plain sorted map. */
+import { deepStrictEqual, ok } from "node:assert";
+import { expect, test } from "vitest";
+import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { isFullError } from "../../../src/node/storage/database.ts";
+import { AFTER_KEYS, type MapChange } from "../../../src/node/store/keys.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { type LogPins, Store, type StoreOptions } from "../../../src/node/store/store.ts";
+import { range } from "../../core/handlers/records.ts";
+import { Random } from "../../simulation/world/random.ts";
+import { isNightly } from "../../suite/nightly.ts";
+import {
+  bytesOf,
+  changesIn,
+  contents,
+  entryOf,
+  put,
+  remove,
+  removePrefix,
+  settle,
+  textOf,
+  tiny,
+} from "./changes.ts";
+import { StoreDisk } from "./disk.ts";
+
+type Model = readonly (readonly [key: string, value: string | null])[];
+
+function applied(model: Model, change: MapChange): Model {
+  if (change.kind === "delete-range")
+    return model.filter(([key]) => key < change.from || key >= change.until);
+  const others = model.filter(([key]) => key !== change.key);
+  if (change.kind === "delete") return others;
+  return [...others, [change.key, textOf(change.value)] as const].sort(([a], [b]) => (a < b ? -1 : 1));
+}
+
+class History {
+  readonly disk = new StoreDisk();
+  readonly random: Random;
+  store: Store;
+  readonly #options: StoreOptions;
+  readonly #memory: StoreMemory;
+  #durable: { entries: readonly Entry[]; state: string } = { entries: [], state: "first" };
+  /** The map at each index that was passed to `commit`. No other may ever show. */
+  readonly #models = new Map<number, Model>([[0, []]]);
+  #commitIndex = toIndex(0);
+  #pins: LogPins = {};
+  #term = 1;
+  #values = 0;
+
+  constructor(seed: number) {
+    const random = new Random(seed);
+    this.random = random;
+    this.#options = {
+      ...tiny,
+      pageBytes: random.pick([60, 200, 800]),
+      stepBytes: random.pick([100, 600, 20_000]),
+      spareRows: random.pick([0, 128]),
+      replayMax: { rows: random.pick([5, 40, 150]), bytes: 1e6 },
+    };
+    this.#memory = new StoreMemory({
+      cacheBytes: random.pick([1, 6_000, 1e6]),
+      changeBytes: random.pick([9_000, 1e6]),
+    });
+    this.store = this.disk.open(this.#options, this.#memory);
+  }
+
+  restart(): void {
+    this.store = this.disk.open(this.#options, this.#memory);
+    this.check(this.store);
+  }
+
+  /** Checks what a node would find if it crashed now. Opening writes nothing, so the history can go on. */
+  checkCrash(): void {
+    const recovered = new Store(this.disk, changesIn, new StoreMemory(), this.#options);
+    this.check(recovered);
+    recovered.commit(this.#commitIndex);
+    this.#checkMap(recovered);
+  }
+
+  next(): void {
+    const { random, store } = this;
+    if (random.chance(0.7)) this.#write();
+    if (random.chance(0.4)) this.#commit(random.between(this.#commitIndex, store.log.lastIndex));
+    if (random.chance(0.02)) this.#pins = random.pick([{}, {}, { copy: this.#commitIndex }]);
+    if (random.chance(0.004)) store.requestErasure();
+    for (let steps = random.below(3); steps > 0; steps -= 1) store.step(this.#pins);
+    if (random.chance(0.02)) this.restart();
+    if (random.chance(0.2)) this.check(this.store);
+  }
+
+  /** Erases all that is deleted. No row may then have an old value, and no bound a part of an old key. */
+  finish(): void {
+    this.#pins = {};
+    this.#commit(this.store.log.lastIndex);
+    this.store.requestErasure();
+    settle(this.store);
+    expect(this.store.isErasing).toBe(false);
+    this.restart();
+    const model = this.#models.get(this.#commitIndex) ?? [];
+    const blobs = ["wal", "pages"].flatMap((table) => this.disk.rows(table).map((row) => row.at(-1)));
+    const marksIn = (texts: readonly unknown[]) =>
+      texts
+        .join()
+        .match(/<value \d+>/g)
+        ?.sort();
+    expect(marksIn(blobs.map((blob) => textOf(new Uint8Array(blob as ArrayBuffer))))).toEqual(marksIn(model));
+    for (const [, start] of this.disk.rows("pages"))
+      ok(start === "" || model.some(([key]) => key.startsWith(`${start}`)), `the bound ${start} is left`);
+  }
+
+  check(store: Store): void {
+    const { entries, state } = this.#durable;
+    const { compacted, lastIndex } = store.log;
+    deepStrictEqual([lastIndex, textOf(store.log.state)], [entries.length, state]);
+    ok(compacted.index <= (this.#pins.copy ?? this.#commitIndex), "a needed entry is compacted");
+    const checksums = (all: Iterable<Entry>) => Array.from(all, ({ checksum }) => checksum);
+    const kept = store.log.entries(toIndex(compacted.index + 1), lastIndex);
+    deepStrictEqual(checksums(kept), checksums(entries.slice(compacted.index)));
+    for (const index of [compacted.index, this.random.between(compacted.index, lastIndex + 1)])
+      deepStrictEqual(store.log.term(toIndex(index)), index === 0 ? 0 : (entries[index - 1]?.term ?? null));
+    this.#checkMap(store);
+  }
+
+  #checkMap({ map, appliedIndex }: Store): void {
+    const model = this.#models.get(appliedIndex);
+    ok(model !== undefined, `${appliedIndex} was never a commit index`);
+    deepStrictEqual(contents(map), model);
+    const [from, until] = [this.#key(), this.#key()];
+    deepStrictEqual(
+      contents(map, from, until),
+      model.filter(([key]) => from <= key && key < until),
+    );
+    deepStrictEqual(textOf(map.get(from)), new Map(model).get(from) ?? null);
+  }
+
+  #write(): void {
+    const { random } = this;
+    const before = this.#durable;
+    const isTruncation = random.chance(0.1);
+    const kept = isTruncation
+      ? random.between(this.#commitIndex, before.entries.length)
+      : before.entries.length;
+    this.#term += Number(isTruncation);
+    const entries = range(0, random.pick([0, 1, 1, 2, 6])).map((at) =>
+      entryOf(
+        kept + 1 + at,
+        range(0, random.below(4)).map(() => this.#change()),
+        this.#term,
+      ),
+    );
+    const state = isTruncation ? `term ${this.#term}` : before.state;
+    this.#durable = { entries: [...before.entries.slice(0, kept), ...entries], state };
+    try {
+      this.store.write({
+        entries,
+        ...(isTruncation && { truncateFrom: toIndex(kept + 1), state: bytesOf(state) }),
+      });
+    } catch (error) {
+      this.#durable = before;
+      throw error;
+    }
+  }
+
+  #commit(index: number): void {
+    const changes = this.#durable.entries.slice(this.#commitIndex, index).flatMap(changesIn);
+    this.#models.set(index, changes.reduce(applied, this.#models.get(this.#commitIndex) ?? []));
+    this.#commitIndex = toIndex(index);
+    this.store.commit(this.#commitIndex);
+  }
+
+  /** Short keys from few letters are often equal, or prefixes of each other. */
+  #key(): string {
+    return range(0, this.random.pick([1, 2, 3, 3, 5]))
+      .map(() => this.random.pick([..." ab~"]))
+      .join("");
+  }
+
+  #change(): MapChange {
+    const { random } = this;
+    const key = this.#key();
+    if (random.chance(0.04)) return removePrefix(key);
+    if (random.chance(0.015))
+      return {
+        kind: "delete-range",
+        from: random.pick([key, key, ""]),
+        until: random.pick([this.#key(), AFTER_KEYS]),
+      };
+    if (random.chance(0.25)) return remove(key);
+    if (random.chance(0.05)) return put(key, "");
+    this.#values += 1;
+    return put(key, `<value ${this.#values}>`.padEnd(random.chance(0.03) ? random.pick([300, 5_000]) : 0));
+  }
+}
+
+const seeds = (count: number) => range(0, isNightly ? 50 * count : count);
+
+test.each(seeds(3))("history %i survives a crash after every write", (seed) => {
+  const history = new History(seed);
+  history.disk.afterWrite = () => history.checkCrash();
+  for (const _ of range(0, 200)) history.next();
+  history.finish();
+});
+
+test.each(seeds(8))("history %i survives a disk that is full at any statement", (seed) => {
+  const history = new History(1_000 + seed);
+  let isFull = false;
+  let failures = 0;
+  history.disk.beforeWrite = () => {
+    isFull ||= history.random.chance(0.01);
+    if (isFull) throw new Error("database or disk is full");
+  };
+  for (const _ of range(0, 500))
+    try {
+      history.next();
+    } catch (error) {
+      if (!isFullError(error)) throw error;
+      history.restart();
+      isFull = false;
+      failures += 1;
+    }
+  history.disk.beforeWrite = () => {};
+  history.finish();
+  expect(failures).toBeGreaterThan(0);
+});

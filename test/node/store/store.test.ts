@@ -1,0 +1,172 @@
+import { describe, expect, test } from "vitest";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import type { Store } from "../../../src/node/store/store.ts";
+import { range } from "../../core/handlers/records.ts";
+import { change, checkpoint, contents, entryOf, put, remove, removePrefix, settle, tiny } from "./changes.ts";
+import { StoreDisk } from "./disk.ts";
+
+const numbered = (prefix: string, count: number) =>
+  range(10_000, 10_000 + count).map((at) => `${prefix}${at}`);
+const puts = (keys: readonly string[]) => keys.map((key) => put(key, "a value"));
+
+function cycles(store: Store, count: number): void {
+  for (const at of range(0, count)) change(store, put("counter", `${at}`));
+}
+
+/** Takes all steps of the running checkpoint, and returns the most bytes that one of them moved. */
+function largestStep(disk: StoreDisk, store: Store): number {
+  let largest = 0;
+  for (disk.traffic = 0; store.step({ copy: toIndex(0) }); disk.traffic = 0)
+    largest = Math.max(largest, disk.traffic);
+  return largest;
+}
+
+describe("a checkpoint", () => {
+  test("takes small steps, to fill one range and to delete it", () => {
+    const disk = new StoreDisk();
+    const store = disk.open(tiny, new StoreMemory({ cacheBytes: 1, changeBytes: 1e9 }));
+    for (const changes of [puts(numbered("log/", 2_000)), [removePrefix("log/")]]) {
+      change(store, ...changes);
+      store.requestCheckpoint();
+      expect(largestStep(disk, store)).toBeLessThan(6 * tiny.stepBytes);
+    }
+    expect(disk.rows("pages")).toHaveLength(1);
+  });
+
+  test("goes on deleting a range after a restart, and spares later keys in it", () => {
+    const disk = new StoreDisk();
+    const first = disk.open();
+    change(first, ...puts(numbered("log/", 500)));
+    checkpoint(first);
+    change(first, removePrefix("log/"), put("log/10400", "before the checkpoint"));
+    first.requestCheckpoint();
+    for (const _ of range(0, 4)) first.step();
+    change(first, put("log/10450", "during it"));
+    expect(disk.rows("pages").length).toBeGreaterThan(20);
+
+    const store = disk.open();
+    store.commit(store.log.lastIndex);
+    disk.traffic = 0;
+    const expected = [
+      ["log/10400", "before the checkpoint"],
+      ["log/10450", "during it"],
+    ];
+    expect(contents(store.map)).toEqual(expected);
+    expect(disk.traffic).toBeLessThan(3 * tiny.pageBytes);
+    settle(store);
+    expect(contents(disk.open().map)).toEqual(expected);
+    expect(disk.rows("pages").length).toBeLessThanOrEqual(expected.length);
+  });
+
+  test("joins the pages that scattered deletions have left nearly empty", () => {
+    const disk = new StoreDisk();
+    const store = disk.open();
+    const keys = numbered("key ", 1_000);
+    change(store, ...puts(keys));
+    checkpoint(store);
+    const before = disk.rows("pages").length;
+    change(store, ...keys.filter((_, at) => at % 10 > 0).map(remove));
+    checkpoint(store);
+    expect(disk.rows("pages").length).toBeLessThan(before / 3);
+  });
+
+  test("does not write a large value again when its neighbors change", () => {
+    const disk = new StoreDisk();
+    const store = disk.open();
+    change(store, put("a", "long value"), put("b", "x".repeat(10_000)), put("c", "long value"));
+    checkpoint(store);
+    change(store, put("a", "short"), put("c", "short"));
+    store.requestCheckpoint();
+    expect(largestStep(disk, store)).toBeLessThan(tiny.stepBytes);
+  });
+
+  test("begins when the stores of an isolate have too many changes together", () => {
+    const memory = new StoreMemory({ cacheBytes: 1e6, changeBytes: 40_000 });
+    const stores = [new StoreDisk().open(tiny, memory), new StoreDisk().open(tiny, memory)];
+    for (const store of stores) change(store, ...puts(numbered("key ", 100)));
+    expect(stores.map((store) => [store.lacksMemory, store.step(), store.lacksMemory])).toEqual([
+      [true, true, false],
+      [false, false, false],
+    ]);
+  });
+});
+
+describe("the log", () => {
+  const options = { ...tiny, catchUpMax: { rows: 300, bytes: 1e9 } };
+
+  test("grows within a limit for a member that is behind, and shrinks afterwards", () => {
+    const disk = new StoreDisk();
+    const store = disk.open(options);
+    const members = [toIndex(100)];
+    cycles(store, 350);
+    checkpoint(store, { members });
+    expect(store.log.compacted.index).toBe(100);
+    cycles(store, 100);
+    checkpoint(store, { members });
+    expect(store.log.compacted.index).toBe(450);
+    expect(disk.rows("wal").length).toBeLessThanOrEqual(tiny.spareRows + 128);
+  });
+
+  test("frees the bytes of large entries, although it keeps their rows", () => {
+    const disk = new StoreDisk();
+    const store = disk.open();
+    for (const _ of range(0, 10)) change(store, put("a", "x".repeat(300_000)));
+    change(store, remove("a"));
+    checkpoint(store);
+    expect(disk.sql.databaseSize).toBeLessThan(100_000);
+  });
+
+  test("refuses to replace a committed entry", () => {
+    const store = new StoreDisk().open();
+    cycles(store, 2);
+    expect(() => store.write({ truncateFrom: toIndex(2), entries: [] })).toThrow("committed");
+  });
+});
+
+describe("an erasure", () => {
+  /** The customer's name is in keys, in bounds, and in rows of the log, both used and unused. */
+  function withCustomer() {
+    const disk = new StoreDisk();
+    const store = disk.open();
+    for (const key of numbered("customer/erika/", 200)) change(store, put(key, "erika's order"));
+    change(store, ...puts(numbered("customer/zoe/", 20)));
+    checkpoint(store);
+    return { disk, store };
+  }
+
+  test("leaves the name in no row, and waits for a copy but not for a member", () => {
+    const { disk, store } = withCustomer();
+    const pinned = store.appliedIndex;
+    change(store, removePrefix("customer/erika/"));
+    store.requestErasure();
+    settle(store, { copy: pinned });
+    expect([store.isErasing, store.log.compacted.index, disk.has("erika")]).toEqual([true, pinned, true]);
+    settle(store, { members: [pinned] });
+    expect([store.isErasing, disk.has("erika"), disk.has("zoe")]).toEqual([false, false, true]);
+  });
+
+  test("waits for the commit of a later entry in the same row", () => {
+    const { disk, store } = withCustomer();
+    const index = toIndex(store.appliedIndex + 1);
+    store.write({ entries: [entryOf(index, [removePrefix("customer/erika/")]), entryOf(index + 1, [])] });
+    store.commit(index);
+    store.requestErasure();
+    settle(store);
+    expect(store.isErasing).toBe(true);
+    store.commit(store.log.lastIndex);
+    settle(store);
+    expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+  });
+
+  test("ends although new entries and erasures keep coming", () => {
+    const { disk, store } = withCustomer();
+    change(store, removePrefix("customer/erika/"));
+    for (const _ of range(0, 40)) {
+      cycles(store, 1);
+      store.requestErasure();
+      store.step();
+    }
+    expect(disk.has("erika")).toBe(false);
+  });
+});

@@ -1,0 +1,92 @@
+/** The store with its default options on a Durable Object's SQLite, which counts rows as they are billed. */
+import { expect, it } from "vitest";
+import { ENTRY_BYTES_MAX } from "../../src/core/log/limits.ts";
+import type { Binding, Database } from "../../src/node/storage/database.ts";
+import { StoreMemory } from "../../src/node/store/memory.ts";
+import { defaultStoreOptions, Store } from "../../src/node/store/store.ts";
+import {
+  bytesOf,
+  change,
+  changesIn,
+  checkpoint,
+  entryOf,
+  put,
+  settle,
+  textOf,
+} from "../node/store/changes.ts";
+import { inObject } from "./bare.ts";
+
+/** Creates a store. `billed` returns the rows since its last call. */
+function metered(storage: DurableObjectStorage) {
+  const cursors: SqlStorageCursor<never>[] = [];
+  const exec = (query: string, ...bindings: Binding[]) => {
+    const cursor = storage.sql.exec<never>(query, ...bindings);
+    cursors.push(cursor);
+    return cursor;
+  };
+  const database: Database = {
+    sql: { exec, databaseSize: 0 },
+    kv: storage.kv,
+    transactionSync: (body) => storage.transactionSync(body),
+  };
+  const billed = () =>
+    cursors
+      .splice(0)
+      .reduce((sum, one) => ({ read: sum.read + one.rowsRead, written: sum.written + one.rowsWritten }), {
+        read: 0,
+        written: 0,
+      });
+  Store.create(storage, bytesOf("first"));
+  return { billed, open: () => new Store(database, changesIn, new StoreMemory()) };
+}
+
+it("a cycle costs one row, once the log has its length", () =>
+  inObject(({ storage }) => {
+    const { billed, open } = metered(storage);
+    const store = open();
+    const { rows } = defaultStoreOptions.replayMax;
+    const rowsPerCycle = (): number => {
+      for (let at = 0; at < rows + 200; at += 1) {
+        change(store, put("counter", `${at}`));
+        store.step();
+      }
+      return billed().written / (rows + 200);
+    };
+    rowsPerCycle();
+    expect(rowsPerCycle()).toBeLessThan(1.05);
+  }));
+
+it("a wake replays little, and a lone append seldom pays for a checkpoint", () =>
+  inObject(({ storage }) => {
+    const { billed, open } = metered(storage);
+    const wakes = Array.from({ length: 300 }, (_, at) => {
+      const store = open();
+      store.commit(store.log.lastIndex);
+      expect(textOf(store.map.get("counter"))).toBe(at === 0 ? null : `${at - 1}`);
+      const { read } = billed();
+      change(store, put("counter", `${at}`));
+      store.prepareSleep();
+      settle(store);
+      store.write({ entries: [], state: bytesOf("asleep") });
+      return { read, written: billed().written };
+    });
+    expect(Math.max(...wakes.map(({ read }) => read))).toBeLessThan(300);
+    expect(wakes.filter(({ written }) => written > 2).length).toBeLessThan(20);
+  }));
+
+it("the largest entries, keys and values stay within Cloudflare's limit on a row", () =>
+  inObject(({ storage }) => {
+    const { open } = metered(storage);
+    const store = open();
+    const keys = ["a", "b", "c"].map((last) => last.padStart(2_048, "k"));
+    const value = "x".repeat(ENTRY_BYTES_MAX - 3_000);
+    const entries = keys.map((key, at) => entryOf(at + 1, [put(key, value)]));
+    const largest = (bytes: string, table: string) =>
+      storage.sql.exec(`SELECT max(${bytes} + length(data)) AS it FROM ${table}`).one().it;
+    store.write({ entries, state: new Uint8Array(200_000) });
+    expect(largest("length(header)", "wal")).toBeLessThan(2_000_000);
+    store.commit(store.log.lastIndex);
+    checkpoint(store);
+    expect(largest("length(start)", "pages")).toBeLessThan(2_000_000);
+    expect(keys.map((key) => textOf(open().map.get(key)) === value)).toEqual([true, true, true]);
+  }));
