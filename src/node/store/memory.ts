@@ -12,7 +12,8 @@ export interface MemoryLimits {
   readonly changeBytes: number;
 }
 
-export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 8_000_000, changeBytes: 6_000_000 };
+/** These leave room below 24 MB: a commit can overshoot the limit, and encoding a large row takes buffers. */
+export const defaultMemoryLimits: MemoryLimits = { cacheBytes: 4_000_000, changeBytes: 5_000_000 };
 
 export class StoreMemory {
   readonly #cache: LRUCache<object, () => void>;
