@@ -9,6 +9,7 @@ import { printReference, scenarioNames } from "./bench/commands/reference.ts";
 import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printRetention } from "./bench/commands/retention.ts";
 import { printShards } from "./bench/commands/shards.ts";
+import { printStorage, storageNames } from "./bench/commands/storage.ts";
 import { storageDirectory, TMPFS, warnIfBusy } from "./bench/machine.ts";
 import { integerOption, parseCommandLine, runProgram } from "./options.ts";
 
@@ -29,6 +30,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --reference         Measures the reference application under open load and faults instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
+  --storage           Measures the write-ahead log and the ordered map of one node instead: see below
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
@@ -47,6 +49,9 @@ Clusters: ${setupNames.join(", ")}
 Rows: ${rowNames.join(", ")}
 Rows of handlers: ${handlerRowNames.join(", ")}
 Kinds: ${kindNames.join(", ")}
+
+With --storage:
+  --only NAMES        Some of: ${storageNames.join(", ")}
 
 With --reference:
   --only NAMES        Scenarios. Each runs on a new cluster
@@ -84,11 +89,13 @@ await runProgram(USAGE, async () => {
       client: { type: "boolean", default: false },
       shards: { type: "string" },
       retention: { type: "boolean", default: false },
+      storage: { type: "boolean", default: false },
       memory: { type: "boolean", default: false },
       profile: { type: "string" },
     },
   });
   if (values.reference) return printReference(values);
+  if (values.storage) return printStorage(values.only);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });

@@ -45,3 +45,13 @@ export async function connectInspector(url: URL): Promise<Inspector> {
     close: () => socket.close(),
   };
 }
+
+/** The inspector lists its targets as a browser does, one for each Worker. */
+export async function inspectorTarget(url: URL): Promise<URL> {
+  const targets = (await (await fetch(`http://${url.host}/json`)).json()) as {
+    webSocketDebuggerUrl: string;
+  }[];
+  const [target] = targets;
+  if (target === undefined) throw new Error("The inspector has nothing to inspect");
+  return new URL(target.webSocketDebuggerUrl);
+}

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { withTimberline } from "./cluster.ts";
 import type { Work } from "./contender.ts";
 import { serverOf } from "./contenders/worker.ts";
-import { connectInspector } from "./inspector.ts";
+import { connectInspector, inspectorTarget } from "./inspector.ts";
 
 const SAMPLING_INTERVAL_US = 200;
 const WARM_UP_SECONDS = 2;
@@ -48,16 +48,6 @@ export async function profile(work: Work, seconds: number, file: string): Promis
     await writeFile(file, JSON.stringify(profile));
     return selfTimes(profile);
   });
-}
-
-/** The inspector lists its targets as a browser does, one for each Worker. */
-async function inspectorTarget(url: URL): Promise<URL> {
-  const targets = (await (await fetch(`http://${url.host}/json`)).json()) as {
-    webSocketDebuggerUrl: string;
-  }[];
-  const [target] = targets;
-  if (target === undefined) throw new Error("The inspector has nothing to inspect");
-  return new URL(target.webSocketDebuggerUrl);
 }
 
 function selfTimes({ nodes, samples, timeDeltas }: CpuProfile): readonly SelfTime[] {

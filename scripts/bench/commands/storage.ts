@@ -1,0 +1,28 @@
+import { UsageError } from "../../options.ts";
+import { describeMachine, warnIfBusy } from "../machine.ts";
+import { type Figure, storageGoals } from "../storage/goals.ts";
+import { printTable } from "../table.ts";
+
+export const storageNames = Object.keys(storageGoals);
+
+export async function printStorage(only: string): Promise<void> {
+  const names = only === "" ? storageNames : only.split(",");
+  const unknown = names.find((name) => !storageNames.includes(name));
+  if (unknown !== undefined) throw new UsageError(`--only knows no "${unknown}"`);
+  warnIfBusy();
+  const figures: Figure[] = [];
+  for (const [name, measure] of Object.entries(storageGoals).filter(([one]) => names.includes(one))) {
+    const began = performance.now();
+    figures.push(...(await measure()));
+    console.error(`${name}: ${Math.round((performance.now() - began) / 1_000)} s`);
+  }
+  printTable(
+    figures.map(({ what, value, goal, detail = "" }) => ({
+      figure: what,
+      measured: `${Number(value.toFixed(value < 10 ? 2 : 1))}${value > goal ? " (missed)" : ""}`,
+      goal: `≤ ${goal}`,
+      detail,
+    })),
+  );
+  console.log(describeMachine());
+}

@@ -1,0 +1,50 @@
+import type { Binding, Database, SqlCursor } from "../../../src/node/storage/database.ts";
+
+type Cursor = SqlCursor<never> & { readonly rowsRead: number; readonly rowsWritten: number };
+
+/** What the benchmark uses of `DurableObjectStorage`. */
+export interface ObjectStorage extends Database {
+  sync(): Promise<void>;
+}
+
+/** Sums up workerd's own counters, by which Cloudflare bills. */
+export class Meter {
+  readonly database: Database;
+  readonly #open: (readonly [query: string, cursor: Cursor])[] = [];
+  readonly #sums = { read: 0, logRows: 0, mapRows: 0, checkpoints: 0 };
+
+  constructor(storage: Database) {
+    const exec = (query: string, ...bindings: Binding[]) => {
+      // A cursor keeps its bindings in memory, so it must not stay here for long.
+      this.#add();
+      const cursor = storage.sql.exec<never>(query, ...bindings);
+      this.#open.push([query, cursor as Cursor]);
+      return cursor;
+    };
+    this.database = {
+      sql: {
+        exec,
+        get databaseSize() {
+          return storage.sql.databaseSize;
+        },
+      },
+      kv: storage.kv,
+      transactionSync: (body) => storage.transactionSync(body),
+    };
+  }
+
+  /** A running checkpoint counts as a half. */
+  get sums() {
+    this.#add();
+    return { ...this.#sums };
+  }
+
+  /** The store reads each cursor to its end before its next statement. */
+  #add(): void {
+    for (const [query, { rowsRead, rowsWritten }] of this.#open.splice(0)) {
+      this.#sums.read += rowsRead;
+      this.#sums[query.includes(" wal") ? "logRows" : "mapRows"] += rowsWritten;
+      if (query.startsWith("UPDATE checkpoint")) this.#sums.checkpoints += 0.5;
+    }
+  }
+}
