@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import { lockDataDirectory } from "../../src/tools/local/data-lock.ts";
+import { holdsEntries } from "../node/storage/files.ts";
 import { type Ended, entry, Program, Run } from "../tools/cli/program.ts";
 import { holdUsualPort } from "./usual-port.ts";
 
@@ -108,7 +109,7 @@ describe("npm start", () => {
     const databases = globSync(join(objects, `${"?".repeat(64)}.sqlite`)).filter((path) => {
       using database = new DatabaseSync(path);
       // The bootstrap record is an object too, but has no entries.
-      return database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'entries'").get() !== undefined;
+      return holdsEntries(database);
     });
     expect(databases).toHaveLength(3);
     for (const path of databases)

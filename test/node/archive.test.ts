@@ -13,6 +13,7 @@ import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
+import { damageEntries, lostEntry } from "./storage/stored.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
@@ -136,7 +137,7 @@ describe("old records", () => {
 
   it.each([4, 6])("are not archived past record %i, if the leader has lost its row", (start) => {
     const node = new Archived([createCommand("a"), ...batches("a", 40)], { ...archive, blockBytes: 10_000 });
-    node.leader.machine.database.sql.exec("DELETE FROM entries WHERE start = ?", start);
+    damageEntries(node.leader.machine.database, (entry) => entry.start === start, lostEntry);
     expect(node.rest().archived("a")).toBeLessThanOrEqual(start);
   });
 

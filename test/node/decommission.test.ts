@@ -4,6 +4,7 @@ import { toIndex } from "../../src/core/raft/types.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { batch, damageAt, described, filled, grow, low, options, splitWithout, stepOf } from "./splitting.ts";
+import { storedEntries } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -11,7 +12,7 @@ const regions = ["wnam", "enam", "weur"];
 const longMs = 200 * options.electionTimeoutMs;
 
 const rowsAt = (cluster: ScriptedCluster, node: NodeName): number =>
-  cluster.machine(node).database.sql.exec("SELECT idx FROM entries").toArray().length;
+  storedEntries(cluster.machine(node).database).length;
 
 const changing = (remove: readonly number[], add: readonly number[] = []): Request => ({
   kind: "members",
@@ -57,15 +58,24 @@ describe("no rows stay at", () => {
     expectEmptied(cluster, 3);
   });
 
-  it.each(["entries SET term = 9", "node SET current_term = 7", "node SET identity = '{'"])(
-    "a node that was replaced after UPDATE %s",
-    (change) => {
-      const cluster = filled();
-      cluster.damage(3, `UPDATE ${change}`);
-      cluster.restart(3);
-      expectEmptied(cluster, 3);
-    },
-  );
+  it.each<[string, (cluster: ScriptedCluster) => void]>([
+    [
+      "entries",
+      (cluster) =>
+        cluster.damageEntries(
+          3,
+          () => true,
+          () => ({ term: 9 }),
+        ),
+    ],
+    ["term", (cluster) => cluster.damage(3, "UPDATE node SET current_term = 7")],
+    ["identity", (cluster) => cluster.damage(3, "UPDATE node SET identity = '{'")],
+  ])("a node that was replaced after damage to its %s", (_, damage) => {
+    const cluster = filled();
+    damage(cluster);
+    cluster.restart(3);
+    expectEmptied(cluster, 3);
+  });
 
   it("a node that knows none of the present members", () => {
     const cluster = filled();

@@ -10,6 +10,7 @@ import { pageQuery } from "../simulation/splits/answers.ts";
 import { A_WEEK_MS, age, tombstonesAt } from "./forgetting.ts";
 import { asking, described, doing, forkOf, high, low, options, split } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
+import { storedEntries } from "./storage/stored.ts";
 
 const deletion = (name: string): Command => ({ kind: "delete", name });
 const setKey = (name: string, key: string, value: Uint8Array | null = Uint8Array.of(1)): Command => ({
@@ -106,7 +107,7 @@ it("brings nothing back at a member that has missed the tombstones", () => {
   cluster.heal();
   age(cluster, 0);
   const rowsAt = (node: number) =>
-    cluster.machine(node).database.sql.exec("SELECT idx FROM entries WHERE log > 0 ORDER BY idx").toArray();
+    storedEntries(cluster.machine(node).database, ({ log }) => Number(log) > 0).map(({ index }) => index);
   expect(rowsAt(3)).toEqual(rowsAt(1));
 });
 

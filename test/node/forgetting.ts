@@ -1,6 +1,7 @@
 import { FORGOTTEN_LOG } from "../../src/core/log/limits.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { storedEntries, withName } from "./storage/stored.ts";
 
 /** Long enough for each tombstone to be due. */
 export const A_WEEK_MS = defaultForgetting.afterMs + 1;
@@ -17,8 +18,9 @@ export function age(cluster: ScriptedCluster, ms = A_WEEK_MS): void {
 
 /** The names and keys that have a tombstone at a node, without those of the manifest itself. */
 export function tombstonesAt(cluster: ScriptedCluster, node: NodeName): unknown[] {
-  const query = `
-    SELECT coalesce(name, key) FROM entries
-    WHERE (kind = 'delete' OR removes = 1) AND log NOT IN (SELECT log FROM entries WHERE name = ?)`;
-  return [...cluster.machine(node).database.sql.exec(query, FORGOTTEN_LOG).raw()].flat();
+  const entries = storedEntries(cluster.machine(node).database);
+  const ofManifest = entries.filter(withName(FORGOTTEN_LOG)).map(({ log }) => log);
+  return entries
+    .filter(({ kind, removes, log }) => (kind === "delete" || removes === 1) && !ofManifest.includes(log))
+    .map(({ name, key }) => name ?? key);
 }

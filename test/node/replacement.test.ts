@@ -17,6 +17,7 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
+import { atIndex, extraByte, wipedData, wrongLog } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -34,7 +35,7 @@ const records = asking(
 );
 
 /** Entry 3 is the first batch of the log `low`. */
-const wrongBatch = "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE idx = 3";
+const firstBatch = atIndex(3);
 
 const configurationAt = (cluster: ScriptedCluster, node: string) => cluster.node(node).configuration;
 
@@ -65,14 +66,14 @@ describe("a node that finds a bad checksum", () => {
   function damaged(): ScriptedCluster {
     const cluster = filled();
     cluster.isolate("main/4");
-    cluster.damage("main/2", wrongBatch);
+    cluster.damageEntries("main/2", firstBatch, extraByte);
     expect(cluster.ask("main/2", records)).toMatchObject({ kind: "failure" });
     return cluster;
   }
 
   it("serves nothing but its status from then on, even if the row is right again", () => {
     const cluster = damaged();
-    cluster.damage("main/2", "UPDATE entries SET data = substr(data, 1, length(data) - 1) WHERE idx = 3");
+    cluster.damageEntries("main/2", firstBatch, ({ data }) => ({ data: data.slice(0, -1) }));
     cluster.restart("main/2");
     const { lastIndex } = cluster.node("main/2").status() ?? {};
     for (const request of [records, described(high), batch(low, 3)])
@@ -93,7 +94,7 @@ describe("a node that finds a bad checksum", () => {
   it("keeps its rows until it is replaced, and names the members that it knew", () => {
     const cluster = filled();
     grow(cluster, "main/1", [4]);
-    cluster.damage("main/2", wrongBatch);
+    cluster.damageEntries("main/2", firstBatch, extraByte);
     cluster.ask("main/2", records);
     cluster.until(() => configurationAt(cluster, "main/1")?.regions[2] === undefined);
     const node = cluster.node("main/2");
@@ -106,7 +107,7 @@ describe("a node that finds a bad checksum", () => {
     cluster.isolate("main/1");
     cluster.send("main/1", batch(low, 3));
     cluster.pass(10);
-    cluster.damage("main/1", "UPDATE entries SET data = x'00' WHERE idx = (SELECT max(idx) FROM entries)");
+    cluster.damageEntries("main/1", (_, at, all) => at === all.length - 1, wipedData);
     for (const id of [1, 2, 3]) cluster.restart(`main/${id}`);
     cluster.heal();
     untilVoters(cluster, "main/2", [2, 3, 4]);
@@ -118,7 +119,7 @@ describe("a node that finds a bad checksum", () => {
     // Row 4 is the anchor of a run. A gap only shows if the log goes on after that run.
     for (let seq = 3; seq <= 3 + RUN_SPAN; seq += 1) cluster.ask("main/1", batch(low, seq));
     cluster.pass(1_000);
-    cluster.damage("main/2", "UPDATE entries SET log = log + 64 WHERE idx = ?", row);
+    cluster.damageEntries("main/2", atIndex(row), wrongLog);
     expect(cluster.ask("main/2", records)).toMatchObject({ kind: "failure", reason: "unreadable" });
   });
 });
@@ -130,7 +131,7 @@ describe("the leader replaces, in the same region,", () => {
   ])("%s that finds damage while the shard sleeps", (_, node, other, voters, region) => {
     const cluster = filled();
     cluster.pass(1_000);
-    cluster.damage(node, wrongBatch);
+    cluster.damageEntries(node, firstBatch, extraByte);
     cluster.ask(node, records);
     untilVoters(cluster, other, voters);
     const replacement = { member: Number(node.at(-1)), fault: "damaged", by: 4, count: 1 };
@@ -297,7 +298,7 @@ it("an old instance of an object does not say that the storage is lost, because 
 it("a damaged node names the voters to a new node, whose other sources may all be gone", () => {
   const cluster = filled();
   grow(cluster, "main/1", [4]);
-  cluster.damage("main/2", wrongBatch);
+  cluster.damageEntries("main/2", firstBatch, extraByte);
   cluster.ask("main/2", records);
   const pull = asking({ kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 }, "local");
   expect(cluster.ask("main/2", pull).voters?.map(({ id }) => id)).toEqual([1, 2, 3, 4]);

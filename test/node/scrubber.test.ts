@@ -1,6 +1,7 @@
 import { beforeEach, expect, it, vi } from "vitest";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { append, create, options } from "./leader.ts";
+import { atIndex, extraByte } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
 
@@ -17,15 +18,13 @@ function filled(batches: number): ScriptedCluster {
   return cluster;
 }
 
-const flip = "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE idx = ?";
-
 it.each([
   ["main/1", 3],
   ["main/2", 20],
   ["main/3", 42],
 ])("%s finds its damaged row %i, although nobody reads it", (node, index) => {
   const cluster = filled(40);
-  cluster.damage(node, flip, index);
+  cluster.damageEntries(node, atIndex(index), extraByte);
   cluster.pass(20 * options.heartbeatMs);
   expectDamageAt(index);
 });
@@ -37,7 +36,7 @@ it("a pass keeps up with a log that grows fast", () => {
     cluster.pass(2 * options.heartbeatMs);
   };
   for (let checks = 0; checks < 16; checks += 1) grow();
-  cluster.damage("main/2", flip, 700);
+  cluster.damageEntries("main/2", atIndex(700), extraByte);
   for (let checks = 0; checks < 4; checks += 1) grow();
   expectDamageAt(700);
 });

@@ -22,6 +22,16 @@ import {
   stepOf,
 } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
+import {
+  atIndex,
+  type Change,
+  extraByte,
+  lostEntry,
+  type Which,
+  withName,
+  wrongLog,
+  wrongName,
+} from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -56,22 +66,22 @@ describe("a new node", () => {
   });
 });
 
-test.each(["log = log + 64", `name = '${otherLow}'`])(
-  "an old follower with `%s` gives a new node no wrong page",
-  (change) => {
-    const cluster = filled();
-    splitWithout(cluster, newNodes);
-    cluster.pass(100);
-    cluster.damage("main/2", `UPDATE entries SET ${change} WHERE name = ?`, high);
-    const pull = { kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 } as const;
-    expect(cluster.ask("main/2", asking(pull, "local"))).toMatchObject({ kind: "failure" });
-    expect(damageAt(cluster, "main/2")).toBeDefined();
-    cluster.heal();
-    cluster.until(() => stepOf(cluster) === undefined);
-    for (const node of newNodes)
-      expect(cluster.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
-  },
-);
+test.each<[string, Change]>([
+  ["incarnation", wrongLog],
+  ["name", () => ({ name: otherLow })],
+])("an old follower with a wrong %s of a log gives a new node no wrong page", (_, change) => {
+  const cluster = filled();
+  splitWithout(cluster, newNodes);
+  cluster.pass(100);
+  cluster.damageEntries("main/2", withName(high), change);
+  const pull = { kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 } as const;
+  expect(cluster.ask("main/2", asking(pull, "local"))).toMatchObject({ kind: "failure" });
+  expect(damageAt(cluster, "main/2")).toBeDefined();
+  cluster.heal();
+  cluster.until(() => stepOf(cluster) === undefined);
+  for (const node of newNodes)
+    expect(cluster.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
+});
 
 test.each([
   ["all members answer", 0],
@@ -81,7 +91,7 @@ test.each([
   const lastBatch = cluster.node("main/2").status()?.lastIndex ?? 0;
   cluster.ask("main/1", doing({ kind: "delete", name: low }));
   cluster.pass(15_000);
-  cluster.damage("main/2", "DELETE FROM entries WHERE idx = ?", lastBatch);
+  cluster.damageEntries("main/2", atIndex(lastBatch), lostEntry);
   for (const node of newNodes) {
     const machine = cluster.machine(node);
     const [ask, until] = [machine.ask.bind(machine), machine.now() + ms];
@@ -98,7 +108,7 @@ test("a follower whose plan is hidden by a wrong column causes no new node to be
   const cluster = filled();
   splitWithout(cluster, newNodes);
   cluster.pass(100);
-  cluster.damage("main/2", "UPDATE entries SET name = 'other' WHERE name = '_shards'");
+  cluster.damageEntries("main/2", withName("_shards"), wrongName);
   cluster.restart("main/2");
   cluster.heal();
   const until = cluster.now + 4_000;
@@ -163,17 +173,22 @@ describe("a node that has a step damaged or hidden", () => {
     return cluster;
   }
 
-  test.each([
-    "UPDATE entries SET data = CAST(data || x'00' AS BLOB) WHERE key LIKE 'g#%:planned'",
-    "UPDATE entries SET name = 'other' WHERE name = '_shards'",
-    "UPDATE entries SET log = log + 64 WHERE name = '_shards'",
-    "UPDATE entries SET log = log + 64 WHERE key LIKE 'g#%:cleared'",
-    "UPDATE entries SET key = 'g#32768:cancelled' WHERE key LIKE 'g#%:cleared'",
-    "UPDATE entries SET removes = 1 WHERE key LIKE 'g#%:split'",
-    "DELETE FROM entries WHERE key LIKE 'g#%:released'",
-  ])("takes no record of a moved log as the leader, and another one leads, after `%s`", (statement) => {
+  const ofStep =
+    (step: string): Which =>
+    ({ key }) =>
+      new RegExp(`^g#.*:${step}$`).test(key ?? "");
+
+  test.each<[string, Which, Change]>([
+    ["wrong data in a step", ofStep("planned"), extraByte],
+    ["a wrong name of the steps' log", withName("_shards"), wrongName],
+    ["a wrong incarnation of the steps' log", withName("_shards"), wrongLog],
+    ["a step in a wrong log", ofStep("cleared"), wrongLog],
+    ["a wrong key of a step", ofStep("cleared"), () => ({ key: "g#32768:cancelled" })],
+    ["a step turned into a removal", ofStep("split"), () => ({ removes: 1 })],
+    ["a lost step", ofStep("released"), lostEntry],
+  ])("takes no record of a moved log as the leader, and another one leads, after %s", (_, which, change) => {
     const cluster = splitOnce();
-    cluster.damage("main/1", statement);
+    cluster.damageEntries("main/1", which, change);
     cluster.restart("main/1");
     expect(cluster.ask("main/1", batch(high, 3))).toMatchObject({ reason: "not-leader" });
     cluster.until(() => cluster.node("main/2").status()?.role === "leader");
@@ -181,32 +196,32 @@ describe("a node that has a step damaged or hidden", () => {
     expect(cluster.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
-  test.each(["log = log + 64", "name = 'other'"])(
-    "writes no step after `%s` for the log of the steps",
-    (change) => {
-      const cluster = splitOnce();
-      const { lastIndex } = cluster.node("main/1").status() ?? {};
-      cluster.damage("main/1", `UPDATE entries SET ${change} WHERE name = '_shards'`);
-      expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
-      expect(cluster.node("main/1").status()).toMatchObject({ lastIndex, damage: expect.any(String) });
-    },
-  );
+  test.each([
+    ["incarnation", wrongLog],
+    ["name", wrongName],
+  ])("writes no step if the log of the steps has a wrong %s", (_, change) => {
+    const cluster = splitOnce();
+    const { lastIndex } = cluster.node("main/1").status() ?? {};
+    cluster.damageEntries("main/1", withName("_shards"), change);
+    expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
+    expect(cluster.node("main/1").status()).toMatchObject({ lastIndex, damage: expect.any(String) });
+  });
 
-  const hidden = "DELETE FROM entries WHERE key = 'g#32768:cleared'";
+  const hidden: Which = ({ key }) => key === "g#32768:cleared";
 
   test("gives no rows to a new node, which could not tell that a step is missing", () => {
     const cluster = splitOnce();
     cluster.network.passes = (_, to) => !to.startsWith("main~4");
     cluster.ask("main/1", { kind: "split" });
     cluster.pass(100);
-    cluster.damage("main/2", hidden);
+    cluster.damageEntries("main/2", hidden, lostEntry);
     const pull = { kind: "pull", at: 0x4000, after: toIndex(0), bytesMax: 1_000 } as const;
     expect(cluster.ask("main/2", asking(pull))).toMatchObject({ kind: "failure" });
   });
 
   test("gives no snapshot to an added member", () => {
     const cluster = splitOnce();
-    cluster.damage("main/1", hidden);
+    cluster.damageEntries("main/1", hidden, lostEntry);
     grow(cluster, "main/1", [4], "main/2");
     expect(damageAt(cluster, "main/1")).toBeDefined();
     expect(cluster.node("main/4").status()).toMatchObject({ splitPoints });

@@ -26,6 +26,7 @@ import {
   stepOf,
 } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
+import { storedEntries } from "./storage/stored.ts";
 
 describe("a split", () => {
   test("moves the upper half to a shard that is initialized asleep, and needs no election", () => {
@@ -73,7 +74,7 @@ describe("a split", () => {
     const nodes = ["main/1", "main/2", "main/3", ...newNodes];
     cluster.until(() => nodes.every((node) => cluster.node(node).status()?.asleep));
     const batches = (node: string) =>
-      cluster.machine(node).database.sql.exec("SELECT count(*) AS n FROM entries WHERE count > 0").one().n;
+      storedEntries(cluster.machine(node).database, ({ count }) => Number(count) > 0).length;
     expect(nodes.map(batches)).toEqual([3, 3, 3, 4, 4, 4]);
   });
 
@@ -173,9 +174,7 @@ describe("a split", () => {
     expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ reason: "split-in-progress" });
     expect(cluster.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     cluster.until(() => stepOf(cluster) === undefined);
-    cluster.until(
-      () => cluster.machine("main~8/1").database.sql.exec("SELECT 1 FROM entries").toArray().length === 0,
-    );
+    cluster.until(() => storedEntries(cluster.machine("main~8/1").database).length === 0);
     expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ at: 0x8001 });
     cluster.until(() => stepOf(cluster) === undefined);
     expect(cluster.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });

@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
 import { stepOf } from "../node/splitting.ts";
+import { atIndex } from "../node/storage/stored.ts";
 import { beginSplit, namesIn, newIsolate, runningNodes } from "./running-nodes.ts";
 
 const [moved = ""] = namesIn(3);
@@ -29,7 +30,7 @@ test("a damaged term does not make the old shard remove the segments of the new 
   // As in a large database, the scrubber has not come to this row yet.
   const { storage } = cluster.machine("main/1");
   vi.spyOn(storage, "check").mockImplementation((after) => after);
-  cluster.damage("main/1", "UPDATE entries SET term = term + 2 WHERE idx = ?", heldByAll);
+  cluster.damageEntries("main/1", atIndex(heldByAll), ({ term }) => ({ term: term + 2 }));
   cluster.pass(3_500);
   expect([...bucket.objects.keys()]).toEqual(segments);
   expect(cluster.node("main/1").status()?.damage).toBe(`entry ${heldByAll} is damaged`);

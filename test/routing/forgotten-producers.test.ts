@@ -4,6 +4,7 @@ import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
+import { storedEntries, type Which } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { newIsolate, runningNodes } from "./running-nodes.ts";
 
@@ -64,9 +65,9 @@ describe("a forgotten producer that begins again, while only some members have r
     await sendJson("/v1/cluster/members", { add: [{ region: "eeur" }], remove: [3] });
     nodes.cluster.pass(15_000);
     await lead(4);
-    const query = "SELECT count(*) AS batches FROM entries WHERE producer = 'sensor'";
+    const ofSensor: Which = ({ producer }) => producer === "sensor";
     const held = [1, 4].map(
-      (id) => nodes.cluster.machine(`main/${id}`).database.sql.exec(query).one().batches,
+      (id) => storedEntries(nodes.cluster.machine(`main/${id}`).database, ofSensor).length,
     );
     expect(held).toEqual([1, 0]);
   });

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Compaction } from "../../src/node/tasks/compaction.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
+import { storedEntries, type Which } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import type { Harness } from "../worker/api/harness.ts";
 import { namesIn, newIsolate, runningNodes } from "./running-nodes.ts";
@@ -74,9 +75,9 @@ describe("a leader whose snapshot lacks a log's state, because a later entry has
     nodes.cluster.pass(60_000);
     await api.send("POST", "/v1/cluster/shards/0/splits");
     nodes.cluster.pass(5_000);
-    const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
+    const isBatch: Which = ({ log, count }) => log === 2 && Number(count) > 0;
     const held = [1, 2, 3].map(
-      (id) => nodes.cluster.machine(`main~8/${id}`).database.sql.exec(query).one().batches,
+      (id) => storedEntries(nodes.cluster.machine(`main~8/${id}`).database, isBatch).length,
     );
     expect(held).toEqual([20, 20, 20]);
   });
@@ -126,8 +127,8 @@ test("a node with half of a snapshot removes the records of a log that was delet
   cluster.until(() => Number(statusOf(3)?.snapshotIndex) >= 18);
   down.add("main/1");
   const { storage, database } = cluster.machine("main/3");
-  const query = "SELECT count(*) AS batches FROM entries WHERE log = 2 AND count > 0";
-  const countBatches = () => database.sql.exec(query).one().batches;
+  const isBatch: Which = ({ log, count }) => log === 2 && Number(count) > 0;
+  const countBatches = () => storedEntries(database, isBatch).length;
   const metadata = storage.load()?.snapshot;
   expect([Number(metadata?.index) < Number(metadata?.readableIndex), countBatches()]).toEqual([true, 1]);
   await newIsolate(nodes).appendRecords("other", { data: "last" });

@@ -55,7 +55,11 @@ describe.each(["wnam", "wnam,enam,weur"])(
 
     test("after its first node has found damage", async () => {
       await grow();
-      nodes.cluster.damage("main/1", "UPDATE entries SET term = term + 1");
+      nodes.cluster.damageEntries(
+        "main/1",
+        () => true,
+        ({ term }) => ({ term: term + 1 }),
+      );
       nodes.cluster.restart("main/1");
       await expectServed(low, regions);
       expect(nodes.cluster.node("main/1").status()?.damage).toBeDefined();

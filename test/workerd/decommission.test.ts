@@ -1,4 +1,5 @@
 import { expect, it } from "vitest";
+import { storedEntries } from "../node/storage/stored.ts";
 import { TestCluster } from "./cluster.ts";
 
 it("a removed object deletes its rows, and restarts as a tombstone", async () => {
@@ -13,9 +14,7 @@ it("a removed object deletes its rows, and restarts as a tombstone", async () =>
   await cluster.ask(leader, { kind: "members", change: { add: [], remove: [old], expectedIndex: null } });
   await expect.poll(() => cluster.status(old)).toMatchObject({ isRemoved: true, lastIndex: 0 });
   expect((await cluster.status(old))?.measures?.startedAt).toBeGreaterThan(startedAt);
-  const rows = await cluster.inside(old, ({ storage }) =>
-    storage.sql.exec("SELECT idx FROM entries").toArray(),
-  );
+  const rows = await cluster.inside(old, ({ storage }) => storedEntries(storage));
   expect(rows).toEqual([]);
   expect(await cluster.read(leader, "a")).toMatchObject({ next: 1 });
 });

@@ -1,4 +1,5 @@
 /** What goes wrong on the bad day of the reference application. Its orders keep coming all the while. */
+
 import { setTimeout } from "node:timers/promises";
 import { Run } from "../../../scripts/bench/reference/run.ts";
 import type { Shop } from "../../../scripts/bench/reference/shop.ts";
@@ -6,6 +7,7 @@ import { invoicesLog, ordersLog, producers, regions } from "../../../scripts/ben
 import { Timberline } from "../../../src/client/timberline.ts";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
 import { currentLeader, Platform } from "../../../src/tools/local/requests.ts";
+import { copiesOf } from "../../node/storage/files.ts";
 import { Coverage, type Trace } from "../../simulation/world/trace.ts";
 import type { Outage } from "../oracle/judge-shop.ts";
 import { useDatabases } from "../world/databases.ts";
@@ -80,10 +82,11 @@ export class Day {
 
   /** How many rows of all nodes have data of the erased customer. */
   personalRows(): number {
-    const query = "SELECT idx FROM entries WHERE instr(data, CAST(? AS BLOB))";
     const { directory } = this.#setting;
-    return useDatabases(directory, null, (database) => database.prepare(query).all(PERSONAL_DATA)).flat()
-      .length;
+    return useDatabases(directory, null, (database) => copiesOf(database, PERSONAL_DATA)).reduce(
+      (sum, copies) => sum + copies,
+      0,
+    );
   }
 
   async #hangReceivers(): Promise<void> {

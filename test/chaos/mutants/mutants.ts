@@ -26,6 +26,7 @@ export async function findMutants(seeds: readonly number[], batches: number, onl
     "dist/dashboard",
     "test/bank",
     "test/chaos/worker",
+    "test/node/storage",
     "test/simulation/world",
   ]);
   const entryPoint = join(copy.directory, "test/chaos/worker/worker.ts");

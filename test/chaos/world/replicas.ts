@@ -1,4 +1,5 @@
-import type { Replica, Row } from "../oracle/judge-replicas.ts";
+import { dumpReplica } from "../../node/storage/files.ts";
+import type { Replica } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
 
 /** The rows of the databases of a shard's nodes, read beside the running process. */
@@ -8,10 +9,7 @@ export function readReplicas(directory: string, shard = "0"): readonly Replica[]
     const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
     const row = database.prepare(`SELECT max(collected_index, ${pulled}) AS judged FROM node`).get();
     const { judged } = row as { readonly judged: number };
-    const rows = database.prepare(
-      "SELECT idx, term, kind, log, start, count, checksum, hex(data) AS data FROM entries ORDER BY idx",
-    );
-    return { node, judged, rows: rows.all() as unknown as readonly Row[] };
+    return { node, judged, rows: dumpReplica(database) };
   });
 }
 

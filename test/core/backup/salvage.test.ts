@@ -12,6 +12,14 @@ import { loseDecommissions } from "../../node/lost-decommissions.ts";
 import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { stepOf } from "../../node/splitting.ts";
 import { appendTo, persist } from "../../node/storage/fixture.ts";
+import {
+  type Change,
+  containing,
+  type Stored,
+  storedEntries,
+  wipedData,
+  withName,
+} from "../../node/storage/stored.ts";
 import { beginSplit, loseMajority, newIsolate, splitShard } from "../../routing/running-nodes.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
@@ -65,8 +73,8 @@ class ArchivingNodes extends ScriptedNodes {
   }
 
   /** Changes a column of the row that has this text. The node then restarts, and may notice. */
-  damage(node: string, text: string, change = "data = x'00'"): void {
-    this.cluster.damage(node, `UPDATE entries SET ${change} WHERE instr(data, CAST(? AS BLOB)) > 0`, text);
+  damage(node: string, text: string, change: Change = wipedData): void {
+    this.cluster.damageEntries(node, containing(text), change);
     this.cluster.restart(node);
   }
 }
@@ -231,7 +239,7 @@ describe("a salvage of one shard", () => {
     await nodes.append(high, "rotten", "h2");
     nodes.cluster.pass(1_000);
     nodes.wipe("main", ...lost);
-    nodes.damage("main/2", "rotten", "term = 77");
+    nodes.damage("main/2", "rotten", () => ({ term: 77 }));
     expect(nodes.cluster.node("main/2").status()?.damage).toBeDefined();
     expect(await nodes.salvage()).toMatchObject({ logs: { [high]: records }, shards: [shard] });
   });
@@ -241,20 +249,25 @@ describe("a salvage of one shard", () => {
     await nodes.append(high, "rotten");
     nodes.cluster.pass(1_000);
     nodes.wipe("main", 1, 2);
-    nodes.damage("main/3", "rotten", "term = 77");
+    nodes.damage("main/3", "rotten", () => ({ term: 77 }));
     expect(await nodes.salvage()).toMatchObject({ logs: all, shards: [{ losses: [{ log: high }] }] });
   });
 
   test.each([
-    ["the last batch of its source", "kind = 'append' AND count > 0", { [high]: [] }],
-    ["the state of its source", "kind = 'create'", {}],
+    [
+      "the last batch of its source",
+      ({ kind, count }: Stored) => kind === "append" && Number(count) > 0,
+      { [high]: [] },
+    ],
+    ["the state of its source", ({ kind }: Stored) => kind === "create", {}],
   ])("saves a fork's own records without %s", async (_, isRow, source) => {
     const nodes = await lived();
     nodes.wipe("main", 1, 2);
-    const ofSource = `log = (SELECT log FROM entries WHERE name = '${high}')`;
-    nodes.cluster.damage(
+    const [created] = storedEntries(nodes.cluster.machine("main/3").database, withName(high));
+    nodes.cluster.damageEntries(
       "main/3",
-      `UPDATE entries SET checksum = checksum + 1 WHERE ${isRow} AND ${ofSource}`,
+      (entry) => entry.log === created?.log && isRow(entry),
+      ({ checksum }) => ({ checksum: checksum + 1 }),
     );
     const { logs, text } = await nodes.salvage();
     expect(logs).toEqual({ [low]: all[low], [fork]: ["f1"], ...source });

@@ -9,6 +9,7 @@ import { range } from "../../core/handlers/records.ts";
 import { newIsolate } from "../../routing/running-nodes.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { doing, newNodes, stepOf } from "../splitting.ts";
+import { containing, storedEntries } from "../storage/stored.ts";
 import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
 
 const SECRET = "anna@example.com";
@@ -59,8 +60,7 @@ function erase(app: HandlerApp, name = "in/anna/", between = () => {}) {
 
 /** How many rows of all nodes contain the secret. */
 function copies(app: HandlerApp): number {
-  const query = "SELECT idx FROM entries WHERE instr(data, CAST(? AS BLOB))";
-  return app.cluster.machines.flatMap(({ database }) => database.sql.exec(query, SECRET).toArray()).length;
+  return app.cluster.machines.flatMap(({ database }) => storedEntries(database, containing(SECRET))).length;
 }
 
 it.each(["declared", "removed"])(

@@ -6,6 +6,7 @@ import { define } from "../../../src/runner/definition.ts";
 import { batchOf, range } from "../../core/handlers/records.ts";
 import { A_WEEK_MS, tombstonesAt } from "../forgetting.ts";
 import { asking } from "../splitting.ts";
+import { storedEntries } from "../storage/stored.ts";
 import { HandlerApp, Service } from "./handler-app.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -36,12 +37,12 @@ const threeHandlers = [
 ];
 
 function sizeOf(app: HandlerApp) {
-  const query = `
-    SELECT count(*) AS rows, total(length(data)) AS bytes FROM entries
-    WHERE coalesce(key GLOB '${NAMES_PREFIX}*', 0) = ?`;
-  const { sql } = app.cluster.machine(1).database;
-  const part = (isDigests: number) => sql.exec<{ rows: number; bytes: number }>(query, isDigests).one();
-  return { ...part(0), digestBytes: part(1).bytes };
+  const { database } = app.cluster.machine(1);
+  const part = (isDigests: boolean) => {
+    const entries = storedEntries(database, ({ key }) => (key ?? "").startsWith(NAMES_PREFIX) === isDigests);
+    return { rows: entries.length, bytes: entries.reduce((sum, { data }) => sum + data.length, 0) };
+  };
+  return { ...part(false), digestBytes: part(true).bytes };
 }
 
 it("a database whose logs come and go is level after two weeks, but for 12 bytes a name", async () => {

@@ -9,6 +9,7 @@ import type { HandlerContext } from "../../../src/runner/definition.ts";
 import { range } from "../../core/handlers/records.ts";
 import { doing, newNodes } from "../splitting.ts";
 import { everything } from "../storage/fixture.ts";
+import { storedEntries } from "../storage/stored.ts";
 import { appending, HandlerApp, nameIn } from "./handler-app.ts";
 
 const source = nameIn("main", "in/a/");
@@ -67,7 +68,8 @@ it("a count pauses among the keys of one log, and charges each once", async () =
   ];
   const write = { kind: "metadata", value: Uint8Array.of(0), expectedVersion: null } as const;
   app.ask({ kind: "commands", commands: stored.map((place) => ({ ...write, ...place })) });
-  const query = "SELECT sum(length(data)) AS sum FROM entries WHERE key GLOB 'h:*' OR key GLOB 'timer *'";
-  const { sum } = app.cluster.machine(app.leader()).database.sql.exec<{ sum: number }>(query).one();
+  const { database } = app.cluster.machine(app.leader());
+  const entries = storedEntries(database, ({ key }) => /^(h:|timer )/.test(key ?? ""));
+  const sum = entries.reduce((bytes, { data }) => bytes + data.length, 0);
   expect(usage(app, "t/")).toEqual({ logs: 2, bytes: before + sum + stored.length * ROW_BYTES, steps: 3 });
 });

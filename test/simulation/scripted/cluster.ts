@@ -5,6 +5,7 @@ import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";
+import { type Change, damageEntries, type Which } from "../../node/storage/stored.ts";
 import { epochMs } from "../world/wall-clock.ts";
 import { ScriptedMachine } from "./machine.ts";
 import { type Filter, ScriptedNetwork } from "./network.ts";
@@ -193,6 +194,13 @@ export class ScriptedCluster {
     const machine = this.machine(name);
     machine.hasDecayed = true;
     machine.database.sql.exec(statement, ...bindings);
+  }
+
+  /** Changes or removes some of a node's entries behind its back. */
+  damageEntries(name: NodeName, which: Which, change: Change): void {
+    const machine = this.machine(name);
+    machine.hasDecayed = true;
+    damageEntries(machine.database, which, change);
   }
 
   // The events of a manual cluster

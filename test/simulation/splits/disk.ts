@@ -1,9 +1,9 @@
 import type { Entry, Index } from "../../../src/core/raft/types.ts";
 import { isFault, type Write } from "../../../src/node/storage/contract.ts";
-import { column } from "../../../src/node/storage/database.ts";
+import { damageRow } from "../../node/storage/simulated-damage.ts";
+import { indexesAfterSnapshot, logsWithBatches } from "../../node/storage/stored.ts";
 import type { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
 import { BaseDisk, DiskFault, type Fault, MigratedStorage } from "../world/base-disk.ts";
-import { damageRow } from "../world/damage.ts";
 import type { Random } from "../world/random.ts";
 
 /** The production storage, with writes that may fail, and a record of its entries for the oracle. */
@@ -19,8 +19,7 @@ class WatchedStorage extends MigratedStorage {
   constructor(database: UnsyncedDatabase, drawFault: () => Fault, before?: ReadonlyMap<number, Entry>) {
     super(database);
     this.#drawFault = drawFault;
-    const tail = "SELECT idx FROM entries WHERE idx > (SELECT snapshot_index FROM node)";
-    for (const index of column<Index>(this.sql, tail)) {
+    for (const index of indexesAfterSnapshot({ sql: this.sql }) as Index[]) {
       const entry = this.#read(index) ?? before?.get(index);
       if (entry !== undefined) this.appended.set(index, entry);
     }
@@ -64,8 +63,7 @@ export class Disk extends BaseDisk {
 
   /** The incarnations that have records in rows here. */
   get incarnationsWithRecords(): readonly number[] {
-    const rows = this.database.sql.exec("SELECT DISTINCT log FROM entries WHERE kind = 'append'");
-    return rows.toArray().map(({ log }) => Number(log));
+    return logsWithBatches(this.database);
   }
 
   /**
