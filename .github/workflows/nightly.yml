@@ -31,6 +31,11 @@ jobs:
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000
           - name: bank
             command: npm run chaos -- --bank --seed "$FROM" --minutes 30
+          - name: processes
+            minio: true
+            command: >-
+              npm run chaos -- --processes --seed "$FROM" --minutes 30 &&
+              npm run chaos -- --processes --mutants --seeds 1-3
           - name: bad day
             command: npm run chaos -- --bad-day
           - name: known faults
@@ -43,6 +48,11 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
+      - name: Install MinIO
+        if: matrix.minio
+        run: |
+          "$CONDA/bin/conda" create -y -p "$RUNNER_TEMP/minio" --override-channels -c conda-forge minio-server
+          echo "$RUNNER_TEMP/minio/bin" >> "$GITHUB_PATH"
       - name: Choose seeds that no earlier run has had
         run: echo "FROM=$((100000 + GITHUB_RUN_NUMBER * 10000))" >> "$GITHUB_ENV"
       - run: ${{ matrix.command }}

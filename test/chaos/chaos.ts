@@ -14,6 +14,7 @@ import { Summary } from "../simulation/summary.ts";
 import { runBadDay } from "./bad-day/run-bad-day.ts";
 import { judgeFile } from "./history-file.ts";
 import { findMutants } from "./mutants/mutants.ts";
+import { runProcesses } from "./processes/run-processes.ts";
 import { BATCHES, describeTimes, reportOf } from "./report.ts";
 import { runSeeds } from "./run-seeds.ts";
 
@@ -39,6 +40,7 @@ does not fix the timing, which is that of real processes. So run a seed that fai
   --shards N     The number of shards (default 1). Not with --mutants
   --splits       Splits shards, manually and by load, during a fault or a backup. Not with --mutants
   --bank         Also runs a bank, with splits, at least two shards, deployments and a backup. Not with --mutants
+  --processes    Gives each node its own process, and kills and stops those. Includes the bank. Needs MinIO
   --bad-day      Runs the reference application's bad day instead of seeds. Only takes --minutes (default 5)
   --auth         Requires a token on every request
   --archive      Moves old records to an archive
@@ -61,6 +63,7 @@ await runProgram(USAGE, async () => {
       splits: { type: "boolean", default: false },
       bank: { type: "boolean", default: false },
       "bad-day": { type: "boolean", default: false },
+      processes: { type: "boolean", default: false },
       first: { type: "boolean", default: false },
       judge: { type: "string" },
       auth: { type: "boolean", default: false },
@@ -83,19 +86,24 @@ await runProgram(USAGE, async () => {
   const shards = Math.max(shardsOption(values.shards), values.bank ? 2 : 1);
   if (shards > 1 && values.mutants) throw new UsageError("--mutants works only with one shard");
   if (values.splits && values.mutants) throw new UsageError("--mutants works only without --splits");
+  if (values.processes && (shards > 1 || values.splits || values.auth || values.archive))
+    throw new UsageError("--processes works only without --shards, --splits, --bank, --auth and --archive");
   if (values.mutants) {
-    if (!(await findMutants(seedsOf(values), batches, values.only))) process.exitCode = 1;
+    if (!(await findMutants(seedsOf(values), batches, values.only, values.processes))) process.exitCode = 1;
     return;
   }
   const summary = new Summary();
   const recoveriesMs: number[] = [];
-  for await (const run of runSeeds(chosenSeeds(values), batches, {
-    archives: values.archive,
-    isClosed: values.auth,
-    shards,
-    splits: values.splits || values.bank,
-    hasBank: values.bank,
-  })) {
+  const runs = values.processes
+    ? runProcesses(chosenSeeds(values), batches)
+    : runSeeds(chosenSeeds(values), batches, {
+        archives: values.archive,
+        isClosed: values.auth,
+        shards,
+        splits: values.splits || values.bank,
+        hasBank: values.bank,
+      });
+  for await (const run of runs) {
     recoveriesMs.push(...run.recoveriesMs);
     const finding = reportOf(run);
     summary.add({ seed: run.seed, events: batches, finding, coverage: run.coverage });

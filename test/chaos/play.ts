@@ -46,9 +46,9 @@ export async function play(scene: Scene, work = workByPlan): Promise<FinalLogs> 
 }
 
 /** Runs until the writers are done and all faults have struck. */
-async function workByPlan(scene: Scene): Promise<void> {
+export async function workByPlan(scene: Scene, strike = runFaults): Promise<void> {
   let isOver = false;
-  const working = [...scene.plan.writers.map((plan) => write(scene, plan)), runFaults(scene)];
+  const working = [...scene.plan.writers.map((plan) => write(scene, plan)), strike(scene)];
   const all = Promise.all(working).finally(() => {
     isOver = true;
   });

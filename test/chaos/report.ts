@@ -21,7 +21,8 @@ export function reportOf(run: Run): string | null {
     isClosed ? " --auth" : "",
     shards > 1 ? ` --shards ${shards}` : "",
     splits ? " --splits" : "",
-    hasBank ? " --bank" : "",
+    hasBank && !run.hasProcesses ? " --bank" : "",
+    run.hasProcesses ? " --processes" : "",
   ];
   const lines = [
     ...firstOf(findings),

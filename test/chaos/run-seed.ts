@@ -34,6 +34,8 @@ export interface Run {
   /** Whether they split. */
   readonly splits: boolean;
   readonly hasBank: boolean;
+  /** Whether each node had its own process. */
+  readonly hasProcesses?: boolean;
   /** The findings, or empty if nothing was wrong. */
   readonly findings: readonly string[];
   /** Null if the seed did not come to its end. */
@@ -55,11 +57,16 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
   const whole = cluster.archives ? withArchive(plan, batches) : plan;
   const spread = cluster.shards > 1 ? withShards(whole, cluster.shards) : whole;
   const scene = new Scene(cluster.splits ? withSplits(spread, batches, cluster) : spread, cluster);
-  const { history, findings } = await outcomeInTime(scene);
+  return runOf(scene, batches, await outcomeInTime(scene));
+}
+
+/** The result of a scene that is over. */
+export function runOf(scene: Scene, batches: number, { history, findings }: Outcome): Run {
+  const { cluster, plan } = scene;
   for (const finding of findings) scene.say(() => `FINDING ${finding}`);
   const recoveriesMs = recoveries(scene.struckMs, scene.reads);
   return {
-    seed,
+    seed: plan.seed,
     batches,
     archives: cluster.archives,
     isClosed: cluster.isClosed,
@@ -75,7 +82,7 @@ export async function runSeed(seed: number, batches: number, cluster: ChaosClust
 }
 
 /** A seed that hangs is a finding. It has the end of the trace, because a failed test shows no file. */
-async function outcomeInTime(scene: Scene): Promise<Outcome> {
+export async function outcomeInTime(scene: Scene, run = outcomeOf): Promise<Outcome> {
   const isDone = new AbortController();
   const seedMsMax = workTimeoutMs(scene.plan) + 2 * WAIT_TIMEOUT_MS;
   const hung = setTimeout(seedMsMax, null, { signal: isDone.signal }).then((): Outcome => {
@@ -84,7 +91,7 @@ async function outcomeInTime(scene: Scene): Promise<Outcome> {
     return { history: null, findings: [[`the seed hangs, ${stage}:`, ...last].join("\n")] };
   });
   try {
-    return await Promise.race([outcomeOf(scene), hung]);
+    return await Promise.race([run(scene), hung]);
   } finally {
     isDone.abort();
   }

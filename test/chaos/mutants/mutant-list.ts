@@ -46,3 +46,13 @@ export const mutants: readonly Mutant[] = [
     fault: "",
   },
 ];
+
+/** Known faults that a crashed object does not show, because its successor has the same global variables. */
+export const processMutants: readonly Mutant[] = [
+  {
+    name: "a stored checksum depends on the memory of the process",
+    file: "src/node/storage/sqlite-header.ts",
+    original: "table.str(value) + 0.5 : 0.25;",
+    fault: "table.str(value) + 0.5 : (globalThis.nullWord ??= Math.random());",
+  },
+];

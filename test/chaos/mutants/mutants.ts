@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { mutants as coreMutants } from "../../simulation/mutants/mutant-list.ts";
 import { MutatedCopy } from "../../simulation/mutants/mutated-copy.ts";
+import { runProcesses } from "../processes/run-processes.ts";
 import type { Run } from "../run-seed.ts";
 import { runSeeds } from "../run-seeds.ts";
-import { mutants as ownMutants } from "./mutant-list.ts";
+import { mutants as ownMutants, processMutants } from "./mutant-list.ts";
 
 /** Faults of the core that clients can see, if a network fails at the right moment. */
 const visible = [
@@ -13,13 +14,19 @@ const visible = [
   "a lease excludes no one",
 ];
 
-const mutants = [...ownMutants, ...coreMutants.filter(({ name }) => visible.includes(name))];
+const usualMutants = [...ownMutants, ...coreMutants.filter(({ name }) => visible.includes(name))];
 
 /**
  * Puts each known fault into a copy of the Worker, and prints after how many seeds it is found. Returns false
  * if one is not found.
  */
-export async function findMutants(seeds: readonly number[], batches: number, only: string): Promise<boolean> {
+export async function findMutants(
+  seeds: readonly number[],
+  batches: number,
+  only: string,
+  hasProcesses: boolean,
+): Promise<boolean> {
+  const mutants = hasProcesses ? processMutants : usualMutants;
   const copy = new MutatedCopy([
     "package.json",
     "src",
@@ -29,13 +36,17 @@ export async function findMutants(seeds: readonly number[], batches: number, onl
     "test/node/storage",
     "test/simulation/world",
   ]);
-  const entryPoint = join(copy.directory, "test/chaos/worker/worker.ts");
+  const entryPoint = join(
+    copy.directory,
+    "test/chaos/worker",
+    hasProcesses ? "processes/worker.ts" : "worker.ts",
+  );
   let areFound = true;
   try {
     for (const mutant of mutants) copy.checkApplies(mutant);
     for (const mutant of mutants.filter(({ name }) => name.includes(only))) {
       const takeOut = copy.put(mutant);
-      const runs = runSeeds(seeds, batches, { entryPoint });
+      const runs = (hasProcesses ? runProcesses : runSeeds)(seeds, batches, { entryPoint });
       const finding = await firstFinding(runs).finally(takeOut);
       areFound &&= finding !== null;
       console.log(`${mutant.name.padEnd(60)} ${finding ?? "nothing found"}`);

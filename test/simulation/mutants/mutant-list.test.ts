@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { URL } from "node:url";
 import { expect, test } from "vitest";
-import { mutants as chaosMutants } from "../../chaos/mutants/mutant-list.ts";
+import { mutants as chaosMutants, processMutants } from "../../chaos/mutants/mutant-list.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
@@ -23,8 +23,11 @@ const edits = lists
   .flat()
   .flatMap((mutant) => [mutant, ...(mutant.also ?? [])].map((edit) => ({ ...mutant, ...edit })));
 
-test.each([...edits, ...chaosMutants])("the fault still applies: $name", ({ file, original, fault }) => {
-  const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
-  expect(source.split(original)).toHaveLength(2);
-  expect(fault).not.toBe(original);
-});
+test.each([...edits, ...chaosMutants, ...processMutants])(
+  "the fault still applies: $name",
+  ({ file, original, fault }) => {
+    const source = readFileSync(new URL(`../../../${file}`, import.meta.url), "utf8");
+    expect(source.split(original)).toHaveLength(2);
+    expect(fault).not.toBe(original);
+  },
+);
