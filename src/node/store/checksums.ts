@@ -17,7 +17,7 @@ export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Arra
 }
 
 /** The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged. */
-export function verified<T>(codec: Codec<T, unknown[]>, column: SqlValue | undefined, what: string): T {
+export function readChecked<T>(codec: Codec<T, unknown[]>, column: SqlValue | undefined, what: string): T {
   if (typeof column !== "object" || column === null) throw damage(`${what} is missing`);
   const bytes = new Uint8Array(column);
   const body = bytes.subarray(CHECKSUM_BYTES);

@@ -12,7 +12,7 @@ import { listOf, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts"
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { column, firstValue, type Sql } from "../storage/database.ts";
-import { damage, verified, withChecksum } from "./checksums.ts";
+import { damage, readChecked, withChecksum } from "./checksums.ts";
 
 export const EXTENT_ROWS = 64;
 
@@ -86,7 +86,7 @@ export class LogRows {
   constructor(sql: Sql) {
     this.#sql = sql;
     const stored = firstValue(sql, "SELECT data FROM wal_directory");
-    this.#directory = verified(directoryCodec, stored, "the log's directory");
+    this.#directory = readChecked(directoryCodec, stored, "the log's directory");
     const { first, extents } = this.#directory;
     const start = extentStart(first) + (extents.length - 1) * EXTENT_ROWS;
     const used = this.#headersAround(start).findLastIndex(({ number }) => number >= start) + 1;
@@ -250,7 +250,7 @@ export class LogRows {
     const query = "SELECT header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
     const stored = column(this.#sql, query, slot, slot + EXTENT_ROWS);
     if (stored.length < EXTENT_ROWS) throw damage("a row of the log is missing");
-    const headers = stored.map((header) => verified(headerCodec, header, "a header in the log"));
+    const headers = stored.map((header) => readChecked(headerCodec, header, "a header in the log"));
     this.#headers.set(start, headers);
     return headers;
   }

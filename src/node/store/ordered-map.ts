@@ -12,7 +12,7 @@
 import { toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
 import { type Database, firstValue, type Sql } from "../storage/database.ts";
-import { verified, withChecksum } from "./checksums.ts";
+import { readChecked, withChecksum } from "./checksums.ts";
 import { AFTER_KEYS, type KeyValue, type MapChange, type MapView } from "./keys.ts";
 import type { StoreMemory } from "./memory.ts";
 import { Memtable } from "./memtable.ts";
@@ -55,7 +55,7 @@ export class OrderedMap implements MapView {
     this.#pages = new PageTable(database.sql, memory);
     this.#recent = new Memtable(this.#pages);
     const stored = firstValue(database.sql, "SELECT data FROM checkpoint");
-    this.#indexes = verified(indexesCodec, stored, "the checkpoint");
+    this.#indexes = readChecked(indexesCodec, stored, "the checkpoint");
   }
 
   static create(sql: Sql): void {

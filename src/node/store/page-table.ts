@@ -6,7 +6,7 @@
  */
 
 import type { Sql, SqlValue } from "../storage/database.ts";
-import { damage, verified, withChecksum } from "./checksums.ts";
+import { damage, readChecked, withChecksum } from "./checksums.ts";
 import { AFTER_KEYS, type KeyValue, keyTree, type MapView } from "./keys.ts";
 import type { StoreMemory } from "./memory.ts";
 import { MapPage, pageCodec } from "./page.ts";
@@ -80,7 +80,7 @@ export class PageTable implements MapView {
   #read(comparison: "<" | "<=", key: string): MapPage {
     const query = `SELECT start, data FROM pages WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
     const [row] = this.#sql.exec<{ start: SqlValue; data: SqlValue }>(query, key).toArray();
-    const page = new MapPage(verified(pageCodec, row?.data, "a page"));
+    const page = new MapPage(readChecked(pageCodec, row?.data, "a page"));
     if (page.from !== row?.start) throw damage("a page is in the wrong row");
     this.#cache(page);
     return page;

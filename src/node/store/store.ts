@@ -106,7 +106,7 @@ export class Store {
     return this.#appliedIndex;
   }
 
-  /** Whether the changes wait for a checkpoint to make room. The node must hold new entries back meanwhile. */
+  /** Whether the changes wait for a checkpoint to make room. Until then, new entries must wait. */
   get lacksMemory(): boolean {
     return this.#map.recentBytes > 0 && !this.#memory.hasRoom(this.#id);
   }
