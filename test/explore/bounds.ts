@@ -8,6 +8,8 @@ export interface Bounds {
   /** Rounds that a leader sends because a heartbeat is due. */
   readonly heartbeats: number;
   readonly proposals: number;
+  /** Proposals of three entries that must commit all or none. */
+  readonly transactions: number;
   readonly reads: number;
   readonly crashes: number;
   /** Messages delivered once more than they were sent. */
@@ -28,6 +30,7 @@ export const budgets = [
   "timeouts",
   "heartbeats",
   "proposals",
+  "transactions",
   "reads",
   "crashes",
   "duplicates",
@@ -44,6 +47,7 @@ export const none = {
   nodes: 3,
   heartbeats: 0,
   proposals: 0,
+  transactions: 0,
   reads: 0,
   crashes: 0,
   duplicates: 0,

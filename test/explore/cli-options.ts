@@ -49,6 +49,7 @@ export function parseCommand(): Command {
       timeouts: text,
       heartbeats: text,
       proposals: text,
+      transactions: text,
       reads: text,
       crashes: text,
       duplicates: text,

@@ -11,6 +11,7 @@ import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
 import { both, Disk, type Image, type Outputs } from "../core/raft/harness/disk.ts";
 import { bytesOf } from "../core/raft/harness/entries.ts";
 import { atOnce, type Core, electionDue, heartbeatDue, options, rebase, silentFor } from "./time.ts";
+import { proposeTransaction } from "./transactions.ts";
 
 /** All that makes a difference about one node, as an immutable value. */
 export interface NodeState {
@@ -37,6 +38,7 @@ export const localKinds = [
   "silence",
   "heartbeat",
   "sync",
+  "transaction",
   "read",
   "crash",
   "rest",
@@ -71,6 +73,9 @@ export function apply(node: NodeState, input: Input): Applied {
         raft.wake(atOnce);
         raft.propose(bytesOf(input.command));
       });
+    case "transaction":
+      // A leader writes a transaction before it sends it, so its messages wait for the disk.
+      return run({ ...node, isWriting: true }, atOnce, proposeTransaction);
     case "read":
       return run(node, atOnce, (raft) => {
         raft.wake(atOnce);
@@ -142,11 +147,11 @@ function sync(node: NodeState): Applied {
   return { node: after, out: both(node.held, out) };
 }
 
-function run(node: NodeState, now: number, act: (raft: Raft) => void, maySleep = false): Applied {
+function run(node: NodeState, now: number, act: (raft: Raft, disk: Disk) => void, maySleep = false): Applied {
   const disk = new Disk(node.written);
   const raft = start(node.core.id, disk, node.core.configuration);
   Object.assign(raft.state, structuredClone(node.core));
-  act(raft);
+  act(raft, disk);
   const { writes, ...out } = disk.endCycle(raft, now, maySleep);
   const isWriting = node.isWriting || writes.length > 0 || raft.awaitsOwnCopy;
   const after = { core: coreOf(raft, now), written: disk.written, durable: node.durable, isWriting };

@@ -94,6 +94,21 @@ export const scenarios: readonly Scenario[] = [
     bounds: { ...none, terms: 2, timeouts: 1, writingReads: 1, delegations: 1 },
   },
   {
+    name: "a transaction that a follower commits, and a crash",
+    start: "asleep",
+    bounds: { ...none, terms: 1, timeouts: 0, transactions: 1, delegations: 1, crashes: 1 },
+  },
+  {
+    name: "a transaction that replaces another, and a crash",
+    start: "rival-transactions",
+    bounds: { ...none, terms: 4, timeouts: 1, crashes: 1 },
+  },
+  {
+    name: "a transaction while another leader is elected",
+    start: "asleep",
+    bounds: { ...none, terms: 2, timeouts: 1, transactions: 1, crashes: 1 },
+  },
+  {
     name: "after figure 7",
     start: "figure-7",
     bounds: { ...none, terms: 3, timeouts: 1, proposals: 1 },

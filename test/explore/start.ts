@@ -1,5 +1,6 @@
 import { toIndex } from "../../src/core/raft/types.ts";
 import { type Image, imageOf } from "../core/raft/harness/disk.ts";
+import { withTransaction } from "./transactions.ts";
 
 /** Each node's disk at the start, by `id - 1`. */
 export type Start = readonly Image[];
@@ -21,6 +22,12 @@ export const starts: Readonly<Record<string, Start>> = {
   "figure-8": [imageOf([1, 2], 3, null), imageOf([1], 3, 3), imageOf([1, 3], 3, 3)],
   /** As in figure 7: a log that is complete, one too short, one with an entry that no other node has. */
   "figure-7": [imageOf([1, 1], 2, 3), imageOf([1], 1, 1), imageOf([1, 2], 2, 3)],
+  /** Figure 8 (b) with a transaction in place of each lone entry. The next leader replaces one of them. */
+  "rival-transactions": [
+    withTransaction(imageOf([1], 3, null), 2),
+    imageOf([1], 3, 3),
+    withTransaction(imageOf([1], 3, 3), 3),
+  ],
   asleep: [asleep, asleep, asleep],
   /** Node 3 still sleeps from an earlier time, and lacks the last entry. */
   "asleep-without-one": [

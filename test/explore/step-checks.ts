@@ -1,3 +1,4 @@
+import { continues } from "../core/raft/harness/disk.ts";
 import { demand, isSame } from "./history.ts";
 import type { Input, NodeState } from "./node-state.ts";
 
@@ -11,6 +12,7 @@ export function checkStep(before: NodeState, input: Input, after: NodeState): vo
     sleepState === null || (sleepState.index === lastIndex && commitIndex === lastIndex),
     () => `node ${id} sleeps with entries after its sleep index or its commit`,
   );
+  checkTransactions(after);
   if (input.kind === "crash") return;
   demand(currentTerm >= before.core.currentTerm, () => `node ${id} goes back to term ${currentTerm}`);
   demand(commitIndex >= before.core.commitIndex, () => `node ${id} goes back to commit index ${commitIndex}`);
@@ -21,6 +23,26 @@ export function checkStep(before: NodeState, input: Input, after: NodeState): vo
     demand(
       isSame(entry, after.written.log[entry.index - 1]),
       () => `node ${id} removes entry ${entry.index} though ${why}`,
+    );
+  }
+}
+
+/**
+ * Each log has all of a transaction or none of it. Other checks show that a committed entry is on a majority
+ * of disks, and in the log of every later leader. So the same holds for the rest of its transaction.
+ */
+function checkTransactions({ core: { id, role, commitIndex }, written: { log } }: NodeState): void {
+  for (const [at, entry] of log.entries()) {
+    if (!continues(entry)) continue;
+    demand(
+      log[at + 1]?.term === entry.term,
+      () => `node ${id} has entry ${entry.index} without the rest of its transaction`,
+    );
+    // A follower may learn of the commit in parts. A new leader begins with what it knew as a follower.
+    const isOwnCommit = role.name === "leader" && commitIndex >= role.termStart;
+    demand(
+      !isOwnCommit || commitIndex !== entry.index,
+      () => `node ${id} commits entry ${entry.index} without the rest of its transaction`,
     );
   }
 }

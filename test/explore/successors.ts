@@ -30,6 +30,7 @@ const anywhere: readonly [LocalKind, Budget | null][] = [
 const atLeader: readonly [LocalKind, Budget | null][] = [
   ...anywhere,
   ["heartbeat", "heartbeats"],
+  ["transaction", "transactions"],
   ["read", "reads"],
   ["rest", "rests"],
   ["delegation", "delegations"],

@@ -56,7 +56,8 @@ export interface CoreSetup extends Pick<RaftInit, "id" | "options" | "random" | 
 }
 
 /** A command that ends with "+" is followed by another of its transaction. */
-const continues = ({ kind, data }: Entry): boolean => kind === "command" && data.at(-1) === "+".charCodeAt(0);
+export const continues = ({ kind, data }: Entry): boolean =>
+  kind === "command" && data.at(-1) === "+".charCodeAt(0);
 
 /** What leaves a node. */
 export interface Outputs {
