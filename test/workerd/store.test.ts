@@ -4,16 +4,7 @@ import { ENTRY_BYTES_MAX } from "../../src/core/log/limits.ts";
 import type { Binding, Database } from "../../src/node/storage/database.ts";
 import { StoreMemory } from "../../src/node/store/memory.ts";
 import { defaultStoreOptions, Store } from "../../src/node/store/store.ts";
-import {
-  bytesOf,
-  change,
-  changesIn,
-  checkpoint,
-  entryOf,
-  put,
-  settle,
-  textOf,
-} from "../node/store/changes.ts";
+import { bytesOf, change, checkpoint, entryOf, machine, put, settle, textOf } from "../node/store/changes.ts";
 import { inObject } from "./bare.ts";
 
 /** Creates a store. `billed` returns the rows since its last call. */
@@ -37,7 +28,7 @@ function metered(storage: DurableObjectStorage) {
         written: 0,
       });
   Store.create(storage, bytesOf("first"));
-  return { billed, open: () => new Store(database, changesIn, new StoreMemory()) };
+  return { billed, open: () => new Store(database, machine, new StoreMemory()) };
 }
 
 it("a cycle costs one row, once the log has its length", () =>

@@ -14,6 +14,8 @@ import { Store } from "../../../src/node/store/store.ts";
 import { type Engine, entryAt, type Handler, type Log } from "./engine.ts";
 import { applyEntry, changesOf, type KeyWrite, keys, TERM } from "./keys.ts";
 
+const machine = { apply: applyEntry, continues: () => false };
+
 /** The shop on the store, with its default options. Nothing is cached outside of the store. */
 export class StoreEngine implements Engine {
   store: Store;
@@ -28,13 +30,13 @@ export class StoreEngine implements Engine {
   constructor(database: Database) {
     Store.create(database, pack([TERM, 1, null]));
     this.#database = database;
-    this.store = new Store(database, applyEntry, new StoreMemory());
+    this.store = new Store(database, machine, new StoreMemory());
     this.#latest = new Memtable(this.store.map);
   }
 
   /** Opens the store again with an empty cache, and replays its log. */
   restart(): void {
-    this.store = new Store(this.#database, applyEntry, new StoreMemory());
+    this.store = new Store(this.#database, machine, new StoreMemory());
     this.#commit();
   }
 
@@ -108,7 +110,7 @@ export class StoreEngine implements Engine {
 
   #commit(): void {
     this.store.commit(this.store.log.lastIndex);
-    this.#latest = new Memtable(this.store.map);
+    if (this.store.appliedIndex === this.store.log.lastIndex) this.#latest = new Memtable(this.store.map);
   }
 
   #push(data: Uint8Array): Index {

@@ -52,6 +52,8 @@ interface Directory {
   readonly extents: readonly Extent[];
   /** The ids of the unused extents. */
   readonly spares: readonly number[];
+  /** The index of the running erasure, and of the next. */
+  readonly erasures: readonly Index[];
 }
 
 const headerCodec = tuple<RowHeader>({
@@ -68,6 +70,7 @@ const directoryCodec = tuple<Directory>({
   first: toNatural,
   extents: listOf(tuple<Extent>({ id: toNatural, from: toNatural })),
   spares: listOf({ read: toNatural, write: (id) => id }),
+  erasures: listOf({ read: toRaftIndex, write: (index) => index }),
 });
 
 const blank = { number: 0, from: toIndex(0), count: 0, offset: 0, bytes: 0, dataChecksum: 0 };
@@ -98,7 +101,13 @@ export class LogRows {
   /** Creates a queue without a row. */
   static create(sql: Sql): void {
     const compacted = { index: toIndex(0), term: 0 };
-    const directory = { compacted, first: EXTENT_ROWS, extents: [{ id: 0, from: 0 }], spares: [] };
+    const directory = {
+      compacted,
+      first: EXTENT_ROWS,
+      extents: [{ id: 0, from: 0 }],
+      spares: [],
+      erasures: [],
+    };
     sql.exec("CREATE TABLE wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
     sql.exec("CREATE TABLE wal_directory (data BLOB)");
     sql.exec("INSERT INTO wal_directory VALUES (?)", withChecksum(directoryCodec, directory));
@@ -211,6 +220,15 @@ export class LogRows {
         (id + 1) * EXTENT_ROWS,
       );
     this.#write({ spares: spares.slice(count) });
+  }
+
+  get erasures(): readonly Index[] {
+    return this.#directory.erasures;
+  }
+
+  /** Needs no transaction. */
+  setErasures(erasures: readonly Index[]): void {
+    this.#write({ erasures });
   }
 
   /** Clears the unused rows before the first row and after the last one, in their two extents. */

@@ -74,6 +74,11 @@ export class OrderedMap implements MapView {
     return this.#recent.bytes;
   }
 
+  /** The same, with those of a running checkpoint. A change takes more in memory than in a page. */
+  get unwrittenBytes(): number {
+    return this.#recent.bytes + (this.#checkpoint?.changes.bytes ?? 0);
+  }
+
   get isCheckpointing(): boolean {
     return this.#checkpoint !== null;
   }

@@ -18,8 +18,12 @@ import type { StoreMemory } from "./memory.ts";
 import { type MapOptions, OrderedMap } from "./ordered-map.ts";
 import { type LogSize, type LogWrite, type WalOptions, WriteAheadLog } from "./write-ahead-log.ts";
 
-/** The state machine. It must depend on nothing but the entry. */
-export type ApplyEntry = (entry: Entry) => Iterable<MapChange>;
+/** What entries mean. Both functions must depend on nothing but the entry. */
+export interface StateMachine {
+  apply(entry: Entry): Iterable<MapChange>;
+  /** Whether the next entry belongs to the same transaction (decision 42). */
+  continues(entry: Entry): boolean;
+}
 
 export interface StoreOptions extends MapOptions, WalOptions {
   /** A checkpoint begins once a restart would replay this much. */
@@ -44,8 +48,16 @@ export const defaultStoreOptions: StoreOptions = {
 export interface LogPins {
   /** Where the oldest running copy began. The log always waits for it, so the copy must limit itself. */
   readonly copy?: Index;
-  /** The last entry that each other member has. One that is too far behind needs a copy instead. */
-  readonly members?: readonly Index[];
+  /** The other members. One that is too far behind needs a copy instead. */
+  readonly members?: readonly MemberPin[];
+  /** The erasure's time has run out, so it waits for no member. One that is up may still be very slow. */
+  readonly isErasureOverdue?: boolean;
+}
+
+export interface MemberPin {
+  /** The last entry that the member has. */
+  readonly index: Index;
+  readonly isUp: boolean;
 }
 
 const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
@@ -53,35 +65,36 @@ const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows 
 export class Store {
   readonly #log: WriteAheadLog;
   readonly #map: OrderedMap;
-  readonly #apply: ApplyEntry;
+  readonly #machine: StateMachine;
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
   readonly #id = Symbol();
+  /** Both are at the end of a transaction. They differ only if memory has run out. */
+  #commitIndex: Index;
   #appliedIndex: Index;
   /** A checkpoint must reach this index, even if it is not due. */
   #wantedIndex: Index;
-  /** The index of the running erasure, and of the next. If requests moved the first, it might never end. */
-  #erasures: readonly Index[] = [];
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
-  constructor(database: Database, apply: ApplyEntry, memory: StoreMemory, options = defaultStoreOptions) {
+  constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
     const tables = {
       sql: withFixedPlans(database.sql),
       transactionSync: database.transactionSync.bind(database),
     };
     this.#log = new WriteAheadLog(tables, memory, options);
     this.#map = new OrderedMap(tables, memory, options);
-    this.#apply = apply;
+    this.#machine = machine;
     this.#memory = memory;
     this.#options = options;
     const { complete, begun } = this.#map.indexes;
     if (complete < this.#log.compacted.index || begun > this.#log.lastIndex)
       throw damage("the checkpoint does not fit the log");
+    this.#commitIndex = begun;
     this.#appliedIndex = complete;
     this.#wantedIndex = begun;
     // Suppose that a transfer changes two pages, and a crash comes between their writes. A read would show
     // half of it. A checkpoint only takes committed entries, so we can apply all of its entries now.
-    this.commit(begun);
+    for (const entry of this.#log.entries(toIndex(complete + 1), begun)) this.#apply(entry);
   }
 
   /** Creates the tables of an empty store. `state` is the first `LogWrite.state`. */
@@ -112,26 +125,39 @@ export class Store {
   }
 
   get isErasing(): boolean {
-    return this.#erasures.length > 0;
+    return this.#log.erasureEnd !== null;
+  }
+
+  /**
+   * The room on disk that the node must keep for checkpoints, in bytes. Suppose that the disk is full, and a
+   * log is deleted. Its pages only go in a checkpoint, which must also write all puts before the deletion.
+   * This is an estimate. It allows twice their size, because SQLite leaves some of its pages half empty.
+   */
+  get roomBytes(): number {
+    const unapplied = this.#log.sizeOf(this.#appliedIndex, this.#log.lastIndex);
+    return 2 * (this.#map.unwrittenBytes + unapplied.bytes + this.#options.pageBytes);
   }
 
   write(write: LogWrite): void {
-    invariant((write.truncateFrom ?? Infinity) > this.#appliedIndex, "a write replaces a committed entry");
+    invariant((write.truncateFrom ?? Infinity) > this.#commitIndex, "a write replaces a committed entry");
     this.#log.write(write);
   }
 
-  /** Applies the entries up to `index`, which must be committed. A checkpoint may end at any such index. */
+  /**
+   * Applies the whole transactions up to `index`, which must be committed. If memory runs out, later steps
+   * apply the rest. So a read must wait for `appliedIndex`.
+   */
   commit(index: Index): void {
-    if (index <= this.#appliedIndex) return;
-    for (const entry of this.#log.entries(toIndex(this.#appliedIndex + 1), index))
-      for (const change of this.#apply(entry)) this.#map.apply(change);
-    this.#appliedIndex = index;
-    this.#memory.reserve(this.#id, this.#map.recentBytes);
+    // A follower can learn of a commit index inside a transaction. No read or checkpoint may see that half.
+    let end = index;
+    while (end > this.#commitIndex && this.#continuesAt(end)) end = toIndex(end - 1);
+    if (end > this.#commitIndex) this.#commitIndex = end;
+    this.#applySome();
   }
 
   /** Makes the next steps write all changes so far. Deleted keys only free their space that way. */
   requestCheckpoint(): void {
-    this.#wantedIndex = this.#appliedIndex;
+    this.#wantedIndex = this.#commitIndex;
   }
 
   /** Requests a checkpoint only if the next wake would replay too much. So a lone append pays for none. */
@@ -140,26 +166,48 @@ export class Store {
   }
 
   /**
-   * Makes the next steps remove all that is deleted or overwritten so far from every row. That waits for a
-   * running copy, but not for a member. A restart before `isErasing` has ended forgets the request.
+   * Makes the next steps remove all that is deleted or overwritten so far from every row. This is also how a
+   * full node frees all the space that it can. The request costs a row, and survives a restart.
    */
   requestErasure(): void {
     this.requestCheckpoint();
-    this.#erasures = [...this.#erasures.slice(0, 1), this.#appliedIndex];
+    this.#log.requestErasure(this.#commitIndex);
   }
 
   /** Does a bounded part of the background work. Returns false if there was nothing that it could do. */
   step(pins: LogPins = {}): boolean {
+    if (this.#applySome()) return true;
     if (this.#map.isCheckpointing) {
       this.#map.continueCheckpoint();
       return true;
     }
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
-    if (this.#eraseSome(pins) || this.#log.compact(this.#unneededIndex(pins))) return true;
+    if (this.#log.compact(this.#unneededIndex(pins))) return true;
     if (!this.#isCheckpointDue) return false;
     this.#map.beginCheckpoint(this.#appliedIndex);
     this.#memory.reserve(this.#id, 0);
     return true;
+  }
+
+  #continuesAt(index: Index): boolean {
+    const [entry] = this.#log.entries(index, index);
+    return entry !== undefined && this.#machine.continues(entry);
+  }
+
+  /** Applies committed transactions while there is memory. Returns whether it applied any. */
+  #applySome(): boolean {
+    if (this.#appliedIndex === this.#commitIndex || this.lacksMemory) return false;
+    for (const entry of this.#log.entries(toIndex(this.#appliedIndex + 1), this.#commitIndex)) {
+      this.#apply(entry);
+      if (this.lacksMemory && !this.#machine.continues(entry)) break;
+    }
+    return true;
+  }
+
+  #apply(entry: Entry): void {
+    for (const change of this.#machine.apply(entry)) this.#map.apply(change);
+    this.#appliedIndex = entry.index;
+    this.#memory.reserve(this.#id, this.#map.recentBytes);
   }
 
   get #replaySize(): LogSize {
@@ -169,30 +217,25 @@ export class Store {
   get #isCheckpointDue(): boolean {
     const { complete } = this.#map.indexes;
     if (complete === this.#appliedIndex) return false;
+    const erasureEnd = this.#log.erasureEnd ?? 0;
+    if (complete < erasureEnd && erasureEnd <= this.#appliedIndex) return true;
     return (
       complete < this.#wantedIndex || this.lacksMemory || reaches(this.#replaySize, this.#options.replayMax)
     );
   }
 
   /** The last entry that the pages have, and that nobody waits for. */
-  #unneededIndex({ copy, members = [] }: LogPins): Index {
+  #unneededIndex({ copy, members = [], isErasureOverdue = false }: LogPins): Index {
     const { complete } = this.#map.indexes;
-    const canCatchUp = (index: Index): boolean =>
+    const erasureEnd = this.#log.erasureEnd ?? 0;
+    const canCatchUp = ({ index }: MemberPin): boolean =>
       index >= this.#log.compacted.index &&
       !reaches(this.#log.sizeOf(index, complete), this.#options.catchUpMax);
-    const behind = members.filter((index) => index < complete && canCatchUp(index));
-    return toIndex(Math.min(complete, copy ?? complete, ...behind));
-  }
-
-  /** Returns false if there is no erasure, or it has to wait. */
-  #eraseSome(pins: LogPins): boolean {
-    const [requested] = this.#erasures;
-    if (requested === undefined) return false;
-    // A row is freed as a whole, so a checkpoint must also pass the later entries in it.
-    const index = this.#log.endOfRow(requested);
-    if (index > this.#wantedIndex && index <= this.#appliedIndex) this.#wantedIndex = index;
-    if (this.#unneededIndex({ ...pins, members: [] }) < index) return false;
-    if (this.#log.erase(index)) this.#erasures = this.#erasures.slice(1);
-    return true;
+    // The slower follower is always a few entries behind. If an erasure did not wait for it, each would cost
+    // it a copy of the whole map. But a member that is down may stay away for days.
+    const isAwaited = ({ index, isUp }: MemberPin): boolean =>
+      index >= erasureEnd || (isUp && !isErasureOverdue);
+    const needed = members.filter((member) => canCatchUp(member) && isAwaited(member));
+    return toIndex(Math.min(complete, copy ?? complete, ...needed.map(({ index }) => index)));
   }
 }

@@ -121,9 +121,12 @@ export class WriteAheadLog {
     }
   }
 
-  /** What the rows take that a compaction up to `upTo` would free, beyond one up to `after`. */
+  /** What the rows take that have the entries after `after`, up to `upTo`. */
   sizeOf(after: Index, upTo: Index): LogSize {
-    return sizeBetween(this.#rows.find(after + 1).row, this.#rows.find(upTo + 1).row);
+    if (upTo <= after) return { rows: 0, bytes: 0 };
+    const last = this.#rows.find(upTo).row;
+    const { rows, bytes } = sizeBetween(this.#rows.find(after + 1).row, last);
+    return { rows: rows + 1, bytes: bytes + last.bytes };
   }
 
   /** Stores all of a write or none of it. */
@@ -150,37 +153,53 @@ export class WriteAheadLog {
 
   /**
    * Takes one step towards dropping the entries up to `index`, and returns whether it wrote anything. A few
-   * small rows are not worth a write, so they stay.
+   * small rows are not worth a write, so they stay unless they must be erased.
    */
   compact(index: Index): boolean {
+    const { erasureEnd } = this;
+    if (erasureEnd !== null && erasureEnd <= index) {
+      this.#erase(erasureEnd);
+      return true;
+    }
     const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
+    // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
     if (rows < EXTENT_ROWS && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
-      return this.#dropSpares(this.#options.spareRows);
+      return this.#dropSpares(erasureEnd === null ? this.#options.spareRows : 0);
     this.#shift(index);
     return true;
   }
 
-  /** The last entry in the row that has `index`. If that row is compacted, `index` itself. */
-  endOfRow(index: Index): Index {
+  /** Makes `compact` remove the bytes of the committed entries up to `index`, from unused rows too. */
+  requestErasure(index: Index): void {
+    // If each request moved the running erasure, it might never end. So later ones share the next erasure.
+    const { erasures } = this.#rows;
+    if (erasures.every((other) => other < index)) this.#rows.setErasures([...erasures.slice(0, 1), index]);
+  }
+
+  /**
+   * The last entry that the running erasure drops, or null if there is none. A row is freed as a whole, so
+   * this can be a later entry than was requested.
+   */
+  get erasureEnd(): Index | null {
+    const [index] = this.#rows.erasures;
+    if (index === undefined) return null;
     if (index < this.#firstNeeded(this.compacted.index).from) return index;
     const { row, until } = this.#rows.find(index);
     return toIndex(Math.min(until, row.from + row.count) - 1);
   }
 
-  /**
-   * Takes one step towards removing the bytes of the entries up to `index`, which must come from `endOfRow`.
-   * Returns whether all are gone.
-   */
-  erase(index: Index): boolean {
+  #erase(end: Index): void {
     // The last row must stay, because it has the state. So it must not be one with entries.
-    if (index === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
-    if (this.#rows.first.number < this.#firstNeeded(index).number) {
-      this.#shift(index);
-      return false;
+    if (end === this.lastIndex && this.#rows.last.count > 0) this.write({ entries: [] });
+    if (this.#rows.first.number < this.#firstNeeded(end).number) {
+      this.#shift(end);
+      return;
     }
-    if (this.#dropSpares(0)) return false;
-    this.#database.transactionSync(() => this.#rows.clearEnds());
-    return true;
+    if (this.#dropSpares(0)) return;
+    this.#database.transactionSync(() => {
+      this.#rows.clearEnds();
+      this.#rows.setErasures(this.#rows.erasures.slice(1));
+    });
   }
 
   #firstNeeded(compactedIndex: Index): RowHeader {

@@ -67,7 +67,8 @@ export class NodeDatabase implements Database {
       this.#run(`RELEASE ${name}`);
       return result;
     } catch (error) {
-      this.db.exec(`ROLLBACK TO ${name}; RELEASE ${name}`);
+      // On a full disk, SQLite may have rolled back already.
+      if (this.db.isTransaction) this.db.exec(`ROLLBACK TO ${name}; RELEASE ${name}`);
       throw error;
     } finally {
       this.#depth -= 1;

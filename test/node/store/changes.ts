@@ -6,6 +6,7 @@ import { AFTER_KEYS, type MapChange, type MapView } from "../../../src/node/stor
 import {
   defaultStoreOptions,
   type LogPins,
+  type StateMachine,
   type Store,
   type StoreOptions,
 } from "../../../src/node/store/store.ts";
@@ -28,6 +29,14 @@ export const entryOf = (index: number, changes: readonly MapChange[], term = 1):
   createEntry(toIndex(index), term, "command", pack(changes));
 
 export const changesIn = ({ data }: Entry) => unpack(data) as readonly MapChange[];
+
+/** An entry with this change is followed by another of its transaction. The range is empty. */
+export const more: MapChange = { kind: "delete-range", from: "+", until: "+" };
+
+export const machine: StateMachine = {
+  apply: changesIn,
+  continues: (entry) => changesIn(entry).some((one) => one.kind === "delete-range" && one.until === "+"),
+};
 
 export const contents = (map: MapView, from = "", until = AFTER_KEYS) =>
   Array.from(map.scan(from, until), ([key, value]) => [key, textOf(value)]);

@@ -2,7 +2,7 @@ import type { Binding } from "../../../src/node/storage/database.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { Store } from "../../../src/node/store/store.ts";
 import { isRead, NodeDatabase, type Rows } from "../storage/node-database.ts";
-import { bytesOf, changesIn, tiny } from "./changes.ts";
+import { bytesOf, machine, tiny } from "./changes.ts";
 
 /** A database with an empty store, whose statements a test can watch and fail. */
 export class StoreDisk extends NodeDatabase {
@@ -19,7 +19,7 @@ export class StoreDisk extends NodeDatabase {
   }
 
   open(options = tiny, memory = new StoreMemory()): Store {
-    return new Store(this, changesIn, memory, options);
+    return new Store(this, machine, memory, options);
   }
 
   /** All rows of a table, each with its rowid first. */

@@ -14,6 +14,8 @@ import {
   changesIn,
   contents,
   entryOf,
+  machine,
+  more,
   put,
   remove,
   removePrefix,
@@ -40,9 +42,10 @@ class History {
   readonly #options: StoreOptions;
   readonly #memory: StoreMemory;
   #durable: { entries: readonly Entry[]; state: string } = { entries: [], state: "first" };
-  /** The map at each index that was passed to `commit`. No other may ever show. */
+  /** The map at the end of each committed transaction. No other may ever show. */
   readonly #models = new Map<number, Model>([[0, []]]);
   #commitIndex = toIndex(0);
+  #committed: Model = [];
   #pins: LogPins = {};
   #term = 1;
   #values = 0;
@@ -71,9 +74,10 @@ class History {
 
   /** Checks what a node would find if it crashed now. Opening writes nothing, so the history can go on. */
   checkCrash(): void {
-    const recovered = new Store(this.disk, changesIn, new StoreMemory(), this.#options);
+    const recovered = new Store(this.disk, machine, new StoreMemory(), this.#options);
     this.check(recovered);
     recovered.commit(this.#commitIndex);
+    deepStrictEqual(recovered.appliedIndex, Math.max(...this.#models.keys()));
     this.#checkMap(recovered);
   }
 
@@ -81,7 +85,7 @@ class History {
     const { random, store } = this;
     if (random.chance(0.7)) this.#write();
     if (random.chance(0.4)) this.#commit(random.between(this.#commitIndex, store.log.lastIndex));
-    if (random.chance(0.02)) this.#pins = random.pick([{}, {}, { copy: this.#commitIndex }]);
+    if (random.chance(0.02)) this.#pins = random.pick([{}, {}, { copy: store.appliedIndex }]);
     if (random.chance(0.004)) store.requestErasure();
     for (let steps = random.below(3); steps > 0; steps -= 1) store.step(this.#pins);
     if (random.chance(0.02)) this.restart();
@@ -96,7 +100,7 @@ class History {
     settle(this.store);
     expect(this.store.isErasing).toBe(false);
     this.restart();
-    const model = this.#models.get(this.#commitIndex) ?? [];
+    const model = this.#committed;
     const blobs = ["wal", "pages"].flatMap((table) => this.disk.rows(table).map((row) => row.at(-1)));
     const marksIn = (texts: readonly unknown[]) =>
       texts
@@ -123,7 +127,7 @@ class History {
 
   #checkMap({ map, appliedIndex }: Store): void {
     const model = this.#models.get(appliedIndex);
-    ok(model !== undefined, `${appliedIndex} was never a commit index`);
+    ok(model !== undefined, `${appliedIndex} is not the end of a committed transaction`);
     deepStrictEqual(contents(map), model);
     const [from, until] = [this.#key(), this.#key()];
     deepStrictEqual(
@@ -138,16 +142,15 @@ class History {
     const before = this.#durable;
     const isTruncation = random.chance(0.1);
     const kept = isTruncation
-      ? random.between(this.#commitIndex, before.entries.length)
+      ? this.#endOfTransaction(random.between(this.#commitIndex, before.entries.length))
       : before.entries.length;
     this.#term += Number(isTruncation);
-    const entries = range(0, random.pick([0, 1, 1, 2, 6])).map((at) =>
-      entryOf(
-        kept + 1 + at,
-        range(0, random.below(4)).map(() => this.#change()),
-        this.#term,
-      ),
-    );
+    const count = random.pick([0, 1, 1, 2, 6]);
+    const entries = range(0, count).map((at) => {
+      const changes = range(0, random.below(4)).map(() => this.#change());
+      const continues = at < count - 1 && random.chance(0.5);
+      return entryOf(kept + 1 + at, continues ? [...changes, more] : changes, this.#term);
+    });
     const state = isTruncation ? `term ${this.#term}` : before.state;
     this.#durable = { entries: [...before.entries.slice(0, kept), ...entries], state };
     try {
@@ -161,9 +164,16 @@ class History {
     }
   }
 
+  #endOfTransaction(index: number): number {
+    const entry = this.#durable.entries[index - 1];
+    return entry !== undefined && machine.continues(entry) ? this.#endOfTransaction(index + 1) : index;
+  }
+
   #commit(index: number): void {
-    const changes = this.#durable.entries.slice(this.#commitIndex, index).flatMap(changesIn);
-    this.#models.set(index, changes.reduce(applied, this.#models.get(this.#commitIndex) ?? []));
+    for (const entry of this.#durable.entries.slice(this.#commitIndex, index)) {
+      this.#committed = changesIn(entry).reduce(applied, this.#committed);
+      if (!machine.continues(entry)) this.#models.set(entry.index, this.#committed);
+    }
     this.#commitIndex = toIndex(index);
     this.store.commit(this.#commitIndex);
   }

@@ -3,7 +3,18 @@ import { toIndex } from "../../../src/core/raft/types.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import type { Store } from "../../../src/node/store/store.ts";
 import { range } from "../../core/handlers/records.ts";
-import { change, checkpoint, contents, entryOf, put, remove, removePrefix, settle, tiny } from "./changes.ts";
+import {
+  change,
+  checkpoint,
+  contents,
+  entryOf,
+  more,
+  put,
+  remove,
+  removePrefix,
+  settle,
+  tiny,
+} from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
 
 const numbered = (prefix: string, count: number) =>
@@ -81,6 +92,17 @@ describe("a checkpoint", () => {
     expect(largestStep(disk, store)).toBeLessThan(tiny.stepBytes);
   });
 
+  test("comes before a sleep if the last write alone is too much to replay", () => {
+    const disk = new StoreDisk();
+    for (const value of ["x".repeat(600), "small"]) {
+      const awake = disk.open({ ...tiny, replayAsleepMax: { rows: 100, bytes: 500 } });
+      change(awake, put("a", value));
+      awake.prepareSleep();
+      settle(awake);
+      expect(disk.open().appliedIndex).toBe(1);
+    }
+  });
+
   test("begins when the stores of an isolate have too many changes together", () => {
     const memory = new StoreMemory({ cacheBytes: 1e6, changeBytes: 40_000 });
     const stores = [new StoreDisk().open(tiny, memory), new StoreDisk().open(tiny, memory)];
@@ -92,13 +114,49 @@ describe("a checkpoint", () => {
   });
 });
 
+describe("a commit", () => {
+  /** A log of 60 transactions with three entries each. Memory has room for ten entries. */
+  function withBacklog() {
+    const disk = new StoreDisk();
+    const open = (changeBytes: number) => disk.open(tiny, new StoreMemory({ cacheBytes: 1e6, changeBytes }));
+    const store = open(2_600);
+    const changes = puts(numbered("key ", 180));
+    store.write({ entries: changes.map((one, at) => entryOf(at + 1, at % 3 < 2 ? [one, more] : [one])) });
+    return { store, open };
+  }
+
+  test("inside a transaction shows none of it", () => {
+    const { store } = withBacklog();
+    const shown = range(1, 7).map((index) => {
+      store.commit(toIndex(index));
+      return contents(store.map).length;
+    });
+    expect(shown).toEqual([0, 0, 3, 3, 3, 6]);
+  });
+
+  test("of more than fits into memory is applied between checkpoints, in whole transactions", () => {
+    const { store } = withBacklog();
+    store.commit(store.log.lastIndex);
+    const shown = new Set([contents(store.map).length]);
+    while (store.step()) shown.add(contents(store.map).length);
+    expect([...shown]).toEqual(range(1, 16).map((at) => 12 * at));
+  });
+
+  test("that a checkpoint has begun to write is applied at a restart, even without memory", () => {
+    const { store, open } = withBacklog();
+    store.commit(store.log.lastIndex);
+    store.step();
+    expect(contents(open(1).map)).toHaveLength(12);
+  });
+});
+
 describe("the log", () => {
   const options = { ...tiny, catchUpMax: { rows: 300, bytes: 1e9 } };
 
   test("grows within a limit for a member that is behind, and shrinks afterwards", () => {
     const disk = new StoreDisk();
     const store = disk.open(options);
-    const members = [toIndex(100)];
+    const members = [{ index: toIndex(100), isUp: false }];
     cycles(store, 350);
     checkpoint(store, { members });
     expect(store.log.compacted.index).toBe(100);
@@ -135,15 +193,55 @@ describe("an erasure", () => {
     return { disk, store };
   }
 
-  test("leaves the name in no row, and waits for a copy but not for a member", () => {
+  test("leaves the name in no row, and waits for a copy but not for a member that is down", () => {
     const { disk, store } = withCustomer();
     const pinned = store.appliedIndex;
     change(store, removePrefix("customer/erika/"));
     store.requestErasure();
     settle(store, { copy: pinned });
     expect([store.isErasing, store.log.compacted.index, disk.has("erika")]).toEqual([true, pinned, true]);
-    settle(store, { members: [pinned] });
+    settle(store, { members: [{ index: pinned, isUp: false }] });
     expect([store.isErasing, disk.has("erika"), disk.has("zoe")]).toEqual([false, false, true]);
+  });
+
+  test.each([
+    ["it has caught up", 1, false],
+    ["time runs out", 0, true],
+  ])("waits for a member that is up, until %s", (_, progress, isErasureOverdue) => {
+    const { disk, store } = withCustomer();
+    const index = store.appliedIndex;
+    change(store, removePrefix("customer/erika/"));
+    store.requestErasure();
+    cycles(store, 3);
+    settle(store, { members: [{ index, isUp: true }] });
+    expect([store.isErasing, store.log.compacted.index]).toEqual([true, index]);
+    settle(store, { members: [{ index: toIndex(index + progress), isUp: true }], isErasureOverdue });
+    expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+    expect(store.log.compacted.index).toBe(index + 1);
+  });
+
+  test("keeps later entries for a member that is down, if it has the erased ones", () => {
+    const { store } = withCustomer();
+    change(store, removePrefix("customer/erika/"));
+    const index = store.appliedIndex;
+    store.requestErasure();
+    cycles(store, 100);
+    settle(store, { members: [{ index, isUp: false }] });
+    expect([store.isErasing, store.log.compacted.index]).toEqual([false, index]);
+  });
+
+  test("survives a restart after any step", () => {
+    for (let steps = 0, hasEnded = false; !hasEnded; steps += 1) {
+      const { disk, store: first } = withCustomer();
+      change(first, removePrefix("customer/erika/"));
+      first.requestErasure();
+      for (const _ of range(0, steps)) hasEnded = !first.step();
+      const store = disk.open();
+      expect(store.isErasing).toBe(first.isErasing);
+      store.commit(store.log.lastIndex);
+      settle(store);
+      expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
+    }
   });
 
   test("waits for the commit of a later entry in the same row", () => {

@@ -2,6 +2,7 @@ import type { TestedMutant } from "./mutant.ts";
 
 /** Known faults of the write-ahead log and the ordered map: see the rules in decision 50. */
 export const storeMutants: readonly TestedMutant[] = [
+  // Rule 6, and the log itself.
   {
     name: "store: a missing page reads as absent keys",
     file: "src/node/store/page-table.ts",
@@ -42,6 +43,7 @@ export const storeMutants: readonly TestedMutant[] = [
     tests: "test/node/store/model.test.ts",
     named: "crash after every write",
   },
+  // Rule 7.
   {
     name: "store: a checkpoint moves its index first",
     file: "src/node/store/ordered-map.ts",
@@ -61,11 +63,28 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a read sees half of a checkpoint",
     file: "src/node/store/store.ts",
-    original: "this.commit(begun);",
-    fault: "",
+    original: "toIndex(complete + 1), begun)",
+    fault: "toIndex(complete + 1), complete)",
     tests: "test/node/store/model.test.ts",
     named: "crash after every write",
   },
+  {
+    name: "store: a commit shows half of a transaction",
+    file: "src/node/store/store.ts",
+    original: "this.#continuesAt(end)",
+    fault: "false",
+    tests: "test/node/store/store.test.ts",
+    named: "shows none of it",
+  },
+  {
+    name: "store: a lack of memory cuts a transaction",
+    file: "src/node/store/store.ts",
+    original: "this.lacksMemory && !this.#machine.continues(entry)",
+    fault: "this.lacksMemory",
+    tests: "test/node/store/store.test.ts",
+    named: "in whole transactions",
+  },
+  // Rule 8.
   {
     name: "store: the log does not wait for a copy",
     file: "src/node/store/store.ts",
@@ -93,18 +112,59 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: an erasure leaves unused extents",
     file: "src/node/store/write-ahead-log.ts",
-    original: "if (this.#dropSpares(0)) return false;",
+    original: "if (this.#dropSpares(0)) return;",
     fault: "",
     tests: "test/node/store/store.test.ts",
     named: "leaves the name in no row",
   },
   {
-    name: "store: an erasure waits for a member",
+    name: "store: an erasure waits for a member that is down",
     file: "src/node/store/store.ts",
-    original: "{ ...pins, members: [] }",
-    fault: "pins",
+    original: "isUp && !isErasureOverdue",
+    fault: "!isErasureOverdue",
     tests: "test/node/store/store.test.ts",
     named: "but not for a member",
+  },
+  {
+    name: "store: an erasure drops what a healthy member needs",
+    file: "src/node/store/store.ts",
+    original: "isUp && !isErasureOverdue",
+    fault: "false",
+    tests: "test/node/store/store.test.ts",
+    named: "a member that is up",
+  },
+  {
+    name: "store: a slow member makes an erasure late",
+    file: "src/node/store/store.ts",
+    original: "isUp && !isErasureOverdue",
+    fault: "isUp",
+    tests: "test/node/store/store.test.ts",
+    named: "time runs out",
+  },
+  {
+    name: "store: a restart forgets an erasure",
+    file: "src/node/store/log-rows.ts",
+    original: "this.#write({ erasures });",
+    fault: "this.#directory = { ...this.#directory, erasures };",
+    tests: "test/node/store/store.test.ts",
+    named: "a restart after any step",
+  },
+  // Rule 9.
+  {
+    name: "store: no room is kept for a running checkpoint",
+    file: "src/node/store/store.ts",
+    original: "this.#map.unwrittenBytes",
+    fault: "this.#map.recentBytes",
+    tests: "test/node/store/full-disk.test.ts",
+    named: "in a checkpoint",
+  },
+  {
+    name: "store: a full disk keeps its unused rows",
+    file: "src/node/store/write-ahead-log.ts",
+    original: "erasureEnd === null ? this.#options.spareRows : 0",
+    fault: "this.#options.spareRows",
+    tests: "test/node/store/full-disk.test.ts",
+    named: "gives up its unused rows",
   },
   {
     name: "store: a large range goes in one step",
@@ -121,6 +181,23 @@ export const storeMutants: readonly TestedMutant[] = [
     fault: "this.#wantedIndex = complete;",
     tests: "test/node/store/store.test.ts",
     named: "after a restart",
+  },
+  // Rule 10.
+  {
+    name: "store: a commit ignores the memory",
+    file: "src/node/store/store.ts",
+    original: "this.lacksMemory && !this.#machine.continues(entry)",
+    fault: "false",
+    tests: "test/node/store/store.test.ts",
+    named: "more than fits into memory",
+  },
+  {
+    name: "store: a wake replays a large last row",
+    file: "src/node/store/write-ahead-log.ts",
+    original: "bytes + last.bytes",
+    fault: "bytes",
+    tests: "test/node/store/store.test.ts",
+    named: "the last write alone",
   },
   {
     name: "store: each sleep pays for a checkpoint",
