@@ -1,5 +1,6 @@
 /** Whatever happens to one row, a store gives the right answer or reports damage. */
 import { describe, expect, test } from "vitest";
+import { toIndex } from "../../../src/core/raft/types.ts";
 import { isFault } from "../../../src/node/storage/contract.ts";
 import type { Binding } from "../../../src/node/storage/database.ts";
 import { EXTENT_ROWS } from "../../../src/node/store/log-rows.ts";
@@ -107,6 +108,15 @@ describe("a stale row", () => {
     const results = old.map((row) => after(disk, recovered, revert, ...row.slice(1)));
     const beforeLast = contents(store.map).with(-1, ["recent", "58"]);
     expect([results.length, results.filter((result) => result !== "damaged")]).toEqual([60, [beforeLast]]);
+  });
+
+  test("never brings back a replaced entry", () => {
+    const disk = new StoreDisk();
+    const store = disk.open();
+    store.write({ entries: [entryOf(1, [put("a", "replaced")])] });
+    store.write({ truncateFrom: toIndex(1), entries: [entryOf(1, [put("a", "committed")], 2)] });
+    const [, replaced = []] = disk.rows("wal");
+    expect(after(disk, recovered, revert, 2, ...replaced.slice(2))).toBe("damaged");
   });
 
   test("never leaves half of a write", () => {

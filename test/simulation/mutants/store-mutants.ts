@@ -17,7 +17,7 @@ export const storeMutants: readonly TestedMutant[] = [
     original: "header?.number !== number",
     fault: "header === undefined",
     tests: "test/node/store/damage.test.ts",
-    named: "of the log shows",
+    named: "never brings back a replaced entry",
   },
   {
     name: "store: a stale directory hides the end of the log",
