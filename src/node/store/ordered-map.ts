@@ -34,6 +34,12 @@ export interface CheckpointIndexes {
 
 const indexesCodec = tuple<CheckpointIndexes>({ complete: toRaftIndex, begun: toRaftIndex });
 
+/**
+ * The most places that one step rewrites. Scattered pages take the longest for their bytes, and a step can
+ * end between them for free. A smaller `stepBytes` would also cut runs of new pages, at a row for each cut.
+ */
+const STEP_REWRITES = 6;
+
 interface Checkpoint {
   readonly changes: Memtable;
   /** The changes before this place are in the pages. */
@@ -123,7 +129,7 @@ export class OrderedMap implements MapView {
     this.#indexes = indexes;
   }
 
-  /** Rewrites the page of the next change, with any neighbors that it joins. Returns the bytes that took. */
+  /** Rewrites the page of the next change, with any neighbors that it joins. Returns the room it took. */
   #rewrite(checkpoint: Checkpoint, room: number): number {
     const { pageBytes, stepBytes } = this.#options;
     const merge = new PageMerge(checkpoint, this.#pages.pageAt(checkpoint.next), stepBytes);
@@ -133,7 +139,7 @@ export class OrderedMap implements MapView {
     if (merge.hasLostStart) merge.prepend(this.#pages.pageBefore(merge.first));
     this.#pages.replace(merge.old, paginate(merge.first.from, merge.last.until, merge.items, pageBytes));
     checkpoint.next = checkpoint.changes.nextChange(merge.reached);
-    return Math.max(merge.oldBytes, merge.bytes, SMALL_SHARE * pageBytes);
+    return Math.max(merge.oldBytes, merge.bytes, Math.ceil(stepBytes / STEP_REWRITES));
   }
 }
 

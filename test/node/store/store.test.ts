@@ -45,6 +45,17 @@ describe("a checkpoint", () => {
     expect(disk.rows("pages")).toHaveLength(1);
   });
 
+  test("rewrites only a few scattered pages in a step, however small they are", () => {
+    const disk = new StoreDisk();
+    const store = disk.open({ ...tiny, stepBytes: 100_000 });
+    const keys = numbered("key ", 500);
+    change(store, ...puts(keys));
+    checkpoint(store);
+    change(store, ...keys.map((key) => put(key, "another")));
+    store.requestCheckpoint();
+    expect(largestStep(disk, store)).toBeLessThan(10 * tiny.pageBytes);
+  });
+
   test("goes on deleting a range after a restart, and spares later keys in it", () => {
     const disk = new StoreDisk();
     const first = disk.open();
