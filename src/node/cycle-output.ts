@@ -17,6 +17,7 @@ const requestTypes: ReadonlySet<Message["type"]> = new Set([
   "RequestVote",
   "AppendEntries",
   "InstallSnapshot",
+  "CopyChunk",
   "TimeoutNow",
 ]);
 

@@ -23,6 +23,8 @@ export interface Bounds {
   readonly delegations: number;
   /** Reads for which the leader appends a no-op at once. */
   readonly writingReads: number;
+  /** Times that a leader compacts its log as far as it may. Only a start with maps allows it. */
+  readonly compactions: number;
 }
 
 /** The bounds that a history uses up, in the order in which a state lists them. */
@@ -37,6 +39,7 @@ export const budgets = [
   "rests",
   "delegations",
   "writingReads",
+  "compactions",
 ] as const;
 export type Budget = (typeof budgets)[number];
 
@@ -54,4 +57,5 @@ export const none = {
   rests: 0,
   delegations: 0,
   writingReads: 0,
+  compactions: 0,
 };

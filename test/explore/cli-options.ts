@@ -56,6 +56,7 @@ export function parseCommand(): Command {
       rests: text,
       delegations: text,
       writingReads: text,
+      compactions: text,
       depth: { ...text, default: "1000" },
       states: text,
       mutants: { type: "boolean", default: false },

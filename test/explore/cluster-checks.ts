@@ -1,6 +1,7 @@
 import type { ClusterState } from "./cluster-state.ts";
-import { demand, isSame } from "./history.ts";
-import type { Outcomes } from "./outcomes.ts";
+import { isSame } from "./history.ts";
+import type { NodeFacts, Outcomes } from "./outcomes.ts";
+import { demand } from "./violation.ts";
 
 /** Invariants between nodes in every state. Results are cached, because the same logs meet in many states. */
 export class ClusterChecks {
@@ -23,10 +24,27 @@ export class ClusterChecks {
         );
       }
     }
+    this.#checkNewestIsComplete(facts);
     this.#checkMajority(
       history,
       facts.map(({ durableLog }) => durableLog),
     );
+  }
+
+  /** A node that waits for the rest of a copy can't lead. So each majority needs a newer member. */
+  #checkNewestIsComplete(facts: readonly NodeFacts[]): void {
+    const endOf = (log: number): number => {
+      const last = this.#outcomes.logs.value(log).at(-1);
+      return last === undefined ? 0 : last.term * 2 ** 24 + last.index;
+    };
+    for (const [at, { isComplete, writtenLog }] of facts.entries()) {
+      if (isComplete) continue;
+      const noNewer = facts.filter((other) => endOf(other.writtenLog) <= endOf(writtenLog));
+      demand(
+        2 * noNewer.length <= facts.length,
+        () => `node ${at + 1} is the newest of a majority, and incomplete`,
+      );
+    }
   }
 
   /** If index and term of two entries are equal, all earlier entries are equal (paper §5.3, log matching). */

@@ -5,6 +5,7 @@
 
 import type { Entry, Index, NodeId, Term } from "../../src/core/raft/types.ts";
 import type { Applied, NodeState } from "./node-state.ts";
+import { demand } from "./violation.ts";
 
 /** Past events that the present state does not show, as far as an invariant needs them. */
 export interface History {
@@ -27,18 +28,6 @@ interface Read {
 }
 
 export const noHistory: History = { elected: [], votes: new Map(), committed: [], reads: [] };
-
-/** A guarantee of Raft is broken. */
-export class Violation extends Error {
-  constructor(message: string) {
-    super(message);
-    this.name = "Violation";
-  }
-}
-
-export function demand(condition: boolean, message: () => string): void {
-  if (!condition) throw new Violation(message());
-}
 
 export const isSame = (a: Entry | undefined, b: Entry | undefined): boolean =>
   a !== undefined && a.term === b?.term && a.checksum === b.checksum;

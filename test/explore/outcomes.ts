@@ -5,6 +5,7 @@
 
 import type { Message } from "../../src/core/raft/messages.ts";
 import type { Entry } from "../../src/core/raft/types.ts";
+import { isComplete } from "./copies.ts";
 import { type History, recorded } from "./history.ts";
 import { Interned, Shapes } from "./interned.ts";
 import { type Applied, apply, applyDurably, type Input, localKinds, type NodeState } from "./node-state.ts";
@@ -30,6 +31,7 @@ export interface NodeFacts {
   readonly shape: number;
   readonly term: number;
   readonly isLeader: boolean;
+  readonly isComplete: boolean;
   readonly writtenLog: number;
   readonly durableLog: number;
 }
@@ -75,6 +77,7 @@ export class Outcomes {
       shape: this.#shapes.idOf(state, (other) => (other === id ? "self" : "other")),
       term,
       isLeader: role.name === "leader",
+      isComplete: isComplete(state.written),
       writtenLog: this.logs.idOf(state.written.log),
       durableLog: this.logs.idOf(state.durable.log),
     };
@@ -108,7 +111,10 @@ export class Outcomes {
       node: after,
       sent,
       isIdle: after === node && sent.length === 0 && step.out.reads.length === 0,
-      changesLog: was.writtenLog !== is.writtenLog || was.durableLog !== is.durableLog,
+      changesLog:
+        was.writtenLog !== is.writtenLog ||
+        was.durableLog !== is.durableLog ||
+        was.isComplete !== is.isComplete,
       commits: step.node.core.commitIndex > before.core.commitIndex,
       step,
       histories: new Map(),

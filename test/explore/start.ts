@@ -1,5 +1,6 @@
 import { toIndex } from "../../src/core/raft/types.ts";
 import { type Image, imageOf } from "../core/raft/harness/disk.ts";
+import { withHalfMap, withMap } from "./copies.ts";
 import { withTransaction } from "./transactions.ts";
 
 /** Each node's disk at the start, by `id - 1`. */
@@ -12,6 +13,8 @@ const asleep: Image = {
   ...imageOf([1, 1], 1, 1),
   sleepState: sleep,
 };
+
+const leaderWithoutThird: Image = { ...asleep, sleepState: { ...sleep, absent: [3] } };
 
 /** The disks after a longer history, so that its continuations are within reach. */
 export const starts: Readonly<Record<string, Start>> = {
@@ -31,9 +34,17 @@ export const starts: Readonly<Record<string, Start>> = {
   asleep: [asleep, asleep, asleep],
   /** Node 3 still sleeps from an earlier time, and lacks the last entry. */
   "asleep-without-one": [
-    { ...asleep, sleepState: { ...sleep, absent: [3] } },
+    leaderWithoutThird,
     asleep,
     { ...imageOf([1], 1, 1), sleepState: { ...sleep, index: toIndex(1), round: 0 } },
+  ],
+  /** Node 3 lacks entry 2, which its leader has compacted. Node 2 could still send it. */
+  "needs-copy": [withMap(leaderWithoutThird, 2), withMap(asleep, 0), withMap(imageOf([1], 1, 1), 0)],
+  /** All have restarted during a copy from node 1 to node 3. Node 2 does not know that B is committed. */
+  "half-copied": [
+    withMap(imageOf([1, 1, 1], 1, 1), 3),
+    withMap(imageOf([1, 1, 1], 1, 1), 0),
+    withHalfMap(imageOf([1], 1, 1), { baseIndex: 2, asOf: 3 }),
   ],
 };
 

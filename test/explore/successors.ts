@@ -35,6 +35,7 @@ const atLeader: readonly [LocalKind, Budget | null][] = [
   ["rest", "rests"],
   ["delegation", "delegations"],
   ["writing read", "writingReads"],
+  ["compaction", "compactions"],
 ];
 
 /** All events that may happen in a state, and the states that follow. */

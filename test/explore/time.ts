@@ -24,7 +24,7 @@ export const electionDue = 2 * options.electionTimeoutMs;
 const longAgo = Number.NEGATIVE_INFINITY;
 
 /** The part of the core's state that makes a difference. The rest never changes, or belongs to the host. */
-export type Core = Omit<State, "options" | "log" | "continues" | "random" | "base" | "effects">;
+export type Core = Omit<State, "options" | "log" | "map" | "continues" | "random" | "base" | "effects">;
 
 /** Converts a state's times to a clock that stands at 0 now. */
 export function rebase(core: Core, now: number): void {
@@ -44,7 +44,12 @@ export function rebase(core: Core, now: number): void {
     progress.ackedAt = recent(progress.ackedAt);
     // Only a change of members asks for it.
     progress.answeredAt = progress.ackedAt;
-    // Only a snapshot in progress uses it, and no log is compacted here.
+    // Only a node without a map uses it, and such a node compacts nothing here.
     progress.advancedAt = 0;
+    const { copy } = progress;
+    if (copy === null) continue;
+    // A pin does not expire, but `rest` ends that of an absent peer. After `silence`, a chunk counts as lost.
+    copy.advancedAt = 0;
+    if (copy.sentAt !== null) copy.sentAt = recent(copy.sentAt);
   }
 }

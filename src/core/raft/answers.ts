@@ -4,10 +4,12 @@
  * Answers can be late, duplicated or reordered, so a peer's `matchIndex` and `ackedRound` only ever grow.
  * Only durable copies count towards a commit, and that includes the leader's own copy.
  */
+import { advanceCopy, beginCopy, resendIfLost } from "./copy-sender.ts";
 import { advanceMembership, noteCatchUp } from "./membership.ts";
 import type {
   AppendEntriesAccepted,
   AppendEntriesRejected,
+  CopyProgress,
   Faulty,
   InstallSnapshotResponse,
 } from "./messages.ts";
@@ -26,10 +28,17 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
   progress.hasReaders = message.hasReaders || (isLate && progress.hasReaders);
   if (!isLate) progress.storageBytes = message.storageBytes;
   if (!isLate) progress.format = message.format;
+  if (progress.copy !== null && message.matchIndex > progress.matchIndex) progress.copy.advancedAt = now;
   holdsUpTo(state, progress, message.from, message.matchIndex);
   if (message.asleep) progress.asleepRound = Math.max(progress.asleepRound, message.round);
   noteCatchUp(state, leader, message.from, now);
   advance(state, leader, now);
+}
+
+/** The peer has half a map, and takes no entries until it has the rest. */
+export function onCopyProgress(state: State, leader: Leader, message: CopyProgress, now: number): void {
+  const progress = acknowledge(leader, message.from, message.round, now);
+  if (progress !== null && state.map !== null) advanceCopy(state, state.map, progress, message, now);
 }
 
 /** The peer has answered a snapshot chunk. It holds the leader's log up to its commit index. */
@@ -72,7 +81,8 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   // so the leader has to announce that commit again.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
-    onSnapshotProgress(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
+    if (state.map !== null) resendIfLost(state, progress, now);
+    else onSnapshotProgress(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
     return;
   }
   const afterMatch = progress.matchIndex + 1;
@@ -85,7 +95,8 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   if (message.prevIndex !== progress.nextIndex - 1) return;
   const hint = toIndex(Math.min(message.hintIndex, message.prevIndex - 1));
   if (Math.max(hint, progress.matchIndex) < state.snapshot.index) {
-    beginSnapshot(progress, message.commitIndex, now);
+    if (state.map !== null) beginCopy(state, progress, state.map.appliedIndex(), now);
+    else beginSnapshot(progress, message.commitIndex, now);
     return;
   }
   const lastPossibleMatch = lastIndexWithTermAtMost(state, hint, message.hintTerm);

@@ -1,10 +1,11 @@
 /**
  * Builds a node's state from what is on its disk, and turns the effects of each input into a `Ready`.
  *
- * The commit index is not stored. A restarted node begins at its snapshot's index and learns the rest from a
- * leader. Only a node that was asleep knows that its whole log is committed.
+ * The commit index is not stored. A restarted node begins with what it has compacted or applied, and learns
+ * the rest from a leader. Only a node that was asleep knows that its whole log is committed.
  */
 import { assertReadable } from "./configuration.ts";
+import type { IncomingCopy, MapReader } from "./copy.ts";
 import type { Persist, Ready } from "./ready.ts";
 import { resumeAsleep } from "./sleep.ts";
 import {
@@ -35,6 +36,9 @@ export interface RaftInit {
   /** The configuration with which this node joined, and its index. */
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
+  /** Only a node with a map sends and receives copies. */
+  readonly map?: MapReader;
+  readonly incomingCopy?: IncomingCopy | null;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
@@ -50,13 +54,15 @@ export interface RaftInit {
 
 /** A node starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
-  const { sleepState, hardState, trace = null, ...given } = init;
+  const { sleepState, hardState, trace = null, map = null, incomingCopy = null, ...given } = init;
   const state: State = {
     ...given,
     ...hardState,
+    map,
+    incomingCopy,
     configuration: init.base.configuration,
     configurationIndex: init.base.index,
-    commitIndex: init.snapshot.index,
+    commitIndex: map?.appliedIndex() ?? init.snapshot.index,
     role: { name: "follower" },
     leader: null,
     leaderHeardAt: Number.NEGATIVE_INFINITY,
@@ -85,14 +91,15 @@ const noEffects = (): Effects => ({
   sleepChanged: false,
   truncateFrom: null,
   snapshot: null,
+  copy: null,
   append: [],
   messages: [],
   reads: [],
 });
 
-/** Whether a term, a vote or a change to the log is waiting to be written. */
-export const changesLog = ({ hardStateChanged, truncateFrom, snapshot, append }: Effects): boolean =>
-  hardStateChanged || truncateFrom !== null || snapshot !== null || append.length > 0;
+/** Whether a term, a vote, a chunk or a change to the log is waiting to be written. */
+export const changesLog = ({ hardStateChanged, truncateFrom, snapshot, copy, append }: Effects): boolean =>
+  hardStateChanged || truncateFrom !== null || snapshot !== null || copy !== null || append.length > 0;
 
 /** Returns the effects that have accumulated since the last call, and clears them. */
 export function takeEffects(state: State): Ready {
@@ -103,13 +110,14 @@ export function takeEffects(state: State): Ready {
 }
 
 function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepState }: State): Persist | null {
-  const { hardStateChanged, sleepChanged, truncateFrom, snapshot, append } = effects;
+  const { hardStateChanged, sleepChanged, truncateFrom, snapshot, copy, append } = effects;
   if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
     sleep: sleepChanged ? (sleepState ?? "awake") : null,
     truncateFrom,
     snapshot,
+    ...(copy && { copy }),
     append,
   };
 }

@@ -4,6 +4,7 @@
  * Unlike the paper's RPCs, messages are one-way: an answer is a message of its own. Any message may be lost,
  * duplicated or reordered. docs/development/raft.md lists them in a table.
  */
+import type { Chunk, CopyBase } from "./copy.ts";
 import { crc32c } from "./crc32c.ts";
 import type { Entry, EntryKind, Fault, Index, NodeId, Term } from "./types.ts";
 
@@ -20,7 +21,9 @@ export type Message =
   | Removed
   | Faulty
   | InstallSnapshot
-  | InstallSnapshotResponse;
+  | InstallSnapshotResponse
+  | CopyChunk
+  | CopyProgress;
 
 /** The fields that all messages share. */
 interface Envelope {
@@ -139,6 +142,29 @@ export interface InstallSnapshotResponse extends Envelope {
   readonly commitIndex: Index;
 }
 
+/** A part of the leader's map. This is paper figure 13, with keys for offsets: see `copy.ts`. */
+export interface CopyChunk extends RequestEnvelope {
+  readonly type: "CopyChunk";
+  readonly base: CopyBase;
+  readonly chunk: Chunk;
+  /** See `copyChecksum`. */
+  readonly checksum: number;
+}
+
+/** How a follower answers both chunks and AppendEntries while it has half a map. It acknowledges no entry. */
+export interface CopyProgress extends Envelope {
+  readonly type: "CopyProgress";
+  /** 0 in the answer to a chunk. */
+  readonly round: number;
+  /** The follower's copy, and where its next chunk must start. */
+  readonly baseIndex: Index;
+  readonly next: string;
+}
+
+/** Whether only a leader sends this request. */
+export const isReplication = ({ type }: Message): boolean =>
+  type === "AppendEntries" || type === "InstallSnapshot" || type === "CopyChunk";
+
 /**
  * Allows a follower to count the leader's copy towards a commit, when the two form a majority (decision 32).
  * It travels with the answer to a forwarded request.
@@ -199,6 +225,16 @@ export function createEntry(index: Index, term: Term, kind: EntryKind, data: Uin
 /** Whether an entry matches its checksum. Nodes check this whenever they receive or read one. */
 export function isIntact(entry: Entry): boolean {
   return checksumOf(entry) === entry.checksum;
+}
+
+/** CRC-32C over all that the receiver of a chunk stores. */
+export function copyChecksum(
+  { index, term, configuration }: CopyBase,
+  { start, next, asOf, data }: Chunk,
+): number {
+  const members = configuration && [configuration.checksum, checksumOf(configuration)];
+  const fields = JSON.stringify([index, term, members, start, next, asOf]);
+  return crc32c(data, crc32c(new TextEncoder().encode(fields)));
 }
 
 /** CRC-32C over a chunk's bounds and over its entries' indexes and checksums. */

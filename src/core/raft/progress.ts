@@ -5,6 +5,7 @@
  * §6).
  */
 import type { Configuration } from "./configuration.ts";
+import type { OutgoingCopy } from "./copy.ts";
 import { FIRST_FORMAT } from "./format.ts";
 import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
 
@@ -14,7 +15,7 @@ import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
  * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
  * - `snapshot`: the peer lacks compacted entries. Chunks are sent without waiting for answers, from its
- *   commit index on.
+ *   commit index on. A leader with a map sends a copy instead: see `copy-sender.ts`.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
@@ -38,6 +39,10 @@ export interface Progress {
   advancedAt: number;
   /** In `snapshot`: the commit index from which chunks were last resent, or null if none were. */
   resentFrom: Index | null;
+  /** The copy to this peer. It outlasts the mode `snapshot`, until the peer has caught up. */
+  copy: OutgoingCopy | null;
+  /** The base of the last copy that lost its pin for lack of progress, or 0. */
+  stalledBase: Index;
   /** When the leader last sent the peer an AppendEntries. */
   sentAt: number;
   /** The latest read round that was sent to the peer, and the latest that it acknowledged. */
@@ -86,6 +91,8 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     reportedCommit: toIndex(0),
     advancedAt: now,
     resentFrom: null,
+    copy: null,
+    stalledBase: toIndex(0),
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,
     sentCommit: toIndex(0),

@@ -31,7 +31,7 @@ import type { NotTaken, Ready, WritePosition } from "./ready.ts";
 import { dismissNonMember, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
-import { compact } from "./snapshot.ts";
+import { compact, isForOtherStorage } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
@@ -59,6 +59,7 @@ export class Raft {
     const state = this.#state;
     this.#expectTaken();
     if (message.to !== state.id || message.from === state.id) return;
+    if (isForOtherStorage(state, message)) return;
     if (!isHeard(state, message)) {
       dismissNonMember(state, message);
       return;

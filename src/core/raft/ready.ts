@@ -5,6 +5,7 @@
  * The order matters for safety (thesis §3.8). Suppose that a follower acknowledges an entry, and crashes
  * before the write is durable. The leader would commit an entry that no majority holds.
  */
+import type { CopyWrite } from "./copy.ts";
 import type { Message } from "./messages.ts";
 import type { Entry, HardState, Index, SleepState, SnapshotMetadata, Term } from "./types.ts";
 
@@ -16,6 +17,7 @@ export interface Persist {
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
   readonly snapshot: SnapshotWrite | null;
+  readonly copy?: CopyWrite;
   readonly append: readonly Entry[];
 }
 
@@ -50,8 +52,8 @@ export interface ConfirmedRead {
  * its disk still says that it is asleep. It would resume its term, and could write a different entry with the
  * same index and term.
  */
-export function mayTrail({ hardState, sleep, truncateFrom, snapshot }: Persist): boolean {
-  return hardState === null && sleep === null && truncateFrom === null && snapshot === null;
+export function mayTrail({ hardState, sleep, truncateFrom, snapshot, copy }: Persist): boolean {
+  return hardState === null && sleep === null && truncateFrom === null && snapshot === null && !copy;
 }
 
 /**

@@ -7,8 +7,9 @@
  * A follower only accepts entries if its log matches the leader's just before them (Log Matching, paper
  * figure 3). It only truncates at a conflict, and never removes a committed entry.
  */
-import { onAccepted, onFaulty, onInstallSnapshotResponse, onRejected } from "./answers.ts";
+import { onAccepted, onCopyProgress, onFaulty, onInstallSnapshotResponse, onRejected } from "./answers.ts";
 import { isMember } from "./configuration.ts";
+import { onCopyChunk, reportCopy } from "./copy-receiver.ts";
 import {
   hasLiveLeader,
   onPreVote,
@@ -24,8 +25,10 @@ import { NEWEST_FORMAT } from "./format.ts";
 import {
   type AppendEntries,
   chunkChecksum,
+  copyChecksum,
   type InstallSnapshot,
   isIntact,
+  isReplication,
   type Message,
   type Removed,
 } from "./messages.ts";
@@ -42,7 +45,7 @@ import {
   type State,
   termAt,
 } from "./state.ts";
-import { type Entry, type Index, invariant, toIndex } from "./types.ts";
+import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
 type MessageWithTerm = Exclude<Message, Removed>;
 
@@ -89,7 +92,7 @@ function answerStale(state: State, message: MessageWithTerm): void {
     effects.messages.push({ type: "PreVoteResponse", from, to, term, granted: false });
   } else if (message.type === "RequestVote") {
     effects.messages.push({ type: "RequestVoteResponse", from, to, term, granted: false });
-  } else if (message.type === "AppendEntries" || message.type === "InstallSnapshot") {
+  } else if (isReplication(message)) {
     // Don't echo the request's round or index. Suppose that the sender led term 2, now leads term 4, and its
     // old request arrives late. This rejection carries term 4, so the sender treats it as current. Rounds
     // start over in each term, so the old round could confirm a read that this node knows nothing about.
@@ -124,7 +127,14 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
       break;
     case "AppendEntries":
       followSender(state, message, now);
-      onAppendEntries(state, message);
+      if (state.incomingCopy === null) onAppendEntries(state, message);
+      else reportCopy(state, state.incomingCopy, message.from, message.round);
+      break;
+    case "CopyChunk":
+      followSender(state, message, now);
+      if (state.map !== null) onCopyChunk(state, state.map, message);
+      if (state.incomingCopy === null) accept(state, message.from, 0, message.base.index);
+      else reportCopy(state, state.incomingCopy, message.from, 0);
       break;
     case "InstallSnapshot":
       followSender(state, message, now);
@@ -142,6 +152,9 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
       break;
     case "InstallSnapshotResponse":
       if (state.role.name === "leader") onInstallSnapshotResponse(state, state.role, message, now);
+      break;
+    case "CopyProgress":
+      if (state.role.name === "leader") onCopyProgress(state, state.role, message, now);
       break;
     case "Faulty":
       if (state.role.name === "leader") onFaulty(state.role, message);
@@ -178,7 +191,7 @@ export function isHeard(state: State, message: Message): boolean {
   // Messages without a configuration index are ignored. The exception is `TimeoutNow` from this node's
   // leader, which names its successor after it has removed itself.
   if (!("configurationIndex" in message)) return message.type === "TimeoutNow" && isOfLeader(state, message);
-  const isFromLeader = message.type === "AppendEntries" || message.type === "InstallSnapshot";
+  const isFromLeader = isReplication(message);
   // A leader removes itself with an entry, so this node's configuration must be newer than the one it began
   // with. Otherwise a node that has seen no change would follow any non-member that shows the same index.
   const isLeaving = isFromLeader && configurationIndex > base.index;
@@ -226,10 +239,13 @@ interface Soundness {
 /** A message is sound if its checksums are right and its indexes and terms are in order. */
 export function soundnessOf(message: Message): Soundness {
   if (message.type === "AppendEntries") return soundnessOfEntries(message);
-  if (message.type !== "InstallSnapshot") return { isSound: true, damaged: 0 };
-  const isSound = isSoundChunk(message);
-  return { isSound, damaged: isSound ? 0 : 1 };
+  if (message.type === "InstallSnapshot") return soundIf(isSoundChunk(message));
+  if (message.type === "CopyChunk")
+    return soundIf(copyChecksum(message.base, message.chunk) === message.checksum);
+  return soundIf(true);
 }
+
+const soundIf = (isSound: boolean): Soundness => ({ isSound, damaged: isSound ? 0 : 1 });
 
 function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntries): Soundness {
   const damaged = entries.filter((entry) => !isIntact(entry)).length;
@@ -269,19 +285,23 @@ function onAppendEntries(state: State, message: AppendEntries): void {
   // deposed leader's entry 6, and the leader has committed its own entry 6. Ours must not be committed.
   const commitIndex = toIndex(Math.min(message.commitIndex, lastNewIndex));
   if (commitIndex > state.commitIndex) state.commitIndex = commitIndex;
-  const { id: from, currentTerm: term } = state;
-  const { from: to, round } = message;
+  const { from: leader, term, round } = message;
   // A late heartbeat must not put this node to sleep if its log has grown since.
   if (message.sleep && lastNewIndex === state.lastIndex) {
-    fallAsleep(state, { term, leader: to, index: lastNewIndex, round });
+    fallAsleep(state, { term, leader, index: lastNewIndex, round });
   }
+  accept(state, leader, round, lastNewIndex);
+}
+
+function accept(state: State, to: NodeId, round: number, matchIndex: Index): void {
+  const { id: from, currentTerm: term } = state;
   state.effects.messages.push({
     type: "AppendEntriesAccepted",
     from,
     to,
     term,
     round,
-    matchIndex: lastNewIndex,
+    matchIndex,
     asleep: state.sleepState !== null,
     hasReaders: state.hasReaders,
     storageBytes: state.storageBytes,

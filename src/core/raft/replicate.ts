@@ -4,6 +4,7 @@
  * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
  */
+import { releasePin, sendCopyChunk } from "./copy-sender.ts";
 import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
@@ -28,9 +29,13 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   );
   openRound(leader.reads, heartbeatDue);
   for (const [peer, progress] of leader.peers) {
+    releasePin(state, progress, now);
     probeIfCompacted(state, progress);
     const getsRows = !isTentative(state, peer);
-    if (getsRows && progress.mode === "snapshot") sendChunk(state, peer, progress, ENTRIES_MAX);
+    if (getsRows && progress.mode === "snapshot") {
+      if (state.map === null) sendChunk(state, peer, progress, ENTRIES_MAX);
+      else sendCopyChunk(state, state.map, peer, progress, now);
+    }
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;

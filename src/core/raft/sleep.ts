@@ -217,6 +217,9 @@ export function disturbs(sleep: SleepState, message: Message): boolean {
     case "InstallSnapshot":
       // A delayed message may have put this node to sleep even though it lacks entries.
       return message.lastIndex > sleep.index;
+    case "CopyChunk":
+      return message.base.index > sleep.index;
+    case "CopyProgress":
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
     case "InstallSnapshotResponse":

@@ -6,10 +6,16 @@
  * arrives. Its commit index is therefore all the progress there is to track, and a transfer can continue
  * after a restart or under a new leader.
  */
-import { chunkChecksum, type InstallSnapshot } from "./messages.ts";
+import { chunkChecksum, type InstallSnapshot, type Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import { adoptConfiguration, adoptFrom, type State, termAt } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
+
+/** A node takes either snapshots or copies (`copy.ts`). It drops the other kind of message unseen. */
+export function isForOtherStorage({ map }: State, { type }: Message): boolean {
+  if (map === null) return type === "CopyChunk" || type === "CopyProgress";
+  return type === "InstallSnapshot" || type === "InstallSnapshotResponse";
+}
 
 /** Begins to send a snapshot to a peer that lacks compacted entries. */
 export function beginSnapshot(progress: Progress, reportedCommit: Index, now: number): void {

@@ -9,6 +9,7 @@
  * Times are in milliseconds on the host's clock.
  */
 import { assertReadable, type Configuration, decodeConfiguration } from "./configuration.ts";
+import type { CopyWrite, IncomingCopy, MapReader } from "./copy.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
 import type { ConfirmedRead, SnapshotWrite } from "./ready.ts";
@@ -31,6 +32,8 @@ export interface State {
   readonly id: NodeId;
   readonly options: Options;
   readonly log: LogReader;
+  /** Null if the log is also the database. Such a node uses `snapshot.ts` instead of copies. */
+  readonly map: MapReader | null;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
@@ -52,6 +55,8 @@ export interface State {
   /** The index of the configuration's entry. */
   configurationIndex: Index;
   snapshot: SnapshotMetadata;
+  /** Set while this node has half a map. Its log does not change meanwhile. */
+  incomingCopy: IncomingCopy | null;
 
   role: Role;
   /** The leader of `currentTerm`, if known. */
@@ -85,6 +90,7 @@ export interface Effects {
   sleepChanged: boolean;
   truncateFrom: Index | null;
   snapshot: SnapshotWrite | null;
+  copy: CopyWrite | null;
   append: Entry[];
   messages: Message[];
   reads: ConfirmedRead[];
@@ -264,9 +270,9 @@ function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguratio
   return { configuration: decodeConfiguration(entry.data), index: entry.index };
 }
 
-/** Whether only a part of a snapshot has arrived, so that committed entries are missing here. */
-export const hasPartialSnapshot = ({ lastIndex, snapshot }: State): boolean =>
-  lastIndex < snapshot.readableIndex;
+/** Whether only a part of a snapshot or a copy has arrived, so that committed entries are missing here. */
+export const hasPartialSnapshot = ({ lastIndex, snapshot, incomingCopy }: State): boolean =>
+  incomingCopy !== null || lastIndex < snapshot.readableIndex;
 
 /** Adds entries to the end of the log; a configuration among them is in force immediately. */
 export function appendToLog(state: State, entries: readonly Entry[]): void {

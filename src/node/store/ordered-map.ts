@@ -17,7 +17,7 @@ import { AFTER_KEYS, type KeyValue, type MapChange, type MapView } from "./keys.
 import type { StoreMemory } from "./memory.ts";
 import { Memtable } from "./memtable.ts";
 import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
-import { PageTable } from "./page-table.ts";
+import { type CopyTarget, PageTable } from "./page-table.ts";
 
 export interface MapOptions {
   /** The largest page with more than one key. */
@@ -122,6 +122,17 @@ export class OrderedMap implements MapView {
       this.#recent.base = this.#pages;
       this.#checkpoint = null;
     });
+  }
+
+  get copyTarget(): CopyTarget {
+    return this.#pages;
+  }
+
+  /** Forgets all changes in memory, because a copy has replaced the pages. They have all up to `index`. */
+  restartAt(index: Index): void {
+    this.#checkpoint = null;
+    this.#recent = new Memtable(this.#pages);
+    this.#writeIndexes({ ...this.#indexes, complete: index, begun: index });
   }
 
   #writeIndexes(indexes: CheckpointIndexes): void {

@@ -5,11 +5,15 @@
  * is lost. It never means that the key is absent.
  */
 
+import { invariant } from "../../core/raft/types.ts";
 import type { Sql, SqlValue } from "../storage/database.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
 import { AFTER_KEYS, type KeyValue, keyTree, type MapView } from "./keys.ts";
 import type { StoreMemory } from "./memory.ts";
-import { MapPage, pageCodec } from "./page.ts";
+import { MapPage, pageCodec, paginate } from "./page.ts";
+
+/** What the receiver of a copy does with its pages. */
+export type CopyTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
 
 export class PageTable implements MapView {
   readonly #sql: Sql;
@@ -75,6 +79,41 @@ export class PageTable implements MapView {
       else this.#sql.exec("UPDATE pages SET data = ? WHERE start = ?", rowOf(page), page.from);
       this.#cache(page);
     }
+  }
+
+  isEmpty(): boolean {
+    const { until, bytes } = this.pageAt("");
+    return until === AFTER_KEYS && bytes === 0;
+  }
+
+  /**
+   * Takes one step towards an empty map, and returns false if it is empty already. It needs no transaction.
+   * The first page goes last, so until then a dropped key is damage, and never absent.
+   */
+  dropSome(bytesMax: number): boolean {
+    if (this.isEmpty()) return false;
+    const query = `DELETE FROM pages WHERE start = (SELECT max(start) FROM pages WHERE start > '')
+      RETURNING start, length(data) AS bytes`;
+    for (let room = bytesMax; room > 0; ) {
+      const [dropped] = this.#sql.exec<{ start: string; bytes: number }>(query).toArray();
+      if (dropped === undefined) {
+        this.replace([this.pageAt("")], [MapPage.of("", AFTER_KEYS, [])]);
+        break;
+      }
+      this.#evict(dropped.start);
+      room -= dropped.bytes;
+    }
+    return true;
+  }
+
+  /** Adds sorted keys that come after all others. Must be called in a transaction. */
+  append(items: readonly KeyValue[], pageBytes: number): void {
+    const [first] = items;
+    if (first === undefined) return;
+    const last = this.pageAt(first[0]);
+    const kept = [...last.scan(last.from, last.until)];
+    invariant(last.until === AFTER_KEYS && (kept.at(-1)?.[0] ?? "") < first[0], "a chunk overlaps the map");
+    this.replace([last], paginate(last.from, last.until, [...kept, ...items], pageBytes));
   }
 
   #read(comparison: "<" | "<=", key: string): MapPage {

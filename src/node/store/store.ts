@@ -14,8 +14,10 @@ import { type Entry, type Index, invariant, toIndex } from "../../core/raft/type
 import { type Database, withFixedPlans } from "../storage/database.ts";
 import { damage } from "./checksums.ts";
 import type { MapChange, MapView } from "./keys.ts";
+import type { CompactionPoint } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
 import { type MapOptions, OrderedMap } from "./ordered-map.ts";
+import type { CopyTarget } from "./page-table.ts";
 import { type LogSize, type LogWrite, type WalOptions, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** What entries mean. Both functions must depend on nothing but the entry. */
@@ -105,7 +107,7 @@ export class Store {
     });
   }
 
-  get log(): Pick<WriteAheadLog, "state" | "compacted" | "lastIndex" | "term" | "entries"> {
+  get log(): Pick<WriteAheadLog, "state" | "compacted" | "lastIndex" | "term" | "entries" | "sizeOf"> {
     return this.#log;
   }
 
@@ -187,6 +189,22 @@ export class Store {
     this.#map.beginCheckpoint(this.#appliedIndex);
     this.#memory.reserve(this.#id, 0);
     return true;
+  }
+
+  /** Whoever changes these pages must not read the map, commit or step until `restartAt`. */
+  get copyTarget(): CopyTarget {
+    return this.#map.copyTarget;
+  }
+
+  /** Begins an empty log after `base`, for the copy that the pages now hold. It needs a transaction. */
+  restartAt(base: CompactionPoint): void {
+    this.#log.restartAt(base);
+    this.#map.restartAt(base.index);
+    this.#commitIndex = base.index;
+    this.#appliedIndex = base.index;
+    this.#memory.reserve(this.#id, 0);
+    // The old log may have data that one of the skipped entries has erased.
+    this.requestErasure();
   }
 
   #continuesAt(index: Index): boolean {

@@ -169,6 +169,12 @@ export class WriteAheadLog {
     return true;
   }
 
+  /** Drops all entries, and continues after `point`. Later steps free the rows. It needs a transaction. */
+  restartAt(point: CompactionPoint): void {
+    this.#rows.push(toIndex(point.index + 1), 0, pack(dataCodec.write({ entries: [], state: this.#state })));
+    this.#rows.shift(this.#rows.first.number, point);
+  }
+
   /** Makes `compact` remove the bytes of the committed entries up to `index`, from unused rows too. */
   requestErasure(index: Index): void {
     // If each request moved the running erasure, it might never end. So later ones share the next erasure.

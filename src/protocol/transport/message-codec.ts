@@ -6,15 +6,19 @@ import {
   CodecError,
   type Layout,
   listOf,
+  nullable,
   pack,
   packEntry,
+  toBytes,
   toList,
   toNatural,
   toRaftIndex,
+  toText,
   tuple,
   unpack,
   unpackEntry,
 } from "../../core/log/packed.ts";
+import type { Chunk, CopyBase } from "../../core/raft/copy.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { Fault } from "../../core/raft/types.ts";
 
@@ -27,7 +31,8 @@ const fault: Codec<Fault> = {
   write: (given) => Number(given === "damaged"),
   read: (field) => (field === 1 ? "damaged" : "storage-lost"),
 };
-const entries = listOf({ write: packEntry, read: unpackEntry });
+const entry = { write: packEntry, read: unpackEntry };
+const entries = listOf(entry);
 
 /**
  * A message is a list: the position of its type in this table, `from`, `to`, `term`, and then these fields.
@@ -81,6 +86,13 @@ const layouts: Layouts = {
   Removed: {},
   Faulty: { fault },
   LeaderDurable: { index },
+  CopyChunk: {
+    configurationIndex: index,
+    base: tuple<CopyBase>({ index, term: number, configuration: nullable(entry) }),
+    chunk: tuple<Chunk>({ start: toText, next: nullable(toText), asOf: index, data: toBytes }),
+    checksum: number,
+  },
+  CopyProgress: { round: number, baseIndex: index, next: toText },
 };
 
 const types = Object.keys(layouts) as Message["type"][];

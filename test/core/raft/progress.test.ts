@@ -28,6 +28,8 @@ test("an unknown peer is probed at once", () => {
     reportedCommit: 0,
     advancedAt: 500,
     resentFrom: null,
+    copy: null,
+    stalledBase: 0,
     sentAt: Number.NEGATIVE_INFINITY,
     sentRound: 0,
     sentCommit: 0,

@@ -52,6 +52,10 @@ function detailsOf(message: Message): string {
       return `, after ${message.prevIndex} up to ${message.lastIndex} of term ${message.lastTerm}, rows ${formatRows(message.entries, message.prevIndex, message.lastIndex)}, of a snapshot to ${message.snapshotIndex}`;
     case "InstallSnapshotResponse":
       return `: after ${message.prevIndex}; commit ${message.commitIndex}`;
+    case "CopyChunk":
+      return `, base ${message.base.index}, from "${message.chunk.start}" as of ${message.chunk.asOf}`;
+    case "CopyProgress":
+      return `: base ${message.baseIndex}, next "${message.next}"`;
     case "LeaderDurable":
       return `index=${message.index}`;
     case "TimeoutNow":

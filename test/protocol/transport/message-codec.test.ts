@@ -76,6 +76,17 @@ test.each<[message: Message, packed: readonly unknown[]]>([
   [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
   [{ type: "Removed", ...envelope }, [10, 1, 2, 3]],
   [{ type: "Faulty", ...envelope, fault: "damaged" }, [11, 1, 2, 3, 1]],
+  [
+    {
+      type: "CopyChunk",
+      ...question,
+      base: { index: prevIndex, term: 13, configuration: entry },
+      chunk: { start: "a", next: null, asOf: commitIndex, data: entry.data },
+      checksum: 18,
+    },
+    [13, 1, 2, 3, 10, [14, 13, ...entries], ["a", null, 15, entry.data], 18],
+  ],
+  [{ type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a" }, [14, 1, 2, 3, 16, 14, "a"]],
 ])("$type keeps its form on the wire", (message, packed) => {
   expect(encodeMessages([message])).toEqual(pack([packed]));
   expect(decodeMessages(pack([packed]))).toEqual([message]);

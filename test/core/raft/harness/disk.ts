@@ -51,7 +51,8 @@ export function endOf({ log, snapshot }: Image): { readonly lastIndex: Index; re
 }
 
 /** What a core needs besides its disk. `configuration` precedes the log. */
-export interface CoreSetup extends Pick<RaftInit, "id" | "options" | "random" | "trace"> {
+export interface CoreSetup
+  extends Pick<RaftInit, "id" | "options" | "random" | "trace" | "map" | "incomingCopy"> {
   readonly configuration: Configuration;
 }
 
@@ -88,9 +89,19 @@ export class Disk implements LogReader {
   }
 
   /** Starts a core from what is written. */
-  boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
+  boot(
+    { id, options, random, trace = null, configuration, map, incomingCopy = null }: CoreSetup,
+    now: number,
+  ): Raft {
     const { hardState, sleepState, snapshot } = this.written;
-    const stored = { hardState, sleepState, snapshot, ...endOf(this.written) };
+    const stored = {
+      hardState,
+      sleepState,
+      snapshot,
+      incomingCopy,
+      ...(map && { map }),
+      ...endOf(this.written),
+    };
     const base = { configuration, index: toIndex(0) };
     return new Raft({ id, options, random, trace, continues, base, log: this, ...stored }, now);
   }
@@ -148,6 +159,7 @@ export const both = (a: Outputs, b: Outputs): Outputs => ({
 function imageAfter(image: Image, { hardState, sleep, truncateFrom, snapshot, append }: Persist): Image {
   const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
   return {
+    ...image,
     hardState: hardState ?? image.hardState,
     sleepState: sleep === "awake" ? null : (sleep ?? image.sleepState),
     snapshot: snapshot?.metadata ?? image.snapshot,

@@ -1,0 +1,105 @@
+/**
+ * The leader's side of a copy. `copy.ts` explains B and E.
+ *
+ * One chunk is in flight at a time, and the receiver says where the next one starts. The leader stores
+ * nothing. If a chunk is lost, it scans that place again.
+ */
+import { type MapReader, SCAN_START } from "./copy.ts";
+import { type CopyProgress, copyChecksum } from "./messages.ts";
+import { type Progress, probeFrom } from "./progress.ts";
+import { type State, termAt } from "./state.ts";
+import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
+
+/** A copy loses its pin after this many election timeouts in which the peer has stored nothing. */
+export const STALLED_AFTER_TIMEOUTS = 10;
+
+/**
+ * Begins or continues the copy whose base is `baseIndex`, which must be committed.
+ *
+ * A new leader may not know yet that this base is committed, or the E of a copy that it once received itself.
+ * It must apply both before it scans, and it can't wait for its no-op to commit them. Suppose that the third
+ * node is down. Then the no-op needs this very peer, which needs the copy first.
+ */
+export function beginCopy(state: State, progress: Progress, baseIndex: Index, now: number): void {
+  state.commitIndex = toIndex(Math.max(state.commitIndex, baseIndex, state.snapshot.readableIndex));
+  progress.mode = "snapshot";
+  progress.inflight = [];
+  progress.copy = { baseIndex, next: SCAN_START, sentAt: null, advancedAt: now };
+}
+
+/** The peer is in the middle of a scan, which an earlier leader may have begun. */
+export function advanceCopy(
+  state: State,
+  map: MapReader,
+  progress: Progress,
+  report: CopyProgress,
+  now: number,
+): void {
+  const { baseIndex, next } = report;
+  // This report is late: the peer has finished that scan since.
+  if (baseIndex <= progress.matchIndex) return;
+  if (progress.mode !== "snapshot" || baseIndex > (progress.copy?.baseIndex ?? 0))
+    beginCopy(state, progress, baseFor(state, map, progress, baseIndex), now);
+  if (progress.copy?.baseIndex === baseIndex && next > progress.copy.next)
+    progress.copy = { baseIndex, next, sentAt: null, advancedAt: now };
+  else resendIfLost(state, progress, now);
+}
+
+/**
+ * The peer's own base, if the log can still be pinned there. Otherwise the peer must begin again. Suppose
+ * that it answers heartbeats, but no chunk reaches it. If each answer renewed a pin that has expired, the log
+ * would never be compacted.
+ */
+function baseFor({ snapshot }: State, map: MapReader, { stalledBase }: Progress, reported: Index): Index {
+  const canContinue = reported >= snapshot.index && reported > stalledBase;
+  return canContinue ? reported : toIndex(Math.max(reported, map.appliedIndex()));
+}
+
+/** The peer has answered without progress. Only an answer causes a resend, so a silent peer gets none. */
+export function resendIfLost({ options }: State, { copy }: Progress, now: number): void {
+  if (copy === null || copy.sentAt === null) return;
+  if (now - copy.sentAt >= options.electionTimeoutMs) copy.sentAt = null;
+}
+
+/** Sends the next chunk, if it is due. */
+export function sendCopyChunk(
+  state: State,
+  map: MapReader,
+  to: NodeId,
+  { copy }: Progress,
+  now: number,
+): void {
+  if (copy === null || copy.sentAt !== null) return;
+  // The map may lag behind the commit index, for example while the host waits for memory.
+  if (map.appliedIndex() < Math.max(copy.baseIndex, state.snapshot.readableIndex)) return;
+  const baseTerm = termAt(state, copy.baseIndex);
+  invariant(baseTerm !== null, `the log was compacted past its pin at ${copy.baseIndex}`);
+  const base = {
+    index: copy.baseIndex,
+    term: baseTerm,
+    configuration: state.log.configuration(copy.baseIndex),
+  };
+  const chunk = map.chunkAt(copy.next);
+  const checksum = copyChecksum(base, chunk);
+  const { id: from, currentTerm: term, configurationIndex, effects } = state;
+  effects.messages.push({ type: "CopyChunk", from, to, term, configurationIndex, base, chunk, checksum });
+  copy.sentAt = now;
+}
+
+/**
+ * Ends a copy, and so its pin, once all committed entries are on their way to the peer, or if it has stalled.
+ *
+ * E would be too early. Suppose that the peer takes a minute to get from B to E. If the entries of that
+ * minute were compacted then, it would need the next copy.
+ */
+export function releasePin(state: State, progress: Progress, now: number): void {
+  const { copy, mode, nextIndex, isAbsent } = progress;
+  if (copy === null) return;
+  const hasCaughtUp = mode === "replicate" && nextIndex > state.commitIndex;
+  const hasStalled = now - copy.advancedAt >= STALLED_AFTER_TIMEOUTS * state.options.electionTimeoutMs;
+  // The shard may fall asleep without an absent peer, and then no timer would end the pin.
+  if (!hasCaughtUp && !hasStalled && !isAbsent) return;
+  progress.copy = null;
+  if (hasStalled) progress.stalledBase = copy.baseIndex;
+  if (mode === "snapshot") probeFrom(progress, toIndex(state.lastIndex + 1), true);
+}

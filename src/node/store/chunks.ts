@@ -1,0 +1,43 @@
+/** The one scan behind all copies of the map. `core/raft/copy.ts` says why the map may change meanwhile. */
+
+import { pack, toBytes, toList, toText, unpack } from "../../core/log/packed.ts";
+import type { Chunk } from "../../core/raft/copy.ts";
+import type { Entry, Index } from "../../core/raft/types.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "./keys.ts";
+import { itemBytes } from "./page.ts";
+
+/** A map, and the last entry that it has applied. */
+interface AppliedMap {
+  readonly map: MapView;
+  readonly appliedIndex: Index;
+}
+
+/** The keys from `start` on that fit into `bytesMax`, and at least one. Throws `StorageError`. */
+export function scanChunk({ map, appliedIndex: asOf }: AppliedMap, start: string, bytesMax: number): Chunk {
+  const items: KeyValue[] = [];
+  let bytes = 0;
+  for (const item of map.scan(start, AFTER_KEYS)) {
+    bytes += itemBytes(item);
+    if (bytes > bytesMax && items.length > 0) return { start, next: item[0], asOf, data: pack(items) };
+    items.push(item);
+  }
+  return { start, next: null, asOf, data: pack(items) };
+}
+
+/** The keys and values in a chunk's data, in order. Throws `CodecError`. */
+export const itemsOfChunk = (data: Uint8Array): readonly KeyValue[] =>
+  unpack(data)
+    .map(toList)
+    .map(([key, value]) => [toText(key), toBytes(value)]);
+
+/** The entries whose data fits into `bytesMax`, and at least one. */
+export function firstEntries(entries: Iterable<Entry>, bytesMax: number): readonly Entry[] {
+  const first: Entry[] = [];
+  let bytes = 0;
+  for (const entry of entries) {
+    bytes += entry.data.length;
+    if (bytes > bytesMax && first.length > 0) break;
+    first.push(entry);
+  }
+  return first;
+}

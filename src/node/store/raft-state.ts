@@ -1,0 +1,73 @@
+/** The formats of what Raft stores besides its entries. */
+
+import {
+  type Codec,
+  listOf,
+  nullable,
+  pack,
+  packEntry,
+  toBoolean,
+  toNatural,
+  toRaftIndex,
+  toText,
+  tuple,
+  unpack,
+  unpackEntry,
+} from "../../core/log/packed.ts";
+import type { IncomingCopy } from "../../core/raft/copy.ts";
+import type { Entry, HardState, Index, SleepState } from "../../core/raft/types.ts";
+
+/** What changes often. Each row of the log repeats it, so it costs no row of its own. */
+export interface RowState {
+  readonly hardState: HardState;
+  readonly sleepState: SleepState | null;
+}
+
+const hardStateCodec = tuple<Omit<HardState, "isRemoved"> & { readonly isRemoved: boolean }>({
+  currentTerm: toNatural,
+  votedFor: nullable(toNatural),
+  isRemoved: toBoolean,
+});
+
+const sleepStateCodec: Codec<Required<SleepState> | null> = nullable(
+  tuple<Required<SleepState>>({
+    term: toNatural,
+    leader: toNatural,
+    index: toRaftIndex,
+    round: toNatural,
+    absent: listOf({ read: toNatural, write: (id) => id }),
+  }),
+);
+
+export const encodeRowState = ({ hardState, sleepState }: RowState): Uint8Array =>
+  pack([
+    hardStateCodec.write({ isRemoved: false, ...hardState }),
+    sleepStateCodec.write(sleepState && { absent: [], ...sleepState }),
+  ]);
+
+/** Throws `CodecError`. */
+export function decodeRowState(bytes: Uint8Array): RowState {
+  const [hard, sleep] = unpack(bytes);
+  const { isRemoved, ...vote } = hardStateCodec.read(hard);
+  return { hardState: isRemoved ? { ...vote, isRemoved } : vote, sleepState: sleepStateCodec.read(sleep) };
+}
+
+/** What changes only with the members, or during a copy. It has a row of its own. */
+export interface RaftMetadata {
+  /**
+   * The configurations in the log, after the newest compacted one. Raft needs that one for ever, and a wake
+   * must not search the log for the others.
+   */
+  readonly configurations: readonly Entry[];
+  readonly incomingCopy: IncomingCopy | null;
+  /** The E of the last copy that this node received, or 0. */
+  readonly readableIndex: Index;
+}
+
+export const raftMetadataCodec = tuple<RaftMetadata>({
+  configurations: listOf({ write: packEntry, read: unpackEntry }),
+  incomingCopy: nullable(
+    tuple<IncomingCopy>({ baseIndex: toRaftIndex, next: toText, readableIndex: toRaftIndex }),
+  ),
+  readableIndex: toRaftIndex,
+});

@@ -1,0 +1,19 @@
+import { expect, test } from "vitest";
+import { none } from "./bounds.ts";
+import { explore } from "./exploration.ts";
+import { startOf } from "./start.ts";
+
+test.each([
+  [
+    "a chunk is doubled, and either end crashes",
+    "needs-copy",
+    { heartbeats: 1, duplicates: 1, crashes: 1 },
+    27_782,
+  ],
+  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 752],
+  ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 19_923],
+])("a copy is right if %s", (_, start, given, states) => {
+  const bounds = { ...none, terms: 1, timeouts: 0, ...given };
+  const report = explore(startOf(start, 3), bounds, { depth: 1_000, states: 1_000_000 });
+  expect(report).toMatchObject({ finding: null, isExhausted: true, states });
+});
