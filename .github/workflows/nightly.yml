@@ -29,6 +29,8 @@ jobs:
             command: npm run sim -- --cluster --from "$FROM" --seeds 10000
           - name: handlers
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000
+          - name: copy
+            command: npm run sim -- --copy --from "$FROM" --seeds 10000
           - name: bank
             command: npm run chaos -- --bank --seed "$FROM" --minutes 30
           - name: processes

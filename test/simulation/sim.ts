@@ -17,11 +17,12 @@ struck. Exits with 1 if a check fails, and prints the command that replays the s
   --splits       Simulates several shards that split, instead of one shard
   --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
   --handlers     Simulates handlers on that path: a chain over customers' logs, and a bank
+  --copy         Simulates Raft on the next storage engine, with members that need copies of the map
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
   --events N     The number of events per seed before the faults stop (default ${defaultEvents};
                  with --splits ${splitEvents}, with --cluster ${simulations.cluster.events},
-                 with --handlers ${simulations.handlers.events})
+                 with --handlers ${simulations.handlers.events}, with --copy ${simulations.copy.events})
   --jobs N       The number of threads (default: one for each core)
   --trace        Prints every event, and uses a single thread
   --first        Stops at the first finding
@@ -35,6 +36,7 @@ await runProgram(USAGE, async () => {
       splits: { type: "boolean", default: false },
       cluster: { type: "boolean", default: false },
       handlers: { type: "boolean", default: false },
+      copy: { type: "boolean", default: false },
       seeds: { type: "string", default: SEEDS },
       from: { type: "string", default: "1" },
       events: { type: "string" },
@@ -43,7 +45,8 @@ await runProgram(USAGE, async () => {
       first: { type: "boolean", default: false },
     },
   });
-  const simulation = (["handlers", "cluster", "splits"] as const).find((flag) => values[flag]) ?? "core";
+  const simulation =
+    (["handlers", "cluster", "splits", "copy"] as const).find((flag) => values[flag]) ?? "core";
   const { events, program } = simulations[simulation];
   const range = {
     from: natural("from", values.from),

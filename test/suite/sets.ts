@@ -9,7 +9,7 @@ const fast = [
   "test/{core,isolate,protocol,routing,node,runner,worker,wording,dashboard}/**",
   "test/site/*",
   "test/{chaos/oracle,simulation/checks,simulation/mutants,simulation/world}/*",
-  "test/simulation/short.test.ts",
+  "test/simulation/{short,copy/short}.test.ts",
   "test/workerd/{node,sleep,sockets,storage,transport}.test.ts",
   "test/client/{connection,json-text,log,log-definition,producer,react-store,sessions,tail}.test.ts",
   "test/cluster/{cluster,native}.test.ts",

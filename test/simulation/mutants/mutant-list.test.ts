@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { mutants as chaosMutants, processMutants } from "../../chaos/mutants/mutant-list.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
+import { copyMutants } from "./copy-mutants.ts";
 import { handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import { mutants } from "./mutant-list.ts";
@@ -17,6 +18,7 @@ const lists = [
   handlerMutants,
   bankMutants,
   loadMutants,
+  copyMutants,
   testedMutants,
 ];
 const edits = lists

@@ -18,6 +18,7 @@ import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { bankMutants } from "./bank-mutants.ts";
 import { clusterMutants } from "./cluster-mutants.ts";
+import { copyMutants } from "./copy-mutants.ts";
 import { type HandlerMutant, handlerMutants } from "./handler-mutants.ts";
 import { loadMutants } from "./load-mutants.ts";
 import type { Mutant, TestedMutant } from "./mutant.ts";
@@ -45,6 +46,7 @@ const allHandlerMutants = [...handlerMutants, ...bankMutants];
 const hasSplits = (mutant: Mutant): mutant is SplitMutant => "seed" in mutant;
 
 function simulationOf(mutant: Mutant): Simulation {
+  if (copyMutants.includes(mutant)) return "copy";
   if (allHandlerMutants.includes(mutant)) return "handlers";
   if (wholePathMutants.includes(mutant)) return "cluster";
   return hasSplits(mutant) ? "splits" : "core";
@@ -124,7 +126,7 @@ function failsTests(mutant: TestedMutant): boolean {
 await runProgram(USAGE, async () => {
   const { only = "" } = parseCommandLine({ options: { only: { type: "string" } } }).values;
   const isChosen = ({ name }: Mutant): boolean => new RegExp(only).test(name);
-  const simulated = [...mutants, ...splitMutants, ...wholePathMutants, ...allHandlerMutants];
+  const simulated = [...mutants, ...splitMutants, ...wholePathMutants, ...allHandlerMutants, ...copyMutants];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
   let isRight = true;

@@ -1,3 +1,4 @@
+import { testedCopyMutants } from "./copy-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { storeMutants } from "./store-mutants.ts";
 
@@ -253,4 +254,5 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "stored once",
   },
   ...storeMutants,
+  ...testedCopyMutants,
 ];

@@ -15,10 +15,16 @@ export type Fault = "none" | "before" | "after";
 const spare: UnsyncedDatabase[] = [];
 
 /** A node's database. What is written is visible at once, and on disk when the output gate says so. */
-export abstract class BaseDisk {
-  readonly database = spare.pop() ?? newDatabase();
+export class UnsyncedDisk {
+  readonly database: UnsyncedDatabase;
   /** The last unit that is on disk. */
-  durableUnit = this.database.written;
+  durableUnit: number;
+
+  /** All that `database` has so far must be durable. */
+  constructor(database: UnsyncedDatabase) {
+    this.database = database;
+    this.durableUnit = database.written;
+  }
 
   /** The last unit that was written. */
   get unit(): number {
@@ -40,6 +46,13 @@ export abstract class BaseDisk {
     for (let i = 0; i < kept; i++) this.markNextDurable();
     this.database.crash(this.durableUnit);
     this.durableUnit = this.unit;
+  }
+}
+
+/** A disk with the schema of the production storage. */
+export abstract class BaseDisk extends UnsyncedDisk {
+  constructor() {
+    super(spare.pop() ?? newDatabase());
   }
 
   /** Empties the database for a later run. */

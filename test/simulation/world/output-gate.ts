@@ -1,4 +1,4 @@
-import type { BaseDisk } from "./base-disk.ts";
+import type { UnsyncedDisk } from "./base-disk.ts";
 import type { Timer } from "./scheduler.ts";
 import type { Surroundings } from "./world.ts";
 
@@ -15,14 +15,14 @@ interface Held {
 export class OutputGate {
   /** While this is set, the disk hangs until `flush`. */
   isManual = false;
-  readonly #disk: BaseDisk;
+  readonly #disk: UnsyncedDisk;
   readonly #world: Surroundings;
   readonly #runStep: (done: () => void) => void;
   #held: Held[] = [];
   #syncs: Held[] = [];
   #flush: Timer | null = null;
 
-  constructor(disk: BaseDisk, world: Surroundings, runStep: (done: () => void) => void) {
+  constructor(disk: UnsyncedDisk, world: Surroundings, runStep: (done: () => void) => void) {
     this.#disk = disk;
     this.#world = world;
     this.#runStep = runStep;
