@@ -34,7 +34,6 @@ interface Due extends Span {
 /** A segment that is being assembled in memory. */
 interface Draft extends Due {
   readonly term: Term;
-  readonly upTo: Index;
   readonly blocks: Block[];
   readonly pieces: Uint8Array[];
 }
@@ -72,7 +71,7 @@ export class Archiver implements BackgroundTask {
     const span = this.#next(upTo);
     if (span === null) return;
     this.isBusy = true;
-    this.#gather({ ...span, term, upTo, blocks: [], pieces: [] });
+    this.#gather({ ...span, term, blocks: [], pieces: [] });
   }
 
   /** Picks the next batches to archive. */
@@ -100,7 +99,8 @@ export class Archiver implements BackgroundTask {
 
   /** Adds one block at a time, so that no request has to wait until the whole segment is read. */
   #gather(draft: Draft): void {
-    const { log, from, until, upTo, blocks, pieces } = draft;
+    const { log, from, until, blocks, pieces } = draft;
+    const upTo = this.#deps.raft.state.commitIndex;
     const next = blocks.at(-1)?.until ?? toSeq(from);
     const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#deps.options.archive.blockBytes };
     const range = { log, from: next, until: toSeq(until), ...limits, upTo };
@@ -127,8 +127,9 @@ export class Archiver implements BackgroundTask {
     else this.#write({ ...draft, until: toSeq(Math.min(end, until)) });
   }
 
-  #write({ slot, log, from, until, term, upTo, blocks, pieces }: Draft): void {
-    const bytes = this.#deps.storage.view(upTo).batchAt(log, until - 1)?.bytes ?? 0;
+  #write({ slot, log, from, until, term, blocks, pieces }: Draft): void {
+    const { storage, raft } = this.#deps;
+    const bytes = storage.view(raft.state.commitIndex).batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = blocks.at(-1)?.timestamp ?? 0;
     const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, blocks };
     this.#store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));

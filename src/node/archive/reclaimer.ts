@@ -11,14 +11,14 @@ import { folderOf, folderOfSlot, isObsolete, parseName } from "../../core/log/ar
 import { holds, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { Index } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now">;
 
 interface Hints {
-  /** The last entry that was checked for trims and deletions. */
+  /** The last entry whose trims and deletions are all handled. */
   readonly reclaimer?: Index | null;
 }
 
@@ -29,6 +29,10 @@ export class Reclaimer implements BackgroundTask {
   readonly #cursors = new Set<string>();
   /** The index up to which entries have been checked for trims and deletions. Null unless this node leads. */
   #seen: Index | null;
+  /** A removal that was decided at this commit index, and waits until all members have stored that entry. */
+  #decided: { readonly index: Index; readonly remove: () => void } | null = null;
+  /** The last value of `#seen` at which nothing was left to do. */
+  #finished: Index | null;
   isBusy = false;
   #dueAt = 0;
   /**
@@ -44,6 +48,7 @@ export class Reclaimer implements BackgroundTask {
 
   constructor(deps: Deps, store: ObjectStore, hints: Hints) {
     this.#seen = hints.reclaimer ?? null;
+    this.#finished = this.#seen;
     this.#deps = deps;
     this.#store = store;
     this.#orphanScanAt = deps.now() + deps.host.random() * deps.options.archive.orphanScanMs;
@@ -54,7 +59,7 @@ export class Reclaimer implements BackgroundTask {
    * then.
    */
   sleep(): Hints {
-    return { reclaimer: this.#seen };
+    return { reclaimer: this.#cursors.size === 0 ? this.#seen : this.#finished };
   }
 
   /** Notices trims and deletions, and starts a scan if one is due. */
@@ -72,11 +77,13 @@ export class Reclaimer implements BackgroundTask {
       this.#orphanCursor ??= folderOfSlot(from + Math.floor(this.#deps.host.random() * (until - from)));
       this.#cursors.add(this.#orphanCursor);
     }
-    if (!this.isBusy && now >= this.#dueAt) this.#scanNext();
+    if (this.#decided !== null) this.#removeIfHeld();
+    else if (!this.isBusy && now >= this.#dueAt) this.#scanNext();
   }
 
   #notice(after: Index): void {
-    const upTo = this.#heldByAll();
+    if (this.#cursors.size === 0) this.#finished = after;
+    const upTo = this.#readableIndex();
     if (upTo === null || upTo <= after) return;
     this.#seen = upTo;
     const { storage, splits } = this.#deps;
@@ -105,8 +112,22 @@ export class Reclaimer implements BackgroundTask {
       if (last !== "" && obsolete.includes(last)) this.#cursors.add(last);
       this.#scanNext();
     };
-    if (obsolete.length === 0) done();
-    else this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
+    if (obsolete.length === 0) {
+      done();
+      return;
+    }
+    const remove = (): void => this.#store.remove(obsolete, (isDone) => (isDone ? done() : this.#pause()));
+    this.#decided = { index: this.#deps.raft.state.commitIndex, remove };
+    this.#removeIfHeld();
+  }
+
+  /** The wait keeps no shard awake, because a member may be absent for days. */
+  #removeIfHeld(): void {
+    const decided = this.#decided;
+    this.isBusy = decided !== null && this.#isHeldByAll(decided.index);
+    if (!this.isBusy) return;
+    this.#decided = null;
+    decided?.remove();
   }
 
   /**
@@ -121,7 +142,7 @@ export class Reclaimer implements BackgroundTask {
 
   #obsoleteOf(names: readonly string[]): readonly string[] {
     const { storage, splits } = this.#deps;
-    const index = this.#heldByAll();
+    const index = this.#readableIndex();
     if (index === null) return [];
     const term = storage.term(index);
     if (term === null) return [];
@@ -132,18 +153,18 @@ export class Reclaimer implements BackgroundTask {
     return names.filter((name) => isObsolete(name, view, moment, known, slots));
   }
 
-  /**
-   * The last committed index that all members have stored. Null if this node doesn't lead, or if a member
-   * needs a snapshot first.
-   */
-  #heldByAll(): Index | null {
+  /** The commit index. Null if this node doesn't lead, or can't read yet. */
+  #readableIndex(): Index | null {
     const { role, commitIndex, snapshot } = this.#deps.raft.state;
-    if (role.name !== "leader") return null;
-    const held = Array.from(role.peers.values(), ({ matchIndex }) => matchIndex);
-    const index = toIndex(Math.min(commitIndex, role.durableIndex, ...held));
     // This node may have received a snapshot that left out a log's old state, because a later entry replaces
     // it. Before `readableIndex` that log would seem not to exist, and its segments would be removed.
-    return index < Math.max(snapshot.index, snapshot.readableIndex) ? null : index;
+    return role.name !== "leader" || commitIndex < snapshot.readableIndex ? null : commitIndex;
+  }
+
+  #isHeldByAll(index: Index): boolean {
+    const { role } = this.#deps.raft.state;
+    if (role.name !== "leader" || role.durableIndex < index) return false;
+    return [...role.peers.values()].every(({ matchIndex }) => matchIndex >= index);
   }
 
   #pause(): void {

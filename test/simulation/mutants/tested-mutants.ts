@@ -86,8 +86,8 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "half of a snapshot says which segments are obsolete",
     file: "src/node/archive/reclaimer.ts",
-    original: "snapshot.index, snapshot.readableIndex",
-    fault: "snapshot.index",
+    original: " || commitIndex < snapshot.readableIndex",
+    fault: "",
     tests: "test/routing/half-snapshot.test.ts",
     named: "segments",
   },
@@ -110,8 +110,8 @@ export const testedMutants: readonly TestedMutant[] = [
   {
     name: "a segment goes before all members know of the trim",
     file: "src/node/archive/reclaimer.ts",
-    original: "Math.min(commitIndex, role.durableIndex, ...held)",
-    fault: "Math.min(commitIndex, ...held.slice(0, 0))",
+    original: "matchIndex >= index",
+    fault: "matchIndex >= 0",
     tests: "test/node/archive.test.ts",
     named: "while a member was absent",
   },
