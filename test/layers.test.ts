@@ -36,7 +36,7 @@ const above: Readonly<Record<string, RegExp>> = {
   "core/raft": /^core\/(log|backup)\//,
   "core/log": /^core\/backup\//,
   "protocol/transport": /^protocol\/(?!transport)/,
-  "node/storage": /^(isolate|protocol|routing)\//,
+  "node/{storage,state-machine}": /^(isolate|protocol|routing)\//,
   "node/store": /^(isolate|protocol|routing|core\/(handlers|backup|log(?!\/(bytes|packed))))\//,
   "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
@@ -51,6 +51,7 @@ const above: Readonly<Record<string, RegExp>> = {
 const nodeLayers = [
   ["storage", "alarm.ts", "measures.ts"],
   ["store", "known-splits.ts", "transactions.ts"],
+  ["state-machine"],
   ["propose.ts"],
   ["host.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],

@@ -18,6 +18,7 @@ import { Oracle } from "./checks/oracle.ts";
 import { Histories } from "./clients/history.ts";
 import { hasTransactions, startTransactions } from "./clients/transactions.ts";
 import { startClients } from "./clients/workload.ts";
+import { runShadow } from "./shadow/shadow.ts";
 import type { Run } from "./summary.ts";
 import { Adversary } from "./world/adversary.ts";
 import { Bucket } from "./world/bucket.ts";
@@ -91,6 +92,9 @@ function play(seed: number, world: World, events: number): void {
   while (world.scheduler.events < events && world.scheduler.step()) audit.passed(world.scheduler.events);
   new FinalPhase(ground).run();
   for (const { storage } of machines) storage.recycle();
+  const { commits, committed } = world.oracle;
+  const entries = Array.from({ length: commits.last }, (_, at) => committed(at + 1).entry);
+  runShadow(seed, { entries, splits: [] }, world.coverage);
 }
 
 function attempt(run: () => void): string | null {

@@ -253,7 +253,7 @@ function mayHaveForgotten({ incarnation, now }: Subject): boolean {
  * forgotten, and its producer starts over at 0. With `now`, a new leader whose clock is behind would remember
  * batch 9 again, and take the producer's next batches for duplicates.
  */
-const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
+export const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject: Subject): boolean =>
   start + count <= subject.incarnation.state.earliest &&
   timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
 

@@ -7,6 +7,7 @@ import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
 import {
   CodecError,
+  type Layout,
   listOf,
   nullable,
   pack,
@@ -21,8 +22,8 @@ import {
   unpack,
   unpackEntry,
 } from "./packed.ts";
-import { decodeLogState, encodeLogState, producerCodec } from "./state-codec.ts";
-import type { Batch, Block, LogEntry, Segment } from "./types.ts";
+import { producerCodec, logStateCodec as state } from "./state-codec.ts";
+import type { Batch, Block, CreateEntry, KeyRange, LogEntry, Segment } from "./types.ts";
 
 /** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */
 const tags = {
@@ -47,7 +48,7 @@ const kinds = new Map<unknown, LogEntry["kind"]>(
   ]),
 );
 
-const segment = tuple<Segment>({
+export const segmentCodec = tuple<Segment>({
   term: toNatural,
   from: toPosition,
   until: toPosition,
@@ -57,18 +58,41 @@ const segment = tuple<Segment>({
   slot: toNatural,
 });
 
-const state = { write: encodeLogState, read: (field: unknown) => decodeLogState(toBytes(field)) };
 const position = { log: toRaftIndex, start: toPosition, bytes: toNatural };
 const batch = nullable(tuple<Batch>({ count: toNatural, records: toBytes }));
 const appended = { producer: nullable(producerCodec), batch };
 
+const ranges = listOf(tuple<KeyRange>({ from: toText, until: toText }));
+
+type Freed = Pick<CreateEntry, "frees" | "replaces">;
+
+/** Like `tuple`, with what an entry frees at the end. Most entries free nothing, and spend no byte on it. */
+function freeing<T>(layout: Layout<T>) {
+  const { write, read } = tuple(layout);
+  const { length } = Object.keys(layout);
+  return {
+    write(entry: T & Freed): readonly unknown[] {
+      const { frees, replaces = null } = entry;
+      return frees === undefined ? write(entry) : [...write(entry), ranges.write(frees), replaces];
+    },
+    read(fields: readonly unknown[]): T & Freed {
+      const [frees = null, replaces = null] = fields.slice(length);
+      return {
+        ...read(fields),
+        ...(frees !== null && { frees: ranges.read(frees) }),
+        ...(replaces !== null && { replaces: toRaftIndex(replaces) }),
+      };
+    },
+  };
+}
+
 /** The fields after an entry's tag and timestamp. Appends are the hot path, and are coded by hand. */
 const codecs = {
-  create: tuple({ name: toText, start: toPosition, bytes: toNatural, state, ...appended }),
-  delete: tuple({ name: toText, ...position, state }),
-  alter: tuple({ name: toText, ...position, trims: toBoolean, state, ...appended }),
-  metadata: tuple({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
-  archive: tuple({ name: toText, ...position, state, segment }),
+  create: freeing({ name: toText, start: toPosition, bytes: toNatural, state, ...appended }),
+  delete: freeing({ name: toText, ...position, state }),
+  alter: freeing({ name: toText, ...position, trims: toBoolean, state, ...appended }),
+  metadata: freeing({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
+  archive: tuple({ name: toText, ...position, state, segment: segmentCodec }),
 };
 
 /** The data of a Raft entry. */

@@ -6,8 +6,9 @@
  * there. So adding one changes a single page, and a lookup ends at the first page that isn't full.
  */
 import { sha256 } from "@noble/hashes/sha2.js";
+import { appKeys } from "../handlers/app-state.ts";
 import { concat, viewOf } from "./bytes.ts";
-import { FORGOTTEN_LOG } from "./limits.ts";
+import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "./limits.ts";
 import { CodecError, pack, toBytes, toList, toNatural, toPosition, unpack } from "./packed.ts";
 import { slotOf } from "./slot.ts";
 import { type Seq, toSeq } from "./types.ts";
@@ -122,6 +123,12 @@ export function* nameWrites(
   if (hasChanged) yield [key, encodeNames(page)];
   for (const [child, own] of Map.groupBy(further, ({ digest }) => childOf(key, digest)))
     yield* nameWrites(own, view, child);
+}
+
+/** Whether only the leader itself writes a key, so that no late command needs its tombstone. */
+export function isInternalKey(name: string, key: string): boolean {
+  if (name === HANDLERS_LOG || name === FORGOTTEN_LOG) return true;
+  return !systemLogs.includes(name) && key.startsWith(appKeys.prefix);
 }
 
 /** The time of the latest removal whose tombstone is gone, in ms since the epoch, or 0 if there is none. */

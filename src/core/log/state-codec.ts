@@ -10,6 +10,7 @@ import {
   nullable,
   pack,
   toBoolean,
+  toBytes,
   toList,
   toNatural,
   toPosition,
@@ -113,3 +114,9 @@ export function decodeLogState(bytes: Uint8Array): LogState {
     changedAt: changedAt ?? { incarnation: at, fencingToken: at, settings: at },
   });
 }
+
+/** A log's state as one field of a packed list. */
+export const logStateCodec: Codec<LogState> = {
+  write: encodeLogState,
+  read: (field) => decodeLogState(toBytes(field)),
+};

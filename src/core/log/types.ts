@@ -412,16 +412,29 @@ interface EntryBase {
   readonly bytes: number;
 }
 
+/** The keys of the state machine from `from` up to `until`, which is left out. */
+export interface KeyRange {
+  readonly from: string;
+  readonly until: string;
+}
+
+interface FreeingEntry extends EntryBase {
+  /** What the entry makes obsolete, if only a read can tell: see `node/state-machine/frees.ts`. */
+  readonly frees?: readonly KeyRange[];
+}
+
 /**
  * Begins an incarnation, whose id is this entry's Raft index. `start` continues where the previous one ended.
  */
-export interface CreateEntry extends EntryBase {
+export interface CreateEntry extends FreeingEntry {
   readonly kind: "create";
   readonly name: string;
   readonly state: LogState;
   readonly batch: Batch | null;
   /** The producer of `batch`. */
   readonly producer: ProducerTuple | null;
+  /** The name's previous incarnation, which may have expired without an entry. It is set with `frees`. */
+  readonly replaces?: LogId;
 }
 
 export interface AppendEntry extends EntryBase, Batch {
@@ -431,7 +444,7 @@ export interface AppendEntry extends EntryBase, Batch {
 }
 
 /** Changes the state of a log, maybe together with an append. */
-export interface AlterEntry extends EntryBase {
+export interface AlterEntry extends FreeingEntry {
   readonly kind: "alter";
   /** Whether `earliest` moved, or the rows of forgotten producers are to be removed. */
   readonly trims: boolean;
@@ -442,7 +455,7 @@ export interface AlterEntry extends EntryBase {
   readonly producer: ProducerTuple | null;
 }
 
-export interface DeleteEntry extends EntryBase {
+export interface DeleteEntry extends FreeingEntry {
   readonly kind: "delete";
   readonly name: string;
   readonly log: LogId;
@@ -451,7 +464,7 @@ export interface DeleteEntry extends EntryBase {
 }
 
 /** The Raft entry that sets or removes one `MetadataEntry`. */
-export interface SetMetadataEntry extends EntryBase {
+export interface SetMetadataEntry extends FreeingEntry {
   readonly kind: "metadata";
   readonly log: LogId;
   readonly key: string;

@@ -16,9 +16,15 @@ export const VALUE_BYTES_MAX = 1_950_000;
 
 export type KeyValue = readonly [key: string, value: Uint8Array];
 
+export interface MapPut {
+  readonly kind: "put";
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
 /** A change does not depend on what the map has. So applying a sequence of them again is harmless. */
 export type MapChange =
-  | { readonly kind: "put"; readonly key: string; readonly value: Uint8Array }
+  | MapPut
   | { readonly kind: "delete"; readonly key: string }
   | { readonly kind: "delete-range"; readonly from: string; readonly until: string };
 

@@ -32,7 +32,9 @@ export const defaultRaftStoreOptions: RaftStoreOptions = {
 /** What the core needs besides its storage. */
 type RaftSettings = Pick<RaftInit, "id" | "options" | "base" | "continues" | "random" | "trace">;
 
-const peersOf = ({ state: { role } }: Raft): readonly Progress[] =>
+type Consensus = Pick<Raft, "state" | "compact">;
+
+const peersOf = ({ state: { role } }: Consensus): readonly Progress[] =>
   role.name === "leader" ? [...role.peers.values()] : [];
 
 /** One failed call does not count, because giving up on a member costs it a copy. */
@@ -80,7 +82,7 @@ export class RaftStore {
       snapshot: { ...log.compacted, readableIndex },
       incomingCopy,
     };
-    return new Raft({ ...settings, ...stored, log: this.#logReader(), map: this.#mapReader() }, now);
+    return new Raft({ ...settings, ...stored, log: this.logReader, map: this.#mapReader() }, now);
   }
 
   /** Null from the first chunk of a copy until E is applied. No read and no task may run meanwhile. */
@@ -123,7 +125,7 @@ export class RaftStore {
    * Does a bounded part of the background work, and returns false if there was none. This is an input to the
    * core, which learns how far the log is compacted.
    */
-  step(raft: Raft, now: number, isErasureOverdue = false): boolean {
+  step(raft: Consensus, now: number, isErasureOverdue = false): boolean {
     this.#closePulledCopies(raft, now);
     const { incomingCopy } = this.#metadata;
     const { stepBytes } = this.#options;
@@ -141,7 +143,7 @@ export class RaftStore {
    * Whether a leader must refuse commands until a copy has ended. Suppose that it dropped the pin instead.
    * Under the same load, each later attempt would fail at the same point, and no member could be replaced.
    */
-  waitsForCopy(raft: Raft): boolean {
+  waitsForCopy(raft: Consensus): boolean {
     return this.#pins(raft).some((index) => this.#isFull(index));
   }
 
@@ -162,7 +164,7 @@ export class RaftStore {
     return this.#pulled.filter(({ isClosed }) => !isClosed);
   }
 
-  #pins(raft: Raft): readonly Index[] {
+  #pins(raft: Consensus): readonly Index[] {
     const sent = peersOf(raft).flatMap(({ copy }) => copy ?? []);
     return [...sent, ...this.#openCopies].map(({ baseIndex }) => baseIndex);
   }
@@ -173,7 +175,7 @@ export class RaftStore {
   }
 
   /** Only a leader can slow the log down. So only there is a copy sure to end under any load. */
-  #closePulledCopies({ state }: Raft, now: number): void {
+  #closePulledCopies({ state }: Consensus, now: number): void {
     for (const copy of this.#openCopies) {
       const isOutrun = state.role.name !== "leader" && this.#isFull(copy.baseIndex);
       if (isOutrun || now >= copy.expiresAt) copy.close();
@@ -227,7 +229,8 @@ export class RaftStore {
     this.#database.sql.exec("UPDATE raft_metadata SET data = ?", data);
   }
 
-  #logReader(): LogReader {
+  /** The log as the core reads it. */
+  get logReader(): LogReader {
     const { log } = this.#store;
     return {
       term: (index) => log.term(index),

@@ -1,9 +1,8 @@
 // Decides which tombstones a leader may drop, and what must remain of them (decision 46).
 
-import { appKeys } from "../../core/handlers/app-state.ts";
 import { decodeValue, type HandlerProgress, keys } from "../../core/handlers/state.ts";
-import { digestOf, endOfName, type ForgottenName } from "../../core/log/forgotten.ts";
-import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "../../core/log/limits.ts";
+import { digestOf, endOfName, type ForgottenName, isInternalKey } from "../../core/log/forgotten.ts";
+import { HANDLERS_LOG } from "../../core/log/limits.ts";
 import { hasSlot, holds, type Slots, slotOf } from "../../core/log/slot.ts";
 import { isIncomplete } from "../../core/log/state.ts";
 import type { LogId } from "../../core/log/types.ts";
@@ -44,7 +43,7 @@ export class Forgettable {
   }
 
   #ofKey({ index, log, key, timestamp }: KeyTombstone): Drop | null {
-    if (isInternal(this.#view.incarnationOf(log)?.name ?? "", key)) return { index, log, time: 0 };
+    if (isInternalKey(this.#view.incarnationOf(log)?.name ?? "", key)) return { index, log, time: 0 };
     return this.#isOld(timestamp) ? { index, log, time: timestamp } : null;
   }
 
@@ -65,12 +64,6 @@ export class Forgettable {
     if (time >= this.#before) this.waiting.push(time);
     return time < this.#before;
   }
-}
-
-/** Whether only the leader itself writes a key, so that no late command needs its tombstone. */
-function isInternal(name: string, key: string): boolean {
-  if (name === HANDLERS_LOG || name === FORGOTTEN_LOG) return true;
-  return !systemLogs.includes(name) && key.startsWith(appKeys.prefix);
 }
 
 /**

@@ -123,6 +123,17 @@ const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
 );
 
 describe("a log entry", () => {
+  it("keeps what it frees", () => {
+    const ranges = fc.array(fc.record({ from: text, until: text }));
+    const freeing = anyEntry.filter(({ kind }) => kind !== "append" && kind !== "archive");
+    fc.assert(
+      fc.property(freeing, ranges, index, (plain, frees, replaces) => {
+        const entry = { ...plain, frees, ...(plain.kind === "create" && { replaces }) };
+        expect(decodeLogEntry(encodeLogEntry(entry))).toEqual(entry);
+      }),
+    );
+  });
+
   it("decodes to the encoded one", () => {
     fc.assert(
       fc.property(anyEntry, (entry) => {

@@ -206,4 +206,10 @@ export const handlerMutants: readonly HandlerMutant[] = [
     fault: "",
     needs: feature("clock leaps"),
   },
+  {
+    name: "state machine: a key that is written again keeps its old due key",
+    file: "src/node/state-machine/frees.ts",
+    original: "old !== null && old.due !== null",
+    fault: "false",
+  },
 ];

@@ -189,4 +189,11 @@ export const splitMutants: readonly SplitMutant[] = [
     fault: "identity.region",
     seed: 3,
   },
+  {
+    name: "state machine: a new shard knows nothing of the logs that stay",
+    file: "src/node/state-machine/split.ts",
+    original: "isMoving || describesLog(key, log)",
+    fault: "isMoving",
+    seed: 1,
+  },
 ];

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
+import { neverCompared } from "../shadow/reads.ts";
 import { simulateSplits } from "./simulate.ts";
 
 /** The last two reach rare cases. If a change to the simulator loses one, the test says which. */
@@ -12,6 +13,7 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
     expect(run.finding, replayCommand(seed, splitEvents, "splits")).toBeNull();
     coverage.push(...run.coverage.keys());
   }
+  expect(neverCompared("splits", coverage)).toEqual([]);
   for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);
   expect(coverage).toContain("reached: a transaction was committed");
   expect(coverage).toContain("fault: a voter is away while members change");

@@ -1,0 +1,89 @@
+/**
+ * The leader's part of the state machine. Applying reads nothing, but some keys can only be found by reading.
+ * For example, a trim must spare the records that a fork still needs. So the leader reads before it proposes
+ * an entry, and names those keys in the entry. An append needs none of this.
+ */
+
+import { isInternalKey } from "../../core/log/forgotten.ts";
+import type { KeyRange, LogEntry, LogId, SetMetadataEntry } from "../../core/log/types.ts";
+import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
+import type { MapView } from "../store/keys.ts";
+import { Memtable } from "../store/memtable.ts";
+import { applyLogEntry, type EntryId } from "./apply.ts";
+import { MapReads } from "./reads.ts";
+import { dueId, keyRanges, schema } from "./schema.ts";
+
+/** Adds to an entry what it frees. `latest` must have all entries before `id`, and no later one. */
+export function withFrees(entry: LogEntry, id: EntryId, latest: MapView): LogEntry {
+  switch (entry.kind) {
+    case "append":
+    case "archive":
+      return entry;
+    case "metadata":
+      return freeing(entry, replacedByMetadata(entry, latest));
+    case "alter":
+      return entry.trims ? freeing(entry, unneeded(entry.log, viewAfter(entry, id, latest))) : entry;
+    case "delete":
+      return freeing(entry, unneeded(entry.log, viewAfter(entry, id, latest)));
+    case "create": {
+      const replaces = schema.names().at(entry.name).get(latest);
+      if (replaces === null) return entry;
+      const frees = [...unneeded(replaces, viewAfter(entry, id, latest)), keyRanges.log(replaces)];
+      return freeing({ ...entry, replaces }, frees);
+    }
+  }
+}
+
+/** What is left of a deleted log that no fork holds. The entry that forgets its name frees this. */
+export const tombstoneKeys = ({ id, name }: Pick<Incarnation, "id" | "name">): readonly KeyRange[] => [
+  keyRanges.log(id),
+  schema.names().at(name).range,
+];
+
+function freeing<T extends { readonly frees?: readonly KeyRange[] }>(entry: T, more: Iterable<KeyRange>): T {
+  const frees = [...(entry.frees ?? []), ...more];
+  return frees.length === 0 ? entry : { ...entry, frees };
+}
+
+function viewAfter(entry: LogEntry, id: EntryId, latest: MapView): LogView {
+  const map = new Memtable(latest);
+  for (const change of applyLogEntry(entry, id)) map.apply(change);
+  return new MapReads(map);
+}
+
+/**
+ * What nobody can read any more, in a log and in its ancestors. Suppose that a log is deleted while a fork
+ * reads its records. The log will have no further entry, so a trim or deletion of the fork must free them.
+ */
+function* unneeded(log: LogId, view: LogView): Generator<KeyRange> {
+  const needed = new Map<LogId, number>();
+  const held = new Map<LogId, boolean>();
+  for (const { id, state } of withAncestors(log, view)) {
+    const first = firstNeeded(id, view, needed);
+    // The tail is no limit. The entry that clears a log after a split moves it back.
+    const end = Math.min(first, Number.MAX_SAFE_INTEGER);
+    if (end > state.archived) yield schema.batches(id).upTo(end);
+    if (state.archived > state.start) yield schema.segments(id).upTo(end);
+    const isOver = first === Number.POSITIVE_INFINITY && !isHeld(id, view, held);
+    if (isOver && state.fork !== null) yield schema.forks(state.fork.source).at(id).range;
+  }
+}
+
+function* withAncestors(log: LogId, view: LogView): Generator<Incarnation> {
+  let next = view.incarnationOf(log);
+  while (next !== null) {
+    yield next;
+    next = next.state.fork && view.incarnationOf(next.state.fork.source);
+  }
+}
+
+function* replacedByMetadata({ log, key, value }: SetMetadataEntry, latest: MapView): Generator<KeyRange> {
+  const old = schema.metadata(log).at(key).get(latest);
+  if (old !== null && old.due !== null) yield schema.due().at(dueId(old.due, old.version)).range;
+  const removal = schema.removals(log).at(key);
+  if (value !== null && old === null && removal.get(latest) !== null) yield removal.range;
+  // An entry frees last, so this undoes its own note of the removal. Otherwise each timer that has fired
+  // would leave a key, with the name of a customer who may be erased.
+  if (value === null && isInternalKey(schema.incarnation(log).get(latest)?.name ?? "", key))
+    yield removal.range;
+}

@@ -1,0 +1,57 @@
+import { hasForks, hasSegments, isLively, type Mutant } from "./mutant.ts";
+
+const apply = "src/node/state-machine/apply.ts";
+const frees = "src/node/state-machine/frees.ts";
+
+/** Faults of the state machine that one shard shows. */
+export const stateMachineMutants: readonly Mutant[] = [
+  {
+    name: "state machine: a trim frees what a fork reads",
+    suits: hasForks,
+    file: frees,
+    original: "Math.min(first, Number.MAX_SAFE_INTEGER)",
+    fault: "Math.min(Math.max(first, state.earliest), Number.MAX_SAFE_INTEGER)",
+  },
+  {
+    name: "state machine: the end of a fork frees nothing of its source",
+    suits: hasForks,
+    file: frees,
+    original: "of withAncestors(log, view))",
+    fault: "of withAncestors(log, view).take(1))",
+  },
+  {
+    name: "state machine: a new incarnation leaves the keys of the old one",
+    suits: isLively,
+    file: frees,
+    original: ", keyRanges.log(replaces)]",
+    fault: "]",
+  },
+  {
+    name: "state machine: archived batches stay",
+    suits: hasSegments,
+    file: apply,
+    original: "deleteRange(schema.batches(log).upTo(until)),",
+    fault: "",
+  },
+  {
+    name: "state machine: a deleted log is still listed",
+    suits: isLively,
+    file: apply,
+    original: "yield schema.existingNames().at(name).delete();",
+    fault: "",
+  },
+  {
+    name: "state machine: only a producer's last batch is found",
+    suits: isLively,
+    file: "src/node/state-machine/producers.ts",
+    original: "if (newer === null) return older;",
+    fault: "return older;",
+  },
+  {
+    name: "state machine: the leader's view loses an uncommitted entry",
+    suits: isLively,
+    file: "src/node/state-machine/latest.ts",
+    original: "index > appliedIndex",
+    fault: "index > appliedIndex + 1",
+  },
+];
