@@ -1,18 +1,19 @@
 import { encodeValue } from "../../../src/core/handlers/state.ts";
 import { encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
-import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
-import { pack, toBytes, toNatural, toPosition, toRaftIndex, unpack } from "../../../src/core/log/packed.ts";
-import { decodeLogState } from "../../../src/core/log/state-codec.ts";
-import type { LogEntry, LogId, StoredBatch } from "../../../src/core/log/types.ts";
+import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
+import { pack } from "../../../src/core/log/packed.ts";
+import { type LogEntry, type LogId, type StoredBatch, toSeq } from "../../../src/core/log/types.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
+import { cleanupStep } from "../../../src/node/state-machine/cleanup.ts";
+import { withFrees } from "../../../src/node/state-machine/frees.ts";
+import { MapReads } from "../../../src/node/state-machine/reads.ts";
 import type { Database } from "../../../src/node/storage/database.ts";
-import { AFTER_KEYS } from "../../../src/node/store/keys.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { Memtable } from "../../../src/node/store/memtable.ts";
 import { Store } from "../../../src/node/store/store.ts";
 import { type Engine, entryAt, type Handler, type Log } from "./engine.ts";
-import { applyEntry, changesOf, type KeyWrite, keys, TERM } from "./keys.ts";
+import { applyEntry, changesOf, type KeyWrite, TERM } from "./keys.ts";
 
 const machine = { apply: applyEntry, continues: () => false };
 
@@ -41,27 +42,26 @@ export class StoreEngine implements Engine {
   }
 
   log(name: string): Log {
-    const id = toRaftIndex(this.#fields(keys.name(name))[0]);
-    const [seq, bytes, timestamp] = this.#fields(keys.head(id));
-    const tail = { seq: toPosition(seq), bytes: toNatural(bytes), timestamp: toNatural(timestamp) };
-    return { id, name, tail, state: decodeLogState(toBytes(this.#latest.get(keys.state(id)))) };
+    const [head] = this.#view.heads([name]);
+    if (head === undefined) throw new Error(`There is no log ${name}.`);
+    return { id: head.incarnation.id, name, state: head.incarnation.state, tail: head.tail };
   }
 
   nextBatch(log: LogId, producer: string): number {
-    const value = this.#latest.get(keys.producer(log, producer));
-    return value === null ? 0 : toNatural(unpack(value)[1]) + 1;
+    return (this.#view.lastBatch(log, producer)?.seq ?? -1) + 1;
   }
 
   bytesBefore(log: LogId, seq: number): number {
-    return toNatural(this.#fields(keys.batch(log, seq + 1))[4]);
+    return this.#view.batchAt(log, seq - 1)?.bytes ?? 0;
   }
 
   read(log: LogId, from: number, count: number): readonly StoredBatch[] {
-    const items = this.#latest.scan(keys.batch(log, from + 1), keys.batch(log, from + count + 1));
-    return Array.from(items, ([, value]) => toBatch(unpack(value)));
+    const range = { log, from: toSeq(from), until: toSeq(from + count) };
+    return this.#view.batches({ ...range, recordsMax: count, bytesMax: 1_048_576 });
   }
 
-  propose(entry: LogEntry): Index {
+  propose(decided: LogEntry): Index {
+    const entry = withFrees(decided, { index: this.#nextIndex, term: TERM }, this.#latest);
     if (entry.kind === "append") this.#tenantBytes += entry.records.length;
     const index = this.#push(pack([encodeLogEntry(entry), this.#tenantBytes]));
     for (const change of changesOf(entry, index, this.#tenantBytes)) this.#latest.apply(change);
@@ -75,25 +75,21 @@ export class StoreEngine implements Engine {
 
   moveCursor(handler: Handler, log: Log, position: number): void {
     // A leader reads the cursor for each job.
-    this.#latest.get(keys.cursor(log.id, handler));
+    this.#view.metadata(log.id, handler);
     const value = encodeValue({ log: log.id, position });
     this.propose({ kind: "metadata", ...entryAt(log, log.tail.timestamp), key: handler, value });
   }
 
-  /**
-   * Deletes the next `count` ids that are over a week old, in the order of their keys. In the order of their
-   * times, each would change a page of its own.
-   */
+  /** Lets the cleanup's pass go on until it has freed `count` ids that are over a week old. */
   expireIds(now: number, count: number): void {
-    const expired: KeyWrite[] = [];
-    for (const [key, value] of this.#latest.scan(this.#passed, AFTER_KEYS)) {
-      this.#passed = key;
-      if (expired.length === count) break;
-      if (key.includes("/p/") && toNatural(unpack(value)[0]) < now - PRODUCER_MEMORY_MS)
-        expired.push([key, null]);
+    const frees = [];
+    while (frees.length < count) {
+      const step = cleanupStep(this.#latest, this.#passed, count, now);
+      if (step.next === null) throw new Error("The shop has run out of old ids.");
+      this.#passed = step.next;
+      frees.push(...step.frees);
     }
-    if (expired.length < count) throw new Error("The shop has run out of old ids.");
-    this.proposeKeys(expired);
+    this.propose({ kind: "metadata", ...entryAt(this.log(HANDLERS_LOG), now), key: "", value: null, frees });
   }
 
   cycle(_now: number, decide: () => void): void {
@@ -114,19 +110,16 @@ export class StoreEngine implements Engine {
   }
 
   #push(data: Uint8Array): Index {
-    const index = toIndex(this.store.log.lastIndex + this.#proposed.length + 1);
+    const index = this.#nextIndex;
     this.#proposed.push(createEntry(index, TERM, "command", data));
     return index;
   }
 
-  #fields(key: string): readonly unknown[] {
-    return unpack(toBytes(this.#latest.get(key)));
+  get #nextIndex(): Index {
+    return toIndex(this.store.log.lastIndex + this.#proposed.length + 1);
+  }
+
+  get #view(): MapReads {
+    return new MapReads(this.#latest);
   }
 }
-
-const toBatch = ([start, count, timestamp, records]: readonly unknown[]): StoredBatch => ({
-  start: toPosition(start),
-  count: toNatural(count),
-  timestamp: toNatural(timestamp),
-  records: toBytes(records),
-});
