@@ -10,8 +10,8 @@ test.each([
     { heartbeats: 1, duplicates: 1, crashes: 1 },
     27_782,
   ],
-  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 752],
-  ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 19_923],
+  ["the map changes, and the log is compacted", "needs-copy", { proposals: 1, compactions: 1 }, 736],
+  ["a new leader continues it, or begins again", "half-copied", { terms: 2, timeouts: 1 }, 22_347],
 ])("a copy is right if %s", (_, start, given, states) => {
   const bounds = { ...none, terms: 1, timeouts: 0, ...given };
   const report = explore(startOf(start, 3), bounds, { depth: 1_000, states: 1_000_000 });

@@ -87,15 +87,16 @@ export function sendCopyChunk(
 }
 
 /**
- * Ends a copy, and so its pin, once all committed entries are on their way to the peer, or if it has stalled.
+ * Ends a copy, and so its pin, once the peer has caught up, or if it has stalled.
  *
  * E would be too early. Suppose that the peer takes a minute to get from B to E. If the entries of that
- * minute were compacted then, it would need the next copy.
+ * minute were compacted then, it would need the next copy. Entries that were only sent may be lost.
  */
 export function releasePin(state: State, progress: Progress, now: number): void {
   const { copy, mode, nextIndex, isAbsent } = progress;
   if (copy === null) return;
-  const hasCaughtUp = mode === "replicate" && nextIndex > state.commitIndex;
+  if (mode === "replicate" && nextIndex > state.commitIndex) copy.lastPinned ??= state.commitIndex;
+  const hasCaughtUp = progress.matchIndex >= (copy.lastPinned ?? Infinity);
   const hasStalled = now - copy.advancedAt >= STALLED_AFTER_TIMEOUTS * state.options.electionTimeoutMs;
   // The shard may fall asleep without an absent peer, and then no timer would end the pin.
   if (!hasCaughtUp && !hasStalled && !isAbsent) return;

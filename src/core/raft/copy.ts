@@ -76,4 +76,6 @@ export interface OutgoingCopy {
   sentAt: number | null;
   /** When the peer last stored a chunk or an entry. */
   advancedAt: number;
+  /** The commit index when the peer first had all committed entries on their way. */
+  lastPinned?: Index;
 }

@@ -6,7 +6,14 @@
 
 import { isInternalKey } from "../../core/log/forgotten.ts";
 import type { KeyRange, LogEntry, LogId, SetMetadataEntry } from "../../core/log/types.ts";
-import { firstNeeded, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
+import {
+  firstNeeded,
+  firstReadable,
+  type Incarnation,
+  isHeld,
+  type LogView,
+  presentIncarnation,
+} from "../../core/log/view.ts";
 import type { MapView } from "../store/keys.ts";
 import { Memtable } from "../store/memtable.ts";
 import { applyLogEntry, type EntryId } from "./apply.ts";
@@ -22,13 +29,13 @@ export function withFrees(entry: LogEntry, id: EntryId, latest: MapView): LogEnt
     case "metadata":
       return freeing(entry, replacedByMetadata(entry, latest));
     case "alter":
-      return entry.trims ? freeing(entry, unneeded(entry.log, viewAfter(entry, id, latest))) : entry;
+      return entry.trims ? freeing(entry, unneeded(entry.log, latest, viewAfter(entry, id, latest))) : entry;
     case "delete":
-      return freeing(entry, unneeded(entry.log, viewAfter(entry, id, latest)));
+      return freeing(entry, unneeded(entry.log, latest, viewAfter(entry, id, latest)));
     case "create": {
       const replaces = schema.names().at(entry.name).get(latest);
       if (replaces === null) return entry;
-      const frees = [...unneeded(replaces, viewAfter(entry, id, latest)), keyRanges.log(replaces)];
+      const frees = [...unneeded(replaces, latest, viewAfter(entry, id, latest)), keyRanges.log(replaces)];
       return freeing({ ...entry, replaces }, frees);
     }
   }
@@ -55,18 +62,30 @@ function viewAfter(entry: LogEntry, id: EntryId, latest: MapView): LogView {
  * What nobody can read any more, in a log and in its ancestors. Suppose that a log is deleted while a fork
  * reads its records. The log will have no further entry, so a trim or deletion of the fork must free them.
  */
-function* unneeded(log: LogId, view: LogView): Generator<KeyRange> {
-  const needed = new Map<LogId, number>();
-  const held = new Map<LogId, boolean>();
+function* unneeded(log: LogId, before: MapView, view: LogView): Generator<KeyRange> {
+  const wasNeeded = firstNeeded(log, new MapReads(before));
   for (const { id, state } of withAncestors(log, view)) {
-    const first = firstNeeded(id, view, needed);
+    // Suppose that 10,000 forks of one log expire. If each looked at all others, that would take minutes.
+    if (id !== log && isNeeded(id, wasNeeded, view)) break;
+    const first = firstNeeded(id, view);
     // The tail is no limit. The entry that clears a log after a split moves it back.
     const end = Math.min(first, Number.MAX_SAFE_INTEGER);
     if (end > state.archived) yield schema.batches(id).upTo(end);
     if (state.archived > state.start) yield schema.segments(id).upTo(end);
-    const isOver = first === Number.POSITIVE_INFINITY && !isHeld(id, view, held);
-    if (isOver && state.fork !== null) yield schema.forks(state.fork.source).at(id).range;
+    if (wasNeeded >= state.start) break;
   }
+  for (const { id, state } of withAncestors(log, view)) {
+    if (state.fork === null || presentIncarnation(id, view) !== null || isHeld(id, view)) break;
+    yield schema.forks(state.fork.source).at(id).range;
+  }
+}
+
+/** Whether `firstNeeded` is at most `seq`. It stops at the first fork that shows this. */
+function isNeeded(log: LogId, seq: number, view: LogView): boolean {
+  const present = presentIncarnation(log, view);
+  if (present !== null && firstReadable(present.state) <= seq) return true;
+  const lastInherited = (fork: LogId): number => (view.incarnationOf(fork)?.state.start ?? 0) - 1;
+  return view.forksOf(log).some((fork) => isNeeded(fork, Math.min(seq, lastInherited(fork)), view));
 }
 
 function* withAncestors(log: LogId, view: LogView): Generator<Incarnation> {

@@ -48,12 +48,19 @@ export function findProducerBatch(
   const earliest = schema.incarnation(log).get(map)?.state.earliest ?? 0;
   let older: ProducerBatch | null = null;
   let newer: ZonePart | null = null;
-  for (const [[, zone], last] of schema.producers(log).scan(map, producerKeys(log, producer))) {
-    if (isOldEnough(last)) older = last;
+  // A binary search for the oldest zone whose last batch is too new. It begins with the newest zone.
+  for (let low = 0, high = Number.MAX_SAFE_INTEGER; low <= high; ) {
+    const middle: number = newer === null ? high : Math.ceil((low + high) / 2);
+    const last = lastUpTo(map, log, producer, middle);
     // Suppose that a producer was forgotten after its batch 9, and has started over in a later zone. A search
     // for its new batch 3 must not go on to the zone of batch 9. Only trimmed batches are forgotten.
-    if (older !== null || last.start + last.count <= earliest) break;
-    newer = { zone, from: earliest, until: last.start };
+    if (last === null || isOldEnough(last.batch) || last.batch.start + last.batch.count <= earliest) {
+      older = last !== null && isOldEnough(last.batch) ? last.batch : null;
+      low = middle + 1;
+    } else {
+      newer = { zone: last.zone, from: earliest, until: last.batch.start };
+      high = last.zone - 1;
+    }
   }
   if (newer === null) return older;
   for (const stored of batchesBackwards(map, log, newer)) {
@@ -61,6 +68,13 @@ export function findProducerBatch(
     if (batch !== null && isOldEnough(batch)) return batch;
   }
   return older;
+}
+
+/** A producer's last batch in `zoneMax` or before. */
+function lastUpTo(map: MapView, log: LogId, producer: string, zoneMax: number) {
+  for (const [[, zone], batch] of schema.producers(log).scan(map, producerKeys(log, producer, zoneMax)))
+    return { zone, batch };
+  return null;
 }
 
 /** The batches of a zone that end in (from, until]. */

@@ -8,7 +8,7 @@ import { LRUCache } from "lru-cache";
 export interface MemoryLimits {
   /** Decoded pages and rows. */
   readonly cacheBytes: number;
-  /** Changes that no checkpoint has taken yet. Running checkpoints can hold as much again. */
+  /** Changes that no checkpoint has taken yet. Each running checkpoint can hold as much again. */
   readonly changeBytes: number;
 }
 

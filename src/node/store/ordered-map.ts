@@ -192,6 +192,7 @@ class PageMerge {
     this.last = page;
     this.oldBytes += page.bytes;
     this.reached = page.until;
+    // The changes lie on top of the pages, so this yields the page's old items too.
     for (const item of changes.scan(page.from, page.until)) {
       // All changes may be in one page's range, as when one log is busy. The rest waits for the next step.
       if (this.bytes >= this.#bytesMax && item[0] > next) {

@@ -132,7 +132,9 @@ export class RaftStore {
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
     if (incomingCopy !== null)
       return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
-    const members = peersOf(raft).map((peer) => ({ index: peer.matchIndex, isUp: isUp(peer) }));
+    // A leader that was just elected or woken does not know what an absent member has. It may need all.
+    const oldest = this.#store.log.compacted.index;
+    const members = peersOf(raft).map((peer) => ({ index: peer.matchIndex || oldest, isUp: isUp(peer) }));
     const copy = toIndex(Math.min(this.#store.appliedIndex, ...this.#pins(raft)));
     const hasWorked = this.#store.step({ copy, members, isErasureOverdue });
     raft.compact(this.#store.log.compacted.index);

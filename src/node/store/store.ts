@@ -62,6 +62,9 @@ export interface MemberPin {
   readonly isUp: boolean;
 }
 
+/** The share of `catchUpMax` that is kept although no member is known to need it. */
+const TRAILING_SHARE = 1 / 32;
+
 const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
 
 export class Store {
@@ -254,6 +257,17 @@ export class Store {
     const isAwaited = ({ index, isUp }: MemberPin): boolean =>
       index >= erasureEnd || (isUp && !isErasureOverdue);
     const needed = members.filter((member) => canCatchUp(member) && isAwaited(member));
-    return toIndex(Math.min(complete, copy ?? complete, ...needed.map(({ index }) => index)));
+    const indexes = [Math.max(erasureEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
+    return toIndex(Math.min(complete, copy ?? complete, ...indexes));
+  }
+
+  /**
+   * Every node keeps a few entries that its pages have. Suppose that a follower kept none, and is elected
+   * while the third member lacks one entry. Nothing could commit until that member had a whole copy.
+   */
+  get #trailingStart(): Index {
+    const { rows, bytes } = this.#options.catchUpMax;
+    const size = { rows: Math.floor(rows * TRAILING_SHARE), bytes: bytes * TRAILING_SHARE };
+    return this.#log.indexBefore(this.#map.indexes.complete, size);
   }
 }

@@ -124,9 +124,18 @@ export class WriteAheadLog {
   /** What the rows take that have the entries after `after`, up to `upTo`. */
   sizeOf(after: Index, upTo: Index): LogSize {
     if (upTo <= after) return { rows: 0, bytes: 0 };
-    const last = this.#rows.find(upTo).row;
+    // Each sleep and each wake adds a row without entries. A shard that is only read has many of those.
+    const last = upTo === this.lastIndex ? this.#rows.last : this.#rows.find(upTo).row;
     const { rows, bytes } = sizeBetween(this.#rows.find(after + 1).row, last);
     return { rows: rows + 1, bytes: bytes + last.bytes };
+  }
+
+  /** An index such that the entries after it, up to `upTo`, take about `size`. */
+  indexBefore(upTo: Index, size: LogSize): Index {
+    const end = this.#firstNeeded(upTo);
+    let row = this.#rows.header(Math.max(this.#rows.first.number, end.number - size.rows));
+    while (sizeBetween(row, end).bytes > size.bytes) row = this.#rows.header(row.number + 1);
+    return row === end ? upTo : toIndex(Math.min(upTo, row.from - 1));
   }
 
   /** Stores all of a write or none of it. */

@@ -1,9 +1,11 @@
 // The logs of a simulation are too short to have several zones, so the shadow can't show these.
+
 import { expect, it, vi } from "vitest";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { schema } from "../../../src/node/state-machine/schema.ts";
+import { descendingNumber } from "../../../src/node/state-machine/typed-keys.ts";
 import { appendTo, deletedLog, madeLog } from "../storage/fixture.ts";
 import { Machine } from "./machine.ts";
 
@@ -38,6 +40,15 @@ it("the retry of any batch gets its first answer, and reads one zone at most", (
     expect(get.mock.calls.length).toBeLessThan(20);
   }
   expect(producerKeys(machine)).toHaveLength(12);
+});
+
+it("the retry of a very old batch does not read all later zones", () => {
+  const machine = filled();
+  for (let seq = ROUNDS; seq < 1_000; seq += 1) machine.run(batchOf("p", seq));
+  const decoded = vi.spyOn(descendingNumber, "read");
+  expect(machine.run(batchOf("p", 0))).toMatchObject({ duplicate: true, start: 0 });
+  expect(decoded.mock.calls.length).toBeLessThan(10);
+  decoded.mockRestore();
 });
 
 it("a trimmed log keeps only the last batch of each producer", () => {

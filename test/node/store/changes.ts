@@ -66,3 +66,6 @@ export const tiny: StoreOptions = {
   rowBytes: 1_000,
   spareRows: 128,
 };
+
+/** A log with these options keeps nothing that its pages have. */
+export const shortLog: StoreOptions = { ...tiny, catchUpMax: { rows: 0, bytes: 0 } };

@@ -5,7 +5,7 @@ import { isFault } from "../../../src/node/storage/contract.ts";
 import type { Binding } from "../../../src/node/storage/database.ts";
 import { EXTENT_ROWS } from "../../../src/node/store/log-rows.ts";
 import { range } from "../../core/handlers/records.ts";
-import { change, checkpoint, contents, entryOf, put, textOf } from "./changes.ts";
+import { change, checkpoint, contents, entryOf, put, shortLog, textOf } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
 
 const keys = range(100, 160).map((at) => `key ${at}`);
@@ -13,7 +13,7 @@ const keys = range(100, 160).map((at) => `key ${at}`);
 /** A store whose log has wrapped around, and that has entries after its checkpoint in two extents. */
 function aged() {
   const disk = new StoreDisk();
-  const store = disk.open();
+  const store = disk.open(shortLog);
   for (const at of range(0, 150)) change(store, put(keys[at % keys.length] ?? "", `old ${at}`));
   checkpoint(store);
   const before = disk.rows("wal");
@@ -33,7 +33,7 @@ function unlessDamaged<T>(read: () => T): T | "damaged" {
 
 const recovered = (disk: StoreDisk) =>
   unlessDamaged(() => {
-    const store = disk.open();
+    const store = disk.open(shortLog);
     store.commit(store.log.lastIndex);
     return contents(store.map);
   });
@@ -112,7 +112,7 @@ describe("a stale row", () => {
 
   test("never brings back a replaced entry", () => {
     const disk = new StoreDisk();
-    const store = disk.open();
+    const store = disk.open(shortLog);
     store.write({ entries: [entryOf(1, [put("a", "replaced")])] });
     store.write({ truncateFrom: toIndex(1), entries: [entryOf(1, [put("a", "committed")], 2)] });
     const [, replaced = []] = disk.rows("wal");
@@ -128,7 +128,7 @@ describe("a stale row", () => {
 
   test.each(["wal_directory", "checkpoint"])("of %s shows", (table) => {
     const disk = new StoreDisk();
-    const store = disk.open();
+    const store = disk.open(shortLog);
     const [[, first = null] = []] = disk.rows(table);
     for (const at of range(0, EXTENT_ROWS + 9)) change(store, put("a", `${at}`));
     if (table === "checkpoint") checkpoint(store);

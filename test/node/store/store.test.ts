@@ -13,6 +13,7 @@ import {
   remove,
   removePrefix,
   settle,
+  shortLog,
   tiny,
 } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
@@ -173,13 +174,13 @@ describe("the log", () => {
     expect(store.log.compacted.index).toBe(100);
     cycles(store, 100);
     checkpoint(store, { members });
-    expect(store.log.compacted.index).toBe(450);
+    expect(store.log.compacted.index).toBe(440);
     expect(disk.rows("wal").length).toBeLessThanOrEqual(tiny.spareRows + 128);
   });
 
   test("frees the bytes of large entries, although it keeps their rows", () => {
     const disk = new StoreDisk();
-    const store = disk.open();
+    const store = disk.open(shortLog);
     for (const _ of range(0, 10)) change(store, put("a", "x".repeat(300_000)));
     change(store, remove("a"));
     checkpoint(store);
@@ -195,9 +196,9 @@ describe("the log", () => {
 
 describe("an erasure", () => {
   /** The customer's name is in keys, in bounds, and in rows of the log, both used and unused. */
-  function withCustomer() {
+  function withCustomer(options = tiny) {
     const disk = new StoreDisk();
-    const store = disk.open();
+    const store = disk.open(options);
     for (const key of numbered("customer/erika/", 200)) change(store, put(key, "erika's order"));
     change(store, ...puts(numbered("customer/zoe/", 20)));
     checkpoint(store);
@@ -269,7 +270,7 @@ describe("an erasure", () => {
   });
 
   test("ends although new entries and erasures keep coming", () => {
-    const { disk, store } = withCustomer();
+    const { disk, store } = withCustomer(shortLog);
     change(store, removePrefix("customer/erika/"));
     for (const _ of range(0, 40)) {
       cycles(store, 1);

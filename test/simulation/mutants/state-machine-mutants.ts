@@ -16,8 +16,8 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "state machine: the end of a fork frees nothing of its source",
     suits: hasForks,
     file: frees,
-    original: "of withAncestors(log, view))",
-    fault: "of withAncestors(log, view).take(1))",
+    original: "if (wasNeeded >= state.start) break;",
+    fault: "break;",
   },
   {
     name: "state machine: a new incarnation leaves the keys of the old one",
