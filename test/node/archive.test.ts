@@ -3,6 +3,7 @@ import { describe, expect, it, vi } from "vitest";
 import { ITEM_BYTES } from "../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
+import { toSeq } from "../../src/core/log/types.ts";
 import type { LogView } from "../../src/core/log/view.ts";
 import { Raft } from "../../src/core/raft/raft.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
@@ -314,26 +315,31 @@ describe("an object that no entry is about", () => {
   });
 });
 
-it("segments of a log that was deleted while a member was absent go when it is back, also after a sleep", () => {
-  const bucket = new MemoryBucket();
-  // No orphan scan comes to help.
-  const options = { sleepAfterMs: 1, archive: { ...archive, orphanScanMs: 1e9 } };
-  const cluster = new ScriptedCluster({ manual: true, options, archive: bucket });
-  const work = (...commands: readonly Command[]): void => {
-    for (const command of commands) cluster.ask(1, { kind: "command", command });
-    for (let beats = 0; beats < 100; beats++) cluster.heartbeat(1);
-    expect(cluster.node(1).status()?.asleep).toBe(true);
-  };
-  cluster.elect(1);
-  work(createCommand("a"), ...batches("a", 20));
-  cluster.stop(3);
-  work({ kind: "delete", name: "a" });
-  expect(bucket.objects.size).toBeGreaterThan(0);
-  cluster.stop(1);
-  for (const id of [1, 3]) cluster.restart(id);
-  work();
-  expect(bucket.objects.size).toBe(0);
-});
+it.each([true, false])(
+  "segments freed while a member was absent go when it is back (evicted: %s)",
+  (isEvicted) => {
+    const bucket = new MemoryBucket();
+    // No orphan scan comes to help.
+    const options = { sleepAfterMs: 1, archive: { ...archive, orphanScanMs: 1e9 } };
+    const cluster = new ScriptedCluster({ manual: true, options, archive: bucket });
+    const work = (...commands: readonly Command[]): void => {
+      for (const command of commands) cluster.ask(1, { kind: "command", command });
+      for (let beats = 0; beats < 100; beats++) cluster.heartbeat(1);
+      expect(cluster.node(1).status()?.asleep).toBe(true);
+    };
+    cluster.elect(1);
+    work(createCommand("a"), ...batches("a", 20));
+    cluster.stop(3);
+    const { size } = bucket.objects;
+    work({ kind: "trim", name: "a", before: toSeq(20) });
+    work({ kind: "delete", name: "a" });
+    expect(bucket.objects.size).toBe(size);
+    if (isEvicted) cluster.restart(1);
+    cluster.restart(3);
+    work();
+    expect(bucket.objects.size).toBe(0);
+  },
+);
 
 it("segments that Raft keeps refusing don't keep the shard awake", ({ onTestFinished }) => {
   const options = { sleepAfterMs: 4 * archive.retryMs, archive };

@@ -69,7 +69,10 @@ export class Reclaimer implements BackgroundTask {
     if (role.name !== "leader" || sleepState !== null) return;
     // A new leader skips earlier entries. The orphan scan finds any objects that they made obsolete.
     this.#seen ??= commitIndex;
-    this.#notice(this.#seen);
+    // Nothing could be removed, and each wake would read the same entries again.
+    if ([...role.peers.values()].some(({ isAbsent }) => isAbsent)) return;
+    // A folder that is being handled would count as done, although a later entry has freed more of it.
+    if (this.#decided === null && !this.isBusy) this.#notice(this.#seen);
     const now = this.#deps.now();
     if (now >= this.#orphanScanAt) {
       this.#orphanScanAt = now + this.#deps.options.archive.orphanScanMs;
