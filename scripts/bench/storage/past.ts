@@ -65,5 +65,5 @@ export function* pastIds(log: Log, customer: number, random: RandomSource): Gene
   const count = (WEEK_OF_IDS * Math.log((customer + 2) / (customer + 1))) / Math.log(CUSTOMERS + 1);
   const gap = (): number => -Math.log(1 - random()) / count;
   for (let share = gap(); share < 1; share += gap())
-    yield pastProducer(log, idAt(share), random() < 1 / 8 ? OPENED_AT - PRODUCER_MEMORY_MS : OPENED_AT);
+    yield pastProducer(log, idAt(share), random() < 1 / 8 ? OPENED_AT - PRODUCER_MEMORY_MS - 1 : OPENED_AT);
 }

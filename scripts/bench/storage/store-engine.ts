@@ -84,7 +84,7 @@ export class StoreEngine implements Engine {
   expireIds(now: number, count: number): void {
     const frees = [];
     while (frees.length < count) {
-      const step = cleanupStep(this.#latest, this.#passed, count, now);
+      const step = cleanupStep(this.#latest, this.#passed, count);
       if (step.next === null) throw new Error("The shop has run out of old ids.");
       this.#passed = step.next;
       frees.push(...step.frees);

@@ -22,16 +22,16 @@ export interface CleanupStep {
   readonly next: string | null;
 }
 
-/** Looks at up to `limit` keys or logs. A pass begins at "". `now` is in ms since the epoch. */
-export function cleanupStep(latest: MapView, from: string, limit: number, now: number): CleanupStep {
-  const visits = take(pass(latest, from, now), limit);
+/** Looks at up to `limit` keys or logs. A pass begins at "". */
+export function cleanupStep(latest: MapView, from: string, limit: number): CleanupStep {
+  const visits = take(pass(latest, from), limit);
   return { frees: visits.flatMap(({ frees }) => frees), next: visits[limit - 1]?.next ?? null };
 }
 
-function* pass(map: MapView, from: string, now: number): Generator<CleanupStep> {
+function* pass(map: MapView, from: string): Generator<CleanupStep> {
   yield* visitDueKeys(map, from);
   for (let log = firstLog(map, from); log !== null; ) {
-    yield* visitProducers(map, log, from, now);
+    yield* visitProducers(map, log, from);
     const next = keyRanges.log(log).until;
     yield { frees: [], next };
     log = firstLog(map, next);
@@ -53,14 +53,16 @@ function* visitDueKeys(map: MapView, from: string): Generator<CleanupStep> {
   }
 }
 
-function* visitProducers(map: MapView, log: LogId, from: string, now: number): Generator<CleanupStep> {
+function* visitProducers(map: MapView, log: LogId, from: string): Generator<CleanupStep> {
   const view = new MapReads(map);
   const incarnation = view.incarnationOf(log);
   if (incarnation === null) return;
   const { start, earliest, archived } = incarnation.state;
   const firstStored = Math.max(earliest, archived);
   if (firstStored === start) return;
-  const subject = { incarnation, tail: view.tail(log), view, now };
+  // Only the log's own time counts. Suppose that the clock jumps a week ahead, and comes back. A producer
+  // that was forgotten meanwhile would have its retry stored twice.
+  const subject = { incarnation, tail: view.tail(log), view, now: 0 };
   const producers = schema.producers(log);
   let previous: string | null = null;
   for (const [[producer, zone], batch] of producers.scan(map, rangeFrom(from, producers.all))) {

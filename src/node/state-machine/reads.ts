@@ -208,8 +208,10 @@ export class MapReads implements LogView {
 
   /** Like `presentKeys`, with the length of each key plus that of its value. */
   keySizes(listing: MetadataListing): readonly KeySize[] {
-    const items = this.#items(schema.metadata(listing.log), listing);
-    return Array.from(items, ([key, { value }]) => ({ key, bytes: key.length + value.length }));
+    const metadata = schema.metadata(listing.log);
+    // One value at a time, because a thousand of them may not fit into memory.
+    const sizeOf = (key: string): number => key.length + (metadata.at(key).get(this.#map)?.value.length ?? 0);
+    return this.presentKeys(listing).map((key) => ({ key, bytes: sizeOf(key) }));
   }
 
   /** A page of the index by due time. An entry's log may have been deleted. */

@@ -31,7 +31,7 @@ export class Machine {
   /** Runs a whole pass of the cleanup, in steps of `limit` keys. */
   cleanUp(limit: number, afterStep = () => {}): void {
     for (let from: string | null = ""; from !== null; afterStep()) {
-      const { frees, next } = cleanupStep(this.map, from, limit, this.now);
+      const { frees, next } = cleanupStep(this.map, from, limit);
       for (const range of frees) this.map.apply({ kind: "delete-range", ...range });
       from = next;
     }

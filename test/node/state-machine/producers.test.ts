@@ -63,6 +63,7 @@ it("the cleanup keeps the keys of batches that are still stored", () => {
   const machine = filled();
   machine.run({ kind: "trim", name: "a", before: toSeq(200) });
   machine.now += 2 * PRODUCER_MEMORY_MS;
+  machine.run(appendTo("a"));
   machine.cleanUp(100);
   expect(machine.run(batchOf("p", 1))).toMatchObject({ duplicate: true, start: 200 });
 });
@@ -70,6 +71,7 @@ it("the cleanup keeps the keys of batches that are still stored", () => {
 it("a forgotten producer loses all its keys in one step", () => {
   const machine = trimmed();
   machine.now += 2 * PRODUCER_MEMORY_MS;
+  machine.run(appendTo("a"));
   machine.cleanUp(1, () => expect(machine.view.lastBatch(log, "p")).toBeNull());
   expect(producerKeys(machine)).toEqual([]);
 });

@@ -90,9 +90,8 @@ export class NewEngine {
     return frees.length === 0 ? entry : { ...entry, frees };
   }
 
-  /** With the time 0, each log forgets by its own time, as it does in the table. */
   #cleanUp(): readonly KeyRange[] {
-    const { frees, next } = cleanupStep(this.latest, this.#cleanedTo, this.#random.between(1, 12), 0);
+    const { frees, next } = cleanupStep(this.latest, this.#cleanedTo, this.#random.between(1, 12));
     this.#cleanedTo = next ?? "";
     return frees;
   }

@@ -3,6 +3,7 @@
  *
  * Even a collected table keeps some garbage, such as a trimmed batch whose row has a state or a producer.
  * That is taken out of the old answer only. So a key that the new engine fails to free is a difference too.
+ * The exception is what `cleanup.ts` frees, which has tests of its own.
  */
 
 import { appKeys } from "../../../src/core/handlers/app-state.ts";
