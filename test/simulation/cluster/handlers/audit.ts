@@ -5,7 +5,7 @@ import type { Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 import { covering, type Journal } from "./journal.ts";
 import { OutputAudit } from "./output-audit.ts";
-import type { Stage } from "./stage.ts";
+import { matches, type Stage } from "./stage.ts";
 import { allLetters, openLetters } from "./stored.ts";
 
 /** A committed record of a source, with the last version of its incarnation. */
@@ -147,7 +147,9 @@ export class Audit {
     const hasCrashed = covering(this.#letters, log, seq).some(({ error }) => error === CRASHED);
     if (isGone || mayBeSkipped || hasCrashed) return false;
     const lastAt = this.#journal.attempts(log, seq).at(-1)?.beganAt ?? 0;
-    return replays.some(({ isAcknowledged, beganAt }) => isAcknowledged && lastAt < beganAt);
+    // A replay only moves the logs that the handler has at that time, and a deployment can change them.
+    const owed = replays.filter(({ patterns = [] }) => patterns.every((pattern) => matches(pattern, log)));
+    return owed.some(({ isAcknowledged, beganAt }) => isAcknowledged && lastAt < beganAt);
   }
 
   #setsOf({ log, seq }: Input): number {

@@ -23,6 +23,8 @@ export class Deployments {
   readonly versions = new VersionAudit();
   readonly #world: SplitWorld;
   readonly #running = new Map<Machine, Release>();
+  /** When a machine last stopped running each release. */
+  readonly #leftAt = new Map<Release, number>();
   #newest: Release;
 
   constructor(world: SplitWorld, code: Code) {
@@ -37,6 +39,13 @@ export class Deployments {
   releaseOf(machine: Machine): Release {
     if (!this.#running.has(machine)) this.#running.set(machine, this.#newest);
     return this.#running.get(machine) ?? this.#newest;
+  }
+
+  /** The patterns that a handler has had on any machine, from the time `since` until now. */
+  patternsOf(handler: string, since: number): readonly string[] {
+    const left = [...this.#leftAt].filter(([, at]) => at >= since).map(([release]) => release);
+    const definitions = [...left, ...this.#running.values()].flatMap(({ code }) => code);
+    return [...new Set(definitions.filter(({ name }) => name === handler).map(({ pattern }) => pattern))];
   }
 
   /** A runner that starts during a rollout may be ahead of its node. */
@@ -76,7 +85,9 @@ export class Deployments {
   }
 
   #update(machine: Machine): void {
-    if (this.#running.get(machine) === this.#newest) return;
+    const release = this.releaseOf(machine);
+    if (release === this.#newest) return;
+    this.#leftAt.set(release, this.#world.scheduler.now);
     this.#running.set(machine, this.#newest);
     machine.crash(0);
   }

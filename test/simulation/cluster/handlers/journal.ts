@@ -30,6 +30,8 @@ export interface Operation extends Selection {
   readonly emit?: boolean;
   readonly beganAt: number;
   isAcknowledged: boolean;
+  /** The handler's patterns between the request and its acknowledgement. A leader had one of them. */
+  patterns?: readonly string[];
 }
 
 export const covering = (letters: readonly Letter[], log: string, seq: number): readonly Letter[] =>

@@ -25,11 +25,11 @@ export async function send<T>(
 /** Notes a request in the journal, and makes it. Returns null unless it was acknowledged. */
 export async function operate<T>(
   { world }: Pick<Turn, "world">,
-  { name, journal: { operations } }: Stage,
+  { name, deployments, journal: { operations } }: Stage,
   request: Omit<Operation, "beganAt" | "isAcknowledged">,
   call: () => Promise<T>,
 ): Promise<T | null> {
-  const operation = { ...request, beganAt: world.scheduler.now, isAcknowledged: false };
+  const operation: Operation = { ...request, beganAt: world.scheduler.now, isAcknowledged: false };
   operations.push(operation);
   world.say(() => `operator: ${name} ${JSON.stringify(request)}`);
   const result = await send(world, request.kind, call());
@@ -37,6 +37,7 @@ export async function operate<T>(
   if (isProblem(result, "conflict")) operations.splice(operations.indexOf(operation), 1);
   if (result instanceof TimberlineError) return null;
   operation.isAcknowledged = true;
+  operation.patterns = deployments?.patternsOf(name, operation.beganAt) ?? [];
   return result;
 }
 

@@ -42,6 +42,7 @@ export class Pipeline {
     const code = [...stages.map(({ definition }) => definition), ...others];
     const nemesis = new HandlerNemesis(world, network);
     const deployments = new Deployments(world, code);
+    for (const stage of stages) stage.deployments = deployments;
     this.stages = stages;
     this.deployments = deployments;
     this.clockLeap = new ClockLeap(world);

@@ -8,6 +8,7 @@ import { NonRetryableError, RetryAfterError } from "../../../../src/runner/error
 import type { Oracle } from "../../splits/oracle.ts";
 import type { SplitWorld } from "../../splits/world.ts";
 import { bytesOf } from "../checker.ts";
+import type { Deployments } from "./deployments.ts";
 import { type Attempt, Journal } from "./journal.ts";
 
 /** Outputs have higher numbers than the records of clients. */
@@ -17,6 +18,9 @@ const headers = { padding: "-".repeat(5_000) };
 
 /** What can be wrong with every record of a log. */
 export const ailments = ["hangs", "hangs", "fails", "is garbage"] as const;
+
+export const matches = (pattern: string, log: string): boolean =>
+  new RegExp(`^${pattern.replaceAll("*", "[^/]+")}$`).test(log);
 
 export type Chain = readonly [Stage, Stage];
 
@@ -57,6 +61,8 @@ export class Stage {
   mayBeLate = false;
   /** Whether a deployment may remove it. Retention does not wait for it then. */
   mayBeRemoved = false;
+  /** Those of the cluster that runs it. */
+  deployments: Deployments | null = null;
   readonly #world: SplitWorld;
   readonly #chances: Readonly<Record<"transient" | "permanent" | "long" | "io", number>>;
 
@@ -92,8 +98,7 @@ export class Stage {
   /** The names of all logs that it has had to handle. */
   get sources(): readonly string[] {
     const names = new Set(this.journal.oracle.ledgers.flatMap((ledger) => ledger.names));
-    const pattern = new RegExp(`^${this.definition.pattern.replaceAll("*", "[^/]+")}$`);
-    return [...names].filter((name) => pattern.test(name));
+    return [...names].filter((name) => matches(this.definition.pattern, name));
   }
 
   async #run(records: readonly HandlerRecord[], context: HandlerContext): Promise<void> {
