@@ -2,6 +2,7 @@ import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
 import type { Node } from "../../../src/node/node.ts";
+import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { Watch } from "../checks/watch.ts";
@@ -151,9 +152,15 @@ export class Machine extends BaseMachine<Disk> {
 
   override wakeAt(at: number): void {
     if (this.oldInstance.isActive) return;
-    if (this.#sleepsWithout.length === 0) this.watch.deeds += 1;
+    if (this.#sleepsWithout.length === 0 && !this.#callsFormerMember) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
     super.wakeAt(at);
+  }
+
+  /** A leader keeps its alarm in its sleep until each former member has said that it is empty. */
+  get #callsFormerMember(): boolean {
+    const tasks = this.node?.deps?.tasks ?? [];
+    return tasks.some((task) => task instanceof Decommissioner && task.tickAt !== null);
   }
 
   /** The members that this node may probe in its sleep. */
