@@ -30,7 +30,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --reference         Measures the reference application under open load and faults instead: see below
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
-  --storage           Measures the write-ahead log and the ordered map of one node instead: see below
+  --storage           Measures bills in simulated time, and the store of one node instead: see below
   --memory            Measures memory instead, while a log grows to a million records
   --profile WORKLOAD  Records a CPU profile of this workload, in ${PROFILE_FILE}; 64 means append-64
   --help              Shows this help
@@ -52,6 +52,7 @@ Kinds: ${kindNames.join(", ")}
 
 With --storage:
   --only NAMES        Some of: ${storageNames.join(", ")}
+  --quick             Bills one checkpoint instead of three, with fewer idle logs and smaller copies
 
 With --reference:
   --only NAMES        Scenarios. Each runs on a new cluster
@@ -95,7 +96,7 @@ await runProgram(USAGE, async () => {
     },
   });
   if (values.reference) return printReference(values);
-  if (values.storage) return printStorage(values.only);
+  if (values.storage) return printStorage(values.only, values.quick);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);
   if (values.regions) return printRegions({ ...values, seconds: asked });

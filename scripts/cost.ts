@@ -2,10 +2,11 @@
 
 import { isShardSize, NODES_MAX } from "../src/protocol/platform/placement.ts";
 import { isRegion } from "../src/protocol/platform/regions.ts";
-import { workOf } from "../src/tools/cli/cost.ts";
-import type { Workload } from "../src/tools/cli/cost-rows.ts";
+import { type Workload, workOf } from "../src/tools/cli/cost.ts";
+import { ORDERS_PER_SECOND } from "./bench/reference/workload.ts";
 import { countWork } from "./cost/count.ts";
 import { compare, distancesOf, type Places, TOLERANCE, tellMonth } from "./cost/month.ts";
+import { shopLoad, shopRecords } from "./cost/shop.ts";
 import { integerOption, parseCommandLine, runProgram, UsageError } from "./options.ts";
 
 const flag = { type: "boolean" } as const;
@@ -16,35 +17,39 @@ const USAGE = `Usage: npm run cost -- [options]
 Estimates the monthly cost of a steady load from a model of the nodes and Cloudflare's prices
 (see docs/explanation/cost.md).
 
+  --shop                 The reference application, at ${ORDERS_PER_SECOND} orders a second. It goes with --appends-per-s,
+                         --regions, --from and --ids
   --appends-per-s N      Appends at equal intervals (default 1)
   --record-bytes N       The size of the records of one append (default 100)
   --logs N               The number of logs that share the appends (default 1)
-  --producers N          The clients or isolates that take turns to append (default 50)
-  --from A,B,…           Their regions (default: those of the nodes)
-  --ids                  Each append has an id, or comes from a new isolate
+  --from A,B,…           The regions of the producers (default: those of the nodes)
+  --ids                  Each append has a random id of your own
   --handlers N           The handlers that get each record (default 0)
-  --emit                 Each handler emits a record of the same size, to a log without retention
+  --emit                 Each handler emits a record of the same size, to a second log for each log
   --timers               Each handler sets a timer for such a record
   --state                Each record changes each handler's state
   --calls                Each append is a call, which waits for the first handler's result
-  --wait-ms N            Each handler waits this long for each record, as for a fetch (default 0)
+  --wait-ms N            One handler waits this long for each record, as for a fetch (default 0)
   --retention-days N     The logs keep their records this long, and are that old already
   --readers N            Clients that follow a log over WebSockets (default 0)
   --regions A,B,…        Where the nodes are. The first one leads (default wnam,enam,weur)
   --check SECONDS        Puts the load on a local cluster, and compares the model with the strict runtime's
-                         bill. With retention, use at least 50 seconds.
+                         bill, both without checkpoints.
                          Exits with 1 if the prices differ by more than ${TOLERANCE * 100} %
   --help                 Shows this help`;
 
+const shopOptions = ["shop", "appends-per-s", "regions", "from", "ids"];
+
 await runProgram(USAGE, async () => {
-  const { values } = parseCommandLine({
+  const { values, tokens } = parseCommandLine({
+    tokens: true,
     options: {
-      "appends-per-s": { ...text, default: "1" },
+      shop: flag,
+      "appends-per-s": text,
       "record-bytes": { ...text, default: "100" },
       readers: { ...text, default: "0" },
       regions: { ...text, default: "wnam,enam,weur" },
       logs: { ...text, default: "1" },
-      producers: { ...text, default: "50" },
       from: text,
       ids: flag,
       handlers: { ...text, default: "0" },
@@ -60,22 +65,25 @@ await runProgram(USAGE, async () => {
   const regions = regionsIn("regions", values.regions);
   if (!isShardSize(regions.length))
     throw new UsageError(`--regions needs an odd number of regions, at most ${NODES_MAX}`);
-  const producers = integerOption("producers", values.producers, 1, 1_000_000);
-  const places = {
-    nodes: regions,
-    producers: regionsIn("from", values.from ?? values.regions).slice(0, producers),
-  };
+  const places = { nodes: regions, producers: regionsIn("from", values.from ?? values.regions) };
+  const appendsPerS = rate(values["appends-per-s"] ?? `${values.shop ? ORDERS_PER_SECOND : 1}`);
+  const hasRandomIds = values.ids;
+  if (values.shop) {
+    const other = tokens.find((token) => token.kind === "option" && !shopOptions.includes(token.name));
+    if (other?.kind === "option") throw new UsageError(`--shop does not go with --${other.name}`);
+    return console.log(tellMonth(shopLoad(appendsPerS, places), { ...shopRecords, hasRandomIds }));
+  }
+  const handlers = integerOption("handlers", values.handlers, 0, 16);
   const bytes = integerOption("record-bytes", values["record-bytes"], 1, 1_000_000);
   const days = values["retention-days"];
   const keptDays = days === undefined ? null : integerOption("retention-days", days, 1, 3_650);
-  const load: Workload = {
+  const load = {
     ...distancesOf(places),
-    appendsPerS: rate(values["appends-per-s"]),
+    appendsPerS,
     readers: integerOption("readers", values.readers, 0, 1_000),
     logs: integerOption("logs", values.logs, 1, 1_000_000),
-    producers: values.ids ? Infinity : producers,
-    handlers: integerOption("handlers", values.handlers, 0, 16),
-    emits: values.emit,
+    handlers,
+    emitting: values.emit ? Math.max(1, handlers) : 0,
     setsTimers: values.timers,
     hasState: values.state,
     areCalls: values.calls,
@@ -83,7 +91,7 @@ await runProgram(USAGE, async () => {
     hasRetention: keptDays !== null,
   };
   checkHandlers(load);
-  if (values.check === undefined) console.log(tellMonth(load, { bytes, keptDays }));
+  if (values.check === undefined) console.log(tellMonth(load, { bytes, keptDays, hasRandomIds }));
   else await check(load, places, integerOption("check", values.check, 1, 3_600));
 });
 
@@ -103,7 +111,10 @@ function regionsIn(option: string, text: string): readonly string[] {
 
 function checkHandlers(load: Workload): void {
   const { appendsPerS, logs = 1, waitMs = 0 } = load;
-  if (load.handlers === 0 && (load.emits || load.setsTimers || load.hasState || load.areCalls || waitMs > 0))
+  if (
+    load.handlers === 0 &&
+    (load.emitting || load.setsTimers || load.hasState || load.areCalls || waitMs > 0)
+  )
     throw new UsageError("--emit, --timers, --state, --calls and --wait-ms need --handlers");
   const needed = Math.ceil((appendsPerS * waitMs) / 1_000);
   if (logs < needed)

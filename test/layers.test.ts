@@ -33,11 +33,12 @@ const foreignPackages: Readonly<Record<string, RegExp>> = {
 
 /** The layers within the places: what a folder must not import. */
 const above: Readonly<Record<string, RegExp>> = {
-  "core/raft": /^core\/(log|backup)\//,
-  "core/log": /^core\/backup\//,
+  "core/raft": /^core\/(log|map|state-machine|backup)\//,
+  "core/{log,map,handlers}": /^core\/(state-machine|backup)\//,
   "protocol/transport": /^protocol\/(?!transport)/,
-  "node/{storage,state-machine}": /^(isolate|protocol|routing)\//,
-  "node/store": /^(isolate|protocol|routing|core\/(handlers|backup|log(?!\/(bytes|packed))))\//,
+  "node/storage": /^(isolate|protocol|routing)\//,
+  "node/store":
+    /^(isolate|protocol|routing|core\/(handlers|backup|state-machine|log(?!\/(bytes|packed|map-change))))\//,
   "node/{archive,reading,requests,serving,splits,tasks}": /^(routing|protocol\/http)\//,
   "worker/{auth,http,reading}": /^worker\/(api|streams)\//,
   "worker/api": /^worker\/streams\//,
@@ -49,13 +50,13 @@ const above: Readonly<Record<string, RegExp>> = {
 
 /** The folders and files of `node/`, from the bottom up. Each imports only from the rows before its own. */
 const nodeLayers = [
-  ["storage", "alarm.ts", "measures.ts"],
-  ["store", "known-splits.ts", "transactions.ts"],
-  ["state-machine"],
+  ["store", "alarm.ts", "measures.ts"],
+  ["storage"],
+  ["backup.ts", "known-splits.ts", "transactions.ts"],
   ["propose.ts"],
   ["host.ts"],
   ["tasks", "cycle-output.ts", "damaged.ts", "failure-detector.ts", "salvage.ts", "tombstone.ts"],
-  ["archive", "alarm-scheduler.ts"],
+  ["archive", "alarm-scheduler.ts", "shared-cycles.ts"],
   ["reading"],
   ["handlers", "requests"],
   ["splits"],
@@ -131,7 +132,7 @@ test("only four files take objects from the bindings, so that no call leaves the
   const takes =
     /\.(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b|\{[^{}]*\b(TIMBERLINE_NODES|TIMBERLINE_RUNNERS)\b[^{}]*\} =/;
   expect(files.filter((file) => takes.test(readFileSync(join(src, file), "utf8"))).sort()).toEqual([
-    "node/handlers/object-calls.ts",
+    "node/handlers/turns/object-calls.ts",
     "node/timberline-node.ts",
     "routing/jurisdiction.ts",
     "routing/setup.ts",

@@ -1,11 +1,11 @@
 /** What the strict runtime bills for a steady load, with distant regions and the settings of production. */
-import { randomUUID } from "node:crypto";
+
 import type { RequestListener } from "node:http";
 import { fileURLToPath } from "node:url";
-import type { Work } from "../../src/tools/cli/cost.ts";
-import type { Workload } from "../../src/tools/cli/cost-rows.ts";
+import type { Work, Workload } from "../../src/tools/cli/cost.ts";
 import { steadily } from "../../src/tools/cli/measure.ts";
 import { Platform } from "../../src/tools/local/requests.ts";
+import type { BilledUsage } from "../../src/tools/strict/rules.ts";
 import { withReceiver } from "../bench/handlers/receiver.ts";
 import { inParallel } from "../bench/handlers/shop.ts";
 import { Client } from "../bench/regions/client.ts";
@@ -41,11 +41,20 @@ export async function billOfEach(
   });
   const bill = bills[last - 1];
   if (!bill) throw new Error("The load ended before its bill.");
-  return { requests: bill.requests / count, rows: bill.rowsWritten / count, activeS: bill.activeS / count };
+  return scaled(lastingWork(bill), 1 / count);
 }
 
+/** Leaves out new rows. A young node inserts each row of its Raft log once, and reuses it from then on. */
+export const lastingWork = ({ requests, rowsWritten, rowsInserted, activeS }: BilledUsage): Work => ({
+  requests,
+  rows: rowsWritten - rowsInserted,
+  activeS,
+});
+
+type LiveLoad = Workload & { readonly hasRetention?: boolean };
+
 /** The work of one second of a load, on a new cluster. */
-export function countWork(load: Workload, places: Places, seconds: number): Promise<Work> {
+export function countWork(load: LiveLoad, places: Places, seconds: number): Promise<Work> {
   const answer: RequestListener = (_, response) =>
     setTimeout(() => response.writeHead(204).end(), load.waitMs);
   return withReceiver(answer, (RECEIVER) => {
@@ -61,14 +70,11 @@ export function countWork(load: Workload, places: Places, seconds: number): Prom
   });
 }
 
-async function countAt(url: string, load: Workload, places: Places, seconds: number): Promise<Work> {
-  const { appendsPerS: rate, logs: length = 1, producers = 1, hasRetention } = load;
+async function countAt(url: string, load: LiveLoad, places: Places, seconds: number): Promise<Work> {
+  const { appendsPerS: rate, logs: length = 1, hasRetention } = load;
   const clientIn = (regions: readonly string[], at: number) =>
     new Client(url, regions[at % regions.length] ?? "").library;
-  const hasIds = producers === Infinity;
-  const writers = Array.from({ length: hasIds ? places.producers.length : producers }, (_, at) =>
-    clientIn(places.producers, at),
-  );
+  const writers = places.producers.map((_, at) => clientIn(places.producers, at));
   // Retention keeps two seconds of records, so that handlers and readers get them first.
   const kept = Math.ceil((2 * rate) / length);
   const settings = hasRetention ? { retention: { records: kept } } : {};
@@ -83,14 +89,13 @@ async function countAt(url: string, load: Workload, places: Places, seconds: num
     for await (const _ of log.tail({ signal: stop.signal }));
   });
   const ended = Promise.allSettled(readers);
-  // Garbage is collected about every ten seconds, and the first collection finds less than later ones.
-  const warmUp = hasRetention ? kept * length + Math.ceil(10 * rate) : 1 + Math.ceil(3 * rate);
+  const warmUp = (hasRetention ? kept * length : 1) + Math.ceil(3 * rate);
   const run = { rate, warmUp, count: Math.ceil(rate * seconds) };
   const each = await billOfEach(url, run, async (at) => {
     const writer = writers[((at % length) + Math.floor(at / length)) % writers.length];
     const log = `in/${at % length}`;
     if (load.areCalls) return writer?.handler("handler-0").call(log, { json: at });
-    return writer?.log(log).append({ json: at }, { id: hasIds ? randomUUID() : undefined });
+    return writer?.log(log).append({ json: at });
   });
   stop.abort();
   await ended;

@@ -1,6 +1,6 @@
-import { fullPriceOf, priceOf, prices, type Work, workOf } from "../../src/tools/cli/cost.ts";
-import { deferredRowsOf, type Workload } from "../../src/tools/cli/cost-rows.ts";
+import { fullPriceOf, priceOf, prices, type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
 import { roundTripMs } from "../../src/tools/distance/round-trips.ts";
+import { checkpointRowsOf, OVERHEAD_BYTES, type Records } from "./checkpoints.ts";
 
 /** How far the model's price may be from that of the strict runtime's bill. */
 export const TOLERANCE = 0.1;
@@ -26,53 +26,38 @@ export function distancesOf({ nodes, producers }: Places) {
 
 const monthS = 30 * 86_400;
 
-/** The bytes of a record's row and its index entries beside its data. */
-const overheadBytes = 200;
-
-/** The records of a month. */
-interface Records {
-  readonly bytes: number;
-  /** Null if there is no retention, and the month begins with empty logs. */
-  readonly keptDays: number | null;
-}
-
 export const scaled = ({ requests, rows, activeS }: Work, factor: number): Work => ({
   requests: requests * factor,
   rows: rows * factor,
   activeS: activeS * factor,
 });
 
-/** The bill of a month as lines of text. */
-export function tellMonth(load: Workload, { bytes, keptDays }: Records): string {
-  const { appendsPerS, nodes, handlers = 0 } = load;
+/** The work of one second, with its share of the checkpoints. */
+export function fullWorkOf(load: Workload, records: Records): Work {
   const second = workOf(load);
-  const outputs = handlers * [load.emits, load.setsTimers].filter(Boolean).length;
-  const copies = nodes * ((keptDays ?? 30) / 30 + outputs);
-  const { parts, total } = monthlyBill(
-    { ...second, rows: second.rows + deferredRowsOf(load) },
-    { appendsPerS, bytes, copies },
-  );
+  return { ...second, rows: second.rows + checkpointRowsOf(load, records) };
+}
+
+/** The bill of a month as lines of text. */
+export function tellMonth(load: Workload, records: Records): string {
+  const { parts, total } = monthlyBill(fullWorkOf(load, records), load, records);
   const lines = parts.map(([what, amount, price]) => line(what, amount, price));
   return [...lines, line("with the plan", "", total)].join("\n");
 }
 
-interface Traffic {
-  readonly appendsPerS: number;
-  readonly bytes: number;
-  /** How many records all nodes hold at the end of the month, for each append in it. */
-  readonly copies: number;
-}
-
 /** The prices of a month in dollars, given the work of one second. */
-export function monthlyBill(second: Work, { appendsPerS, bytes, copies }: Traffic) {
+export function monthlyBill(second: Work, load: Workload, { bytes, keptDays }: Records) {
+  const { appendsPerS, nodes, handlers = 0, emitting = 0, otherWritesPerS = 0 } = load;
+  const copies = nodes * ((keptDays ?? 30) / 30 + emitting + (load.setsTimers ? handlers : 0));
   const work = scaled(second, monthS);
   const appends = appendsPerS * monthS;
-  const storedGb = (appends * copies * (bytes + overheadBytes)) / 1e9;
+  const requests = (appendsPerS + otherWritesPerS) * monthS;
+  const storedGb = (appends * copies * (bytes + OVERHEAD_BYTES)) / 1e9;
   const parts = [
     ["requests and alarms of objects", millions(work.requests), priceOf(prices.requests, work.requests)],
     ["rows written", millions(work.rows), priceOf(prices.rows, work.rows)],
     ["duration", `${Math.round(work.activeS * 0.128)} GB-s`, priceOf(prices.activeS, work.activeS)],
-    ["requests to the Worker", millions(appends), priceOf(prices.workerRequests, appends)],
+    ["requests to the Worker", millions(requests), priceOf(prices.workerRequests, requests)],
     ["storage at the end of the month", `${storedGb.toFixed(1)} GB`, priceOf(prices.storedGb, storedGb)],
   ] as const;
   return { parts, total: parts.reduce<number>((sum, [, , price]) => sum + price, prices.plan) };

@@ -1,9 +1,9 @@
 import { SETTLED_RECORDS } from "../bench/memory.ts";
-import { BILLED_RATE } from "../bench/reference/bill.ts";
+import { ORDERS_PER_SECOND } from "../bench/reference/workload.ts";
 import type { Row } from "../bench/regions/row.ts";
 import type { Result } from "../bench/results.ts";
 import { yardstickOf } from "../bench/workloads.ts";
-import { monthlyBill, scaled } from "../cost/month.ts";
+import { shopMonth } from "../cost/shop.ts";
 import { table } from "../reference/table.ts";
 import { CHART_TITLE } from "./chart.ts";
 import { machineText, measuredText, type WithConditions } from "./conditions.ts";
@@ -60,7 +60,7 @@ const picture = (folder: string): string => `<picture>
 </picture>`;
 
 function headlines(
-  { three, handlers: shop, logs: many, reference }: Figures,
+  { three, handlers: shop, logs: many, reference, bills }: Figures,
   docs: string,
 ): readonly string[] {
   const { append = [] } = three.rows;
@@ -70,7 +70,7 @@ function headlines(
   };
   const wait = (who: "new" | "open"): string => waitText(longestWait(three, outages, who));
   return [
-    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.trimming.medianMs)}**. Its 26 million orders a month cost **${priceText(reference, "trimming")}**, or ${priceText(reference, "growing")} without retention.`,
+    `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost **${priceText(bills, "shop")}**, and a tenth of them ${priceText(bills, "tenth")}.`,
     `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
   ];
@@ -191,25 +191,22 @@ function state({ state: part }: Figures): readonly string[] {
   ];
 }
 
-type Stage = "growing" | "trimming";
+const rates = { shop: ORDERS_PER_SECOND, tenth: ORDERS_PER_SECOND / 10 };
 
-/** Three nodes keep each invoice, and each order unless it is trimmed. */
-function priceText(reference: Figures["reference"], stage: Stage): string {
-  const traffic = { appendsPerS: BILLED_RATE, bytes: 100, copies: stage === "growing" ? 6 : 3 };
-  return `$${rounded(monthlyBill(scaled(reference[stage].work, BILLED_RATE), traffic).total)}`;
-}
+const priceText = (bills: Figures["bills"], load: keyof typeof rates): string =>
+  `$${shopMonth(bills[load], rates[load]).total.toFixed(0)}`;
 
-function bill({ reference }: Figures): readonly string[] {
-  const line = (title: string, stage: Stage) => {
-    const { rows, requests } = reference[stage].work;
-    return [title, rows.toFixed(0), requests.toFixed(1), `**${priceText(reference, stage)}**`];
+function bill({ bills }: Figures): readonly string[] {
+  const line = (title: string, load: keyof typeof rates) => {
+    const { rows, requests } = bills[load];
+    return [title, rows.toFixed(1), requests.toFixed(1), `**${priceText(bills, load)}**`];
   };
-  const rows = [
-    line("retention trims an old order for each new one", "trimming"),
-    line("nothing is trimmed", "growing"),
+  const rows = [line("ten a second, 26 million a month", "shop"), line("one a second", "tenth")];
+  const { date, commit } = bills.conditions;
+  return [
+    table(["orders", "rows for each", "requests for each", "a month"], rows),
+    `Counted on workerd's SQLite, [in simulated time](../development/benchmarks.md#storage) (${date}, commit \`${commit}\`).`,
   ];
-  const head = ["ten orders a second, 26 million a month", "rows for each", "requests for each", "a month"];
-  return [table(head, rows), measuredText("for 20 s each, under the strict runtime", reference)];
 }
 
 function memory({ memory: part }: Figures): readonly string[] {

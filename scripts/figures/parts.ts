@@ -6,6 +6,8 @@ import { measureMemory } from "../bench/memory.ts";
 import { measureReference } from "../bench/reference/bill.ts";
 import { setups } from "../bench/regions/cluster.ts";
 import { resultsOf } from "../bench/results.ts";
+import type { BillName } from "../bench/storage/figure.ts";
+import { measureBill } from "../bench/storage/goals.ts";
 import type { WithConditions } from "./conditions.ts";
 import { measureHandlers, measureManyLogs, measureState } from "./handlers.ts";
 import { measureRegions } from "./regions.ts";
@@ -32,6 +34,7 @@ export const parts = {
   logs: measureManyLogs,
   state: measureState,
   reference: measureReference,
+  bills: async () => ({ shop: await workIn("shop"), tenth: await workIn("tenth") }),
   idle: async () => (await measureIdleLogs(false))[0],
   memory: async () => ({ samples: await measureMemory() }),
 };
@@ -50,4 +53,10 @@ async function compared(choice: Choice, storage: Comparison["storage"], rounds: 
     directory: storageDirectory(storage === "on disk"),
   });
   return { storage, ...length, results: resultsOf(measured) };
+}
+
+async function workIn(name: BillName) {
+  const [rows] = await measureBill(name);
+  if (rows?.work === undefined) throw new Error(`The bill "${name}" is not that of a load.`);
+  return rows.work;
 }

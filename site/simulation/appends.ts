@@ -157,10 +157,8 @@ function viewOf(batches: readonly Batch[]): LogView {
     metadataChangedAt: () => 0,
     tail: () => tail,
     batchAt: (_, seq) => batches[seq] ?? null,
-    oldestTombstone: () => null,
     lastBatch: () => last,
-    batchStoredBy: (_log, _producer, time, after) =>
-      batches.find(({ timestamp, index }) => timestamp <= time && index > (after ?? 0)) ?? null,
+    batchStoredBy: (_log, _producer, time) => batches.find(({ timestamp }) => timestamp <= time) ?? null,
     batch: (_log, _producer, _epoch, seq) => batches.find((batch) => batch.seq === seq) ?? null,
   };
 }

@@ -190,7 +190,7 @@ export class ProducerPool {
   #free: BatchNumber[] = [];
 
   async run<T>(append: (batch: BatchNumber) => Promise<T>): Promise<T> {
-    const batch = this.#free.pop() ?? { id: randomId(), epoch: 0, seq: 0 };
+    const batch = this.#free.pop() ?? { id: sortedId(), epoch: 0, seq: 0 };
     try {
       const result = await append(batch);
       this.#free.push({ ...batch, seq: batch.seq + 1 });
@@ -218,3 +218,10 @@ export function randomId(): string {
     word.toString(16).padStart(8, "0"),
   ).join("");
 }
+
+/**
+ * A random id behind the current minute, counted backwards. A log keeps its producers in the order of their
+ * ids, right after its tail. So the newest share a page with that tail, where each random id would cost the
+ * write of another page. A wrong clock costs no more than that, and the record shows its time anyway.
+ */
+export const sortedId = (now = Date.now()): string => ((-now / 60_000) >>> 0).toString(16) + randomId();

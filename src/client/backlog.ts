@@ -5,7 +5,7 @@
 // could join it later, the log would refuse the retry as a different batch.
 
 import { lowered } from "../core/soft-invariant.ts";
-import { type Appended, type AppendTerms, type BatchNumber, randomId } from "./appending.ts";
+import { type Appended, type AppendTerms, type BatchNumber, randomId, sortedId } from "./appending.ts";
 import { ArgumentError } from "./arguments.ts";
 import type { LogRecord } from "./codec.ts";
 
@@ -231,7 +231,7 @@ export class Sequencer {
    */
   #firstNumber(): BatchNumber {
     const { name, epoch = this.#createdAt || Date.now() } = this.#identity;
-    const instance = name === undefined ? { id: randomId() } : { id: name, nonce: randomNonce() };
+    const instance = name === undefined ? { id: sortedId() } : { id: name, nonce: randomNonce() };
     return { ...instance, epoch: epoch * EPOCHS_EACH, seq: 0 };
   }
 

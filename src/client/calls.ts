@@ -1,6 +1,6 @@
 // Calls a handler, exactly once. Every attempt has the same id, so asking again never applies a record twice.
 
-import { type AppendOptions, randomId } from "./appending.ts";
+import { type AppendOptions, sortedId } from "./appending.ts";
 import {
   aBoolean,
   aDuration,
@@ -111,7 +111,7 @@ export async function sendCall(
   record: RecordInput,
   options: CallOptions,
 ): Promise<unknown> {
-  const { id = randomId(), timeout = "1m", signal } = checkedOptions(options, callRules);
+  const { id = sortedId(), timeout = "1m", signal } = checkedOptions(options, callRules);
   const { create = connection.options.createsLogs, recreate = false } = options;
   const history = { isUncertain: false };
   const headers = { "Content-Type": "application/json", "Idempotency-Key": JSON.stringify(id) };

@@ -138,7 +138,7 @@ export interface ClusterMember {
    * the leader's clock.
    */
   readonly clock?: number | undefined;
-  /** The number of alarms, calls to peers and written rows since the member's object started. */
+  /** The number of alarms, calls to peers and writes to the Raft log since the member's object started. */
   readonly counters?: { readonly alarms: number; readonly calls: number; readonly rows: number } | undefined;
   /** The number of requests in flight at the member. */
   readonly requests?: number | undefined;

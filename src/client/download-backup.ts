@@ -4,8 +4,9 @@
 // destination already has, and the position advances only after the write. So an interrupted download can be
 // resumed, and is refused if the existing data belongs to another backup.
 //
-// Several shards take several rounds. During the last one, they hold their outputs (decision 47).
+// The shards take turns. During the last round, they hold their outputs (decision 47).
 
+import { isCopyStart } from "../core/backup/changes.ts";
 import { BackupError, framesOf } from "../core/backup/frames.ts";
 import { HOLD_MS_MAX } from "../core/backup/hold.ts";
 import {
@@ -30,6 +31,8 @@ import { backoffMs, pause } from "./pause.ts";
 const silenceMs = { backup: 30_000, salvage: 60_000 };
 /** The download gives up after this many consecutive attempts without progress. */
 const ATTEMPTS_MAX = 10;
+/** It also gives up if the nodes drop their logs this often before it has read them. */
+const RESTARTS_MAX = 3;
 
 /** When the first hold expires. Each further attempt gets twice as long. */
 const HOLD_MS = 15_000;
@@ -48,7 +51,7 @@ export interface Destination {
 interface DownloadOptions {
   /** Also reads shards that have no leader, from a surviving node. */
   readonly salvage?: boolean;
-  /** `done` of about `total` entries are downloaded. Shards that have not begun are not counted. */
+  /** `done` of about `total` bytes are downloaded. Shards that have not begun are not counted. */
   onProgress?(done: number, total: number): void;
   /** Called when the response was cut off, before the download resumes. */
   onLost?(error: unknown): Promise<void>;
@@ -57,12 +60,12 @@ interface DownloadOptions {
 interface Received {
   readonly payload: Uint8Array;
   readonly section: Section;
-  /** About how many entries the shard has. */
+  /** About how many bytes the shard has. */
   readonly total: number;
 }
 
 /**
- * Downloads a backup to its end, one shard after the other, even if connections are lost. Throws
+ * Downloads a backup to its end, even if connections are lost. Throws
  * `BackupError` and the errors of `destination`. Throws `TimberlineError` if the cluster refuses or can't be
  * reached.
  */
@@ -74,7 +77,8 @@ export async function download(
   const { position } = destination;
   // The shards of an interrupted round may be days old, so its size says nothing about the next one.
   const isResumed = !position.isEmpty && !position.isWhole;
-  const round = () => downloadRound(connection, destination, options);
+  const rounds = new Rounds(connection, destination, options);
+  const round = () => rounds.untilCurrent();
   if (isResumed) await round();
   for (let attempt = 0; attempt < HOLDS_MAX; attempt += 1) {
     // Two backups at the same time break each other's holds, until chance lets one go first.
@@ -101,49 +105,65 @@ async function catchUp(position: BackupPosition, round: () => Promise<number>): 
   }
 }
 
-/** Reads each remaining shard of the current round to its end, and returns how many bytes that added. */
-async function downloadRound(
-  connection: Connection,
-  destination: Destination,
-  options: DownloadOptions,
-): Promise<number> {
-  const { position } = destination;
-  const { rounds } = position;
-  let bytes = 0;
-  const append = (payload: Uint8Array): Promise<void> => {
-    bytes += payload.length;
-    return destination.append(payload);
-  };
-  while (position.rounds === rounds) await downloadShard(connection, { position, append }, options);
-  return bytes;
-}
+class Rounds {
+  readonly #connection: Connection;
+  readonly #destination: Destination;
+  readonly #options: DownloadOptions;
+  /** These two are by the first slot of a shard. */
+  readonly #sizes = new Map<number, number>();
+  readonly #restarts = new Map<number, number>();
+  #bytes = 0;
 
-async function downloadShard(
-  connection: Connection,
-  destination: Destination,
-  options: DownloadOptions,
-): Promise<void> {
-  const { position } = destination;
-  const before = position.shards.reduce((sum, { end }) => sum + end.index, 0);
-  for (let attempt = 1; ; attempt += 1) {
-    const { after } = position;
-    let lost: unknown;
-    const onLost = (error: unknown): void => {
-      lost = error;
-    };
-    const sections = received(answered(connection, position, options), position, attempt > 1, onLost);
-    for await (const { payload, section, total } of sections) {
-      await destination.append(payload);
-      position.pass(section);
-      if (section.kind === "end") return;
-      if (position.rounds === 0)
-        options.onProgress?.(before + position.after, before + Math.max(total, position.after));
+  constructor(connection: Connection, destination: Destination, options: DownloadOptions) {
+    this.#connection = connection;
+    this.#destination = destination;
+    this.#options = options;
+  }
+
+  /** Reads on until all shards are current in the same round. Returns how many bytes that added. */
+  async untilCurrent(): Promise<number> {
+    const before = this.#bytes;
+    do await this.#turn();
+    while (!this.#destination.position.isCurrent);
+    return this.#bytes - before;
+  }
+
+  async #turn(): Promise<void> {
+    const { position } = this.#destination;
+    for (let attempt = 1; ; attempt += 1) {
+      const { index, key } = position.copied;
+      let lost: unknown;
+      const onLost = (error: unknown): void => {
+        lost = error;
+      };
+      const response = answered(this.#connection, position, this.#options);
+      for await (const next of received(response, position, attempt > 1, onLost)) {
+        await this.#write(next);
+        if (next.section.kind === "end") return;
+      }
+      if (attempt === 1 && lost !== undefined) await this.#options.onLost?.(lost);
+      if (position.copied.index !== index || position.copied.key !== key) attempt = 0;
+      else if (attempt < ATTEMPTS_MAX) await pause(backoffMs(attempt));
+      else if (lost instanceof TimberlineError) throw lost;
+      else throw new BackupError("truncated", "The backup is not making progress. Try again later.");
     }
-    if (attempt === 1 && lost !== undefined) await options.onLost?.(lost);
-    if (position.after > after) attempt = 0;
-    else if (attempt < ATTEMPTS_MAX) await pause(backoffMs(attempt));
-    else if (lost instanceof TimberlineError) throw lost;
-    else throw new BackupError("truncated", "The backup is not making progress. Try again later.");
+  }
+
+  async #write({ payload, section, total }: Received): Promise<void> {
+    const { position } = this.#destination;
+    const { slot, copied } = position;
+    if (section.kind === "changes" && isCopyStart(section.from) && !isCopyStart(copied)) {
+      const restarts = (this.#restarts.get(slot) ?? 0) + 1;
+      if (restarts > RESTARTS_MAX)
+        throw new BackupError("truncated", "The backup can't keep up with the cluster's writes.");
+      this.#restarts.set(slot, restarts);
+    }
+    await this.#destination.append(payload);
+    position.pass(section);
+    this.#bytes += payload.length;
+    this.#sizes.set(slot, total);
+    const size = [...this.#sizes.values()].reduce((sum, bytes) => sum + bytes);
+    this.#options.onProgress?.(this.#bytes, Math.max(this.#bytes, size));
   }
 }
 
@@ -166,7 +186,7 @@ async function* received(
     }
   } catch (error) {
     // Our position is beyond the end of the shard's log, so the existing data can't have come from there.
-    const isBeyond = position.after > 0 && isProblem(error, "invalid-request");
+    const isBeyond = position.copied.index > 0 && isProblem(error, "invalid-request");
     if (isBeyond || isProblem(error, "not-found")) throw otherBackupError();
     const isFinal = error instanceof BackupError && (error.fault === "other" || error.fault === "newer");
     // An address that has never answered may be wrong.
@@ -189,7 +209,7 @@ const isTemporary = (error: unknown): boolean =>
 /** Requests the backup from a position, and yields the sections of that one response. */
 async function* answered(
   connection: Connection,
-  { after, slot }: BackupPosition,
+  { copied, slot }: BackupPosition,
   { salvage = false }: DownloadOptions,
 ): AsyncGenerator<Received, void, undefined> {
   const lost = new AbortController();
@@ -197,7 +217,11 @@ async function* answered(
   const path = "cluster/backup";
   const call = {
     path,
-    query: { after, shard: slot === 0 ? undefined : shardIdAt(slot), salvage: salvage ? "true" : undefined },
+    query: {
+      ...(!isCopyStart(copied) && { after: copied.index, key: copied.key ?? undefined }),
+      shard: slot === 0 ? undefined : shardIdAt(slot),
+      salvage: salvage ? "true" : undefined,
+    },
   };
   const request = connection.requestOf(call, await connection.token());
   let timer = listen();
@@ -210,7 +234,7 @@ async function* answered(
     const isPage = headers.get("Content-Type")?.startsWith("text/");
     if (!ok || isPage || body === null)
       throw failureIn({ ok, status, headers, text: await answer.text() }).error;
-    const total = Number(headers.get("Timberline-Index"));
+    const total = Number(headers.get("Timberline-Size"));
     let isFirst = true;
     for await (const payload of framesOf(body)) {
       clearTimeout(timer);

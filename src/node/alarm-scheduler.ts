@@ -29,8 +29,13 @@ export class AlarmScheduler {
    * Called after each cycle, and whenever the alarm may have been lost. `isAlarm` is true if it just fired.
    */
   arm(isAlarm = false): void {
+    this.#armForTicks(isAlarm);
+    // These are usually later. If they came first, each alarm that fires would be set twice.
+    for (const { alarmAt = null } of this.#tasks) if (alarmAt !== null) this.#deps.host.wakeAt(alarmAt);
+  }
+
+  #armForTicks(isAlarm: boolean): void {
     const { host, raft, options, now } = this.#deps;
-    for (const { alarmAt = null } of this.#tasks) if (alarmAt !== null) host.wakeAt(alarmAt);
     if (this.#defer()) {
       // Suppose that a record is acknowledged, and a deployment restarts all nodes before its handler has
       // run. The timers are gone, and if no further request arrives, only an alarm will get that record

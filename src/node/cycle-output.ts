@@ -16,7 +16,6 @@ const requestTypes: ReadonlySet<Message["type"]> = new Set([
   "PreVote",
   "RequestVote",
   "AppendEntries",
-  "InstallSnapshot",
   "CopyChunk",
   "TimeoutNow",
 ]);

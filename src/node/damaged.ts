@@ -7,7 +7,8 @@ import type { Message } from "../core/raft/messages.ts";
 import { type Fault, toIndex } from "../core/raft/types.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import type { Host } from "./host.ts";
-import { type Boot, isFault, type Storage } from "./storage/contract.ts";
+import type { Boot, Storage } from "./storage/storage.ts";
+import { ifIntact } from "./store/errors.ts";
 
 /** The timeout of the call that wakes another member. */
 const WAKE_MS = 5_000;
@@ -39,7 +40,8 @@ export class Damaged {
 
   /** Wakes the other members. A sleeping shard sends no heartbeats, so it would never notice the damage. */
   alarm(): void {
-    if (this.boot?.phase === "prepared" && this.boot.lastIndex > 0) this.#deleteCopy(this.boot);
+    if (this.boot?.phase === "prepared" && this.boot.identity.origin !== undefined)
+      this.#deleteCopy(this.boot);
     if (this.boot?.phase !== "started" || this.known === null) return;
     for (const id of votersOf(this.known.configuration))
       if (id !== this.boot.identity.id) this.#host.forward(id, { kind: "read-index" }, WAKE_MS, () => {});
@@ -73,23 +75,14 @@ export class Damaged {
  * entries are committed, and a leader appends a configuration only after the previous one has committed.
  */
 function committedIn(storage: Storage, { identity, lastIndex, snapshot }: Boot): Known | null {
-  const newest = storage.configuration(lastIndex)?.index ?? 0;
-  const entry = storage.configuration(toIndex(Math.max(snapshot.index, newest - 1)));
+  const newest = storage.store.logReader.configuration(lastIndex)?.index ?? 0;
+  const entry = storage.store.logReader.configuration(toIndex(Math.max(snapshot.index, newest - 1)));
   if (entry === null || entry.index <= identity.configurationIndex) return null;
   return { configuration: decodeConfiguration(entry.data), configurationIndex: entry.index };
 }
 
-function ifIntact<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (isFault(error, "damaged")) return null;
-    throw error;
-  }
-}
-
 /** The reply of a damaged or empty node. It reports its fault to a leader, and ignores all other messages. */
 export function faultyAnswers(messages: readonly Message[], fault: Fault): readonly Message[] {
-  const request = messages.findLast(({ type }) => type === "AppendEntries" || type === "InstallSnapshot");
+  const request = messages.findLast(({ type }) => type === "AppendEntries" || type === "CopyChunk");
   return request ? [{ type: "Faulty", from: request.to, to: request.from, term: request.term, fault }] : [];
 }

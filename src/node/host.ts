@@ -14,8 +14,9 @@ import type { Answer, NodeAddress, Request } from "../protocol/transport/request
 import type { Splits } from "./known-splits.ts";
 import type { NodeCounters } from "./measures.ts";
 import type { NewEntry, ProposeResult } from "./propose.ts";
-import type { Storage } from "./storage/contract.ts";
-import type { Ballast } from "./storage/database.ts";
+import type { Ballast } from "./storage/ballast.ts";
+import type { MemberStorage } from "./storage/member-storage.ts";
+import type { Storage } from "./storage/storage.ts";
 
 /**
  * Everything that a node needs from its environment. No method blocks.
@@ -93,10 +94,7 @@ export interface HandlerHost {
 export interface NodeDeps {
   readonly host: Host;
   readonly raft: Raft;
-  /**
-   * Unlike the host's storage, this one also shows the entries that the current cycle has not written yet.
-   */
-  readonly storage: Storage;
+  readonly storage: MemberStorage;
   readonly splits: Splits;
   readonly identity: Identity;
   readonly options: NodeOptions;
@@ -111,8 +109,8 @@ export interface NodeDeps {
    * node can't take an entry now. Pass `format` if an entry may need more than `TRANSACTION_FORMAT`.
    *
    * Must be called within a cycle, and not within another transaction. The entries travel in one message, so
-   * keep them within about 4 MB and 2,500 entries. Never catch what it throws: the rows are rolled back, but
-   * Raft's state is not, so the node has to restart.
+   * keep them within about 4 MB and 2,500 entries. Never catch what it throws: nothing is written, but
+   * Raft's state has changed, so the node has to restart.
    */
   readonly transaction: (body: () => void, format?: number) => boolean;
   /** Runs an input in the next cycle, which starts immediately unless a write is in flight. */

@@ -4,7 +4,6 @@
 import type { Batch, Command } from "../core/log/types.ts";
 import { membersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
-import { type Persist, voidsSleepState } from "../core/raft/ready.ts";
 import type { State } from "../core/raft/state.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import { lowered } from "../core/soft-invariant.ts";
@@ -15,7 +14,7 @@ import {
   type OutcomeAnswer,
   type Request,
 } from "../protocol/transport/requests.ts";
-import type { Counters, Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
+import type { Durations, MemberMeasures, ObjectMeasures } from "../protocol/transport/status.ts";
 
 /** A request that is measured from its arrival to its answer. */
 interface MeasuredRequest {
@@ -25,11 +24,10 @@ interface MeasuredRequest {
   readonly answer: (answer: Answer) => void;
 }
 
-/** Counts a member's requests, elections, calls and rows. */
-export class NodeCounters implements Counters {
+/** Counts a member's requests, elections and calls. */
+export class NodeCounters {
   alarms = 0;
   calls = 0;
-  rows = 0;
   readonly #now: () => number;
   readonly #counts = {
     appends: new Histogram(),
@@ -71,20 +69,12 @@ export class NodeCounters implements Counters {
 
   sent(messages: readonly Message[]): void {
     this.calls += 1;
-    for (const { type } of messages) if (type === "InstallSnapshot") this.#counts.snapshotChunks += 1;
+    for (const { type } of messages) if (type === "CopyChunk") this.#counts.snapshotChunks += 1;
   }
 
   /** Counts a call that the peer did not answer. */
   lost(peer: NodeId): void {
     increment(this.#counts.lostCalls, peer);
-  }
-
-  /** Counts the rows of a write. Hard state, the sleep state and the snapshot metadata share one row. */
-  wrote(persist: Persist): void {
-    const { hardState, sleep, snapshot, append } = persist;
-    const isSleepWritten = sleep !== null && !voidsSleepState(persist);
-    const isNodeWritten = hardState !== null || isSleepWritten || snapshot !== null;
-    this.rows += append.length + (snapshot?.rows.length ?? 0) + (isNodeWritten ? 1 : 0);
   }
 
   /**

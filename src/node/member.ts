@@ -18,7 +18,9 @@ import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { CycleOutput, type MessageReply } from "./cycle-output.ts";
 import type { Host } from "./host.ts";
 import { serveCoalesced } from "./serving/serve-command.ts";
-import type { Boot, Write } from "./storage/contract.ts";
+import { onlyAppends } from "./storage/member-storage.ts";
+import type { Boot } from "./storage/storage.ts";
+import type { Write } from "./store/raft-store.ts";
 import { type MemberDeps, wire } from "./wiring.ts";
 
 /** Work that runs within a cycle, such as a request or a peer's messages. */
@@ -34,11 +36,12 @@ export class Member {
    * What the current cycle has written, if anything:
    * - `before`: state that is stored before the messages are sent.
    * - `behind`: only a leader's new entries, which are stored after the messages are sent.
-   * - `removed`: nothing new, but garbage collection has removed rows.
    */
-  #wrote: "before" | "behind" | "removed" | null = null;
+  #wrote: "before" | "behind" | null = null;
   /** The number of cycles whose writes the node is still waiting for. */
   #syncs = 0;
+  /** When `#withinBacklog` last took a message without its entries. */
+  #emptiedAt = Number.NEGATIVE_INFINITY;
 
   constructor(host: Host, options: NodeOptions, boot: Boot) {
     const enter = (input: Input): void => {
@@ -47,6 +50,9 @@ export class Member {
     };
     const enqueue = (serve: Input): void => {
       this.deps.queue.add(serve, this.deps.now());
+      // Suppose that this node sleeps, and a neighbor in the isolate has taken its share of the memory. The
+      // request waits for a checkpoint, which only a cycle begins.
+      if (this.deps.storage.store.lacksMemory) this.#inputs.push(() => {});
       this.#drain();
     };
     this.deps = wire(host, options, boot, { enter, enqueue, write: () => this.#takeReady() });
@@ -54,13 +60,18 @@ export class Member {
 
   /** Runs cycles until nothing is queued, or a write is in flight. */
   #drain(): void {
-    while (this.#syncs === 0 && this.#inputs.length + this.deps.queue.backlog.size > 0) this.#runCycle();
+    while (this.#syncs === 0 && (this.#inputs.length > 0 || this.#hasRequests)) this.#runCycle();
+  }
+
+  /** While the changes in memory wait for a checkpoint, new requests wait in their queue. */
+  get #hasRequests(): boolean {
+    return this.deps.queue.backlog.size > 0 && !this.deps.storage.store.lacksMemory;
   }
 
   /** `tick` is the input of an alarm. It runs last, so that it sees all that has arrived. */
   #runCycle(tick?: Input): void {
     const { raft, storage, storageLimit, waiting, counters, readers, tasks, alarm, now } = this.deps;
-    const inputs = [...this.#inputs, ...this.deps.queue.take()];
+    const inputs = [...this.#inputs, ...(this.#hasRequests ? this.deps.queue.take() : [])];
     if (tick !== undefined) inputs.push(tick);
     this.#inputs = [];
     this.#wrote = null;
@@ -82,12 +93,12 @@ export class Member {
     // read. So it checks that it is current before it answers peers, confirms reads or reports commits. A
     // write makes the same check, and if the messages only carry new entries, the flush below is soon enough.
     const needsCheck = this.#wrote === null || raft.state.commitIndex > commitIndex;
-    const isCheckedByWrite = this.#wrote === "before" || this.#wrote === "removed";
-    if (needsCheck && !isCheckedByWrite && !output.isEmpty) storage.assertCurrent();
+    if (this.#wrote === "before") storage.flush();
+    else if (needsCheck && !output.isEmpty) storage.assertCurrent();
     output.send(this.deps);
     storage.flush();
     storageLimit.review(now());
-    if (this.#wrote === "before" || this.#wrote === "behind" || raft.awaitsOwnCopy) this.#awaitDisk();
+    if (this.#wrote !== null || raft.awaitsOwnCopy) this.#awaitDisk();
     output.reply();
     // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
     waiting.settle(output.reads);
@@ -99,8 +110,7 @@ export class Member {
 
   /** Runs the inputs and the background tasks, and then lets Raft produce its messages. */
   #step(inputs: readonly Input[]): void {
-    const { raft, log, storageLimit, splitter, waiting, tasks, alarm, now } = this.deps;
-    const { sleepState } = raft.state;
+    const { raft, storageLimit, splitter, waiting, tasks, alarm, now } = this.deps;
     if (storageLimit.isExhausted) storageLimit.review(now());
     for (const input of inputs) input();
     serveCoalesced(this.deps);
@@ -115,10 +125,6 @@ export class Member {
     alarm.isKeptAwake = maySleep && tasks.some((task) => task.isBusy);
     raft.replicate(now(), maySleep && !alarm.isKeptAwake);
     this.#takeReady();
-    this.#compact(sleepState !== null && sleepState === raft.state.sleepState);
-    // Trim the cache of recent entries. A leader sends entries to all peers at once unless one lags, so it is
-    // unlikely to need the committed ones again.
-    log.shrink(raft.state.role.name === "leader" ? raft.state.commitIndex : raft.state.lastIndex);
   }
 
   /**
@@ -126,23 +132,24 @@ export class Member {
    * immediately, even if they are flushed only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
-    const { raft, storage, log, splits, counters, compaction, storageLimit } = this.deps;
+    const { raft, storage, splits, storageLimit } = this.deps;
     const { persist, afterPersist } = raft.ready();
     if (persist !== null) {
-      if (raft.state.role.name === "leader" && mayTrail(persist)) {
-        storage.append(persist.append);
-        this.#wrote ??= "behind";
-      } else {
-        storage.write(this.#withHints(persist));
-        this.#wrote = "before";
-      }
-      log.written(persist);
+      const waits = raft.state.role.name === "leader" && onlyAppends(persist);
+      if (waits) storage.append(persist);
+      else storage.write(this.#withHints(persist));
+      if (waits && mayTrail(persist)) this.#wrote ??= "behind";
+      else this.#wrote = "before";
       splits.written(persist);
-      counters.wrote(persist);
-      compaction.written(persist);
       storageLimit.gauge.written(persist);
     }
-    this.#output.add(afterPersist, reply);
+    storage.commit(raft.state.commitIndex);
+    const messages = afterPersist.messages.map((message) =>
+      message.type === "AppendEntries"
+        ? { ...message, slowestIndex: storage.store.slowestIndex(raft) }
+        : message,
+    );
+    this.#output.add({ messages, reads: afterPersist.reads }, reply);
   }
 
   /**
@@ -180,28 +187,11 @@ export class Member {
   }
 
   /**
-   * Compacts the log and collects garbage. This runs after the messages are built, because they may need the
-   * entries that are about to be compacted. A follower also compacts as it falls asleep, and may keep
-   * removing rows in its sleep, which no other node can observe.
-   */
-  #compact(staysAsleep: boolean): void {
-    const { compaction, logs, quotas } = this.deps;
-    if (!staysAsleep) compaction.advance();
-    this.#takeReady();
-    if (!compaction.collectGarbage()) return;
-    logs.forget();
-    // Don't wait for the disk just for a removal. The end of that wait would start another cycle, and
-    // removals would run back to back without a pause.
-    this.#wrote ??= "removed";
-    if (compaction.isClean) quotas.collected();
-  }
-
-  /**
    * Handles a peer's messages. Entries commit either here or in `#awaitDisk`, depending on whose copy
    * completes the majority (`core/raft/answers.ts`).
    */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
-    const { raft, readers, detector, compaction, storageLimit, enter, now } = this.deps;
+    const { raft, storage, readers, detector, storageLimit, enter, now } = this.deps;
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
     enter(() => {
       // Any message may depose this leader, so first propose the appends that it has queued.
@@ -209,17 +199,33 @@ export class Member {
       this.#output.addReply(reply);
       readers.report(messages);
       raft.reportStorage(storageLimit.bytes);
-      for (const message of messages) {
-        if (detector.ignores(message)) continue;
-        // The leader is telling this follower to sleep. A sleeping node doesn't look for obsolete rows, so
-        // this is the last chance to find them.
-        if (message.type === "AppendEntries" && message.sleep) compaction.check(true);
+      for (const sent of messages) {
+        const message = detector.ignores(sent) ? null : this.#withinBacklog(sent);
+        if (message === null) continue;
         if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
         raft.step(message, now());
         this.#takeReady(reply);
         detector.received(message);
+        if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)
+          storage.store.heardSlowest(message.slowestIndex);
       }
     });
+  }
+
+  /**
+   * Suppose that this follower's checkpoint takes minutes, while the others commit at full speed. If it were
+   * elected, it would need all that it has not applied in memory. So it treats entries as lost meanwhile.
+   *
+   * Those messages are the leader's heartbeats too, so it takes one now and then without its entries. If it
+   * answered each, the leader would send them again at once.
+   */
+  #withinBacklog(message: Message): Message | null {
+    const { storage, options, now } = this.deps;
+    if (message.type !== "AppendEntries" || message.entries.length === 0) return message;
+    if (!storage.store.isBacklogged) return message;
+    if (now() < this.#emptiedAt + options.heartbeatMs) return null;
+    this.#emptiedAt = now();
+    return { ...message, entries: [], sleep: false };
   }
 
   /**

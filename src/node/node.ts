@@ -2,7 +2,7 @@
 //
 // - Empty: it has no identity, because it is new or has lost its storage.
 // - Prepared: it has an identity, but stays silent until it is started.
-// - Bootstrapping: it is copying rows for a shard that is being split off (`splits/bootstrapping.ts`).
+// - Bootstrapping: it is pulling a copy for a shard that is being split off (`splits/bootstrapping.ts`).
 // - Member: it takes part in Raft (`member.ts`).
 // - Damaged: it has found a bad checksum, and waits to be replaced (`damaged.ts`).
 // - Tombstone: it was removed, and deletes its rows (`tombstone.ts`).
@@ -36,11 +36,12 @@ import { Damaged, faultyAnswers } from "./damaged.ts";
 import type { Host } from "./host.ts";
 import { Member } from "./member.ts";
 import type { Replica } from "./reading/replica.ts";
-import { salvageBlock, salvageRows } from "./salvage.ts";
+import { isSalvage, salvage } from "./salvage.ts";
 import { admit } from "./serving/admission.ts";
 import { Bootstrapping } from "./splits/bootstrapping.ts";
 import { measuresOf, statusOf } from "./status.ts";
-import { type Boot, isFault } from "./storage/contract.ts";
+import type { Boot } from "./storage/storage.ts";
+import { isFault } from "./store/errors.ts";
 import { rankIn } from "./tasks/placement.ts";
 import { asRemoved, becomeTombstone, isTombstone } from "./tombstone.ts";
 import type { MemberDeps } from "./wiring.ts";
@@ -56,7 +57,7 @@ export class Node {
   readonly #options: NodeOptions;
   #boot: Boot | null = null;
   #member: Member | null = null;
-  /** Set while this node is copying rows for a new shard. */
+  /** Set while this node is pulling a copy for a new shard. */
   #bootstrapping: Bootstrapping | null = null;
   #damaged: Damaged | null = null;
   /** Identifies this instance, so that a delayed `JoinRequest` can't set up a node that was wiped since. */
@@ -101,7 +102,7 @@ export class Node {
   /** The identity of a tombstone that still has rows to delete. Null for other nodes. */
   get #emptying(): Identity | null {
     const boot = this.#damaged === null ? this.#boot : null;
-    return boot !== null && boot.lastIndex > 0 && isTombstone(boot.identity) ? boot.identity : null;
+    return boot?.isEmptying && isTombstone(boot.identity) ? boot.identity : null;
   }
 
   /** Null for a node that belongs to no shard. */
@@ -220,9 +221,10 @@ export class Node {
     // that the bootstrapping node knows, and so its only way to find the others.
     const known = request.kind === "query" && request.query.kind === "pull" ? this.configuration : null;
     const answer = known === null ? give : (given: Answer) => give({ ...given, voters: votersIn(known) });
-    if (request.kind === "salvage") answer(salvageRows(this.#host.storage, request));
-    else if (request.kind === "salvage-block") salvageBlock(this.#host, request, answer);
-    else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
+    if (isSalvage(request)) {
+      if (this.#boot?.phase === "started") salvage(this.#host, request, answer);
+      else answer(notLeader);
+    } else if (request.kind === "bootstrap") this.#bootstrap(request, timeoutMs / 2, answer);
     else if (request.kind === "join") answer(this.#join(request));
     else if (request.kind === "decommission")
       answer({ kind: "decommission", isDone: this.#decommission(request.identity) });
@@ -284,10 +286,10 @@ export class Node {
    */
   #bootstrap(request: BootstrapRequest, waitMs: number, answer: (answer: BootstrapAnswer) => void): void {
     const report = (): void => {
-      const { state = "initialized", upTo = 0 } = this.#bootstrapping ?? {};
+      const { state = "initialized", upTo = 0, scannedTo = null } = this.#bootstrapping ?? {};
       const member = this.#member;
       const known = member && { members: membersOf(committedConfiguration(member.deps.raft.state)) };
-      answer({ kind: "bootstrap", state, upTo, ...known });
+      answer({ kind: "bootstrap", state, upTo, ...(scannedTo && { scannedTo }), ...known });
     };
     const isWiped = this.#boot === null && request.isSplit;
     if (isWiped) this.#host.storage.assertCurrent();
@@ -304,7 +306,7 @@ export class Node {
     return this.#member?.deps ?? null;
   }
 
-  /** Serves reads directly from this node's rows. Null unless the node is a member. */
+  /** Serves reads directly from this node's map. Null unless the node is a member. */
   get replica(): Replica | null {
     return this.#member?.deps.replica ?? null;
   }

@@ -22,8 +22,8 @@ import { Bucket } from "./archive/bucket.ts";
 import type { HandlerHost, Host } from "./host.ts";
 import type { ObjectCounters } from "./measures.ts";
 import type { Node } from "./node.ts";
-import type { Storage } from "./storage/contract.ts";
-import type { Ballast } from "./storage/database.ts";
+import type { Ballast } from "./storage/ballast.ts";
+import type { Storage } from "./storage/storage.ts";
 
 /** What the host needs from its object. */
 export interface ObjectDeps extends Pick<Host, "storage" | "trace" | "handlers" | "restart"> {

@@ -1,14 +1,18 @@
 // The only place where a node proposes a change to a log. Requests, handlers and background tasks all come
-// through here, so the state that a leader derives from its entries (quotas, load, cached logs) misses none.
+// through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
 import { encodeLogEntry } from "../core/log/entry-codec.ts";
 import { formatOf } from "../core/log/format-of.ts";
+import { SHARDS_LOG } from "../core/log/limits.ts";
 import { holds } from "../core/log/slot.ts";
 import type { LogEntry } from "../core/log/types.ts";
 import type { Incarnation } from "../core/log/view.ts";
 import type { Raft } from "../core/raft/raft.ts";
+import { toIndex } from "../core/raft/types.ts";
+import { withBookkeeping } from "../core/state-machine/bookkeeping.ts";
+import { withDerived } from "../core/state-machine/derived.ts";
+import type { MapReads } from "../core/state-machine/reads.ts";
 import type { Splits } from "./known-splits.ts";
-import type { RecentLogs } from "./storage/recent.ts";
 import type { Transactions } from "./transactions.ts";
 
 interface Deps {
@@ -16,8 +20,9 @@ interface Deps {
   readonly transactions: Transactions;
   readonly splits: Splits;
   readonly write: () => void;
-  readonly logs: RecentLogs;
+  readonly logs: MapReads;
   readonly quotas: { proposed(name: string, entry: LogEntry): void };
+  readonly sweeper: { proposed(entry: LogEntry): void };
   readonly growth: { wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void };
 }
 
@@ -27,8 +32,6 @@ export interface NewEntry {
   /** The name of the log that the entry changes. */
   readonly name: string;
   readonly entry: LogEntry;
-  /** The encoded entry, if the caller already has it. */
-  readonly data?: Uint8Array;
   /** How many writes the entry adds to the load that triggers a split. Defaults to 0. */
   readonly writes?: number;
   /** Set on each entry of a transaction but the last. See `NodeDeps.transaction`. */
@@ -47,27 +50,27 @@ export const mustProposeAgain = (result: ProposeResult): boolean =>
 
 /** Appends an entry to the leader's log and writes it, so that the next decision already sees it. */
 export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
-  const { by, name, entry, data, writes = 0, continues = false } = proposal;
-  const { raft, transactions, splits, logs, quotas, growth, write } = deps;
-  // After a split, the rows of the logs that moved stay here until the splitter deletes them. A task that
-  // scans the rows still finds such a log, and might expire it although it is in use in the other shard.
+  const { by, name, entry, writes = 0, continues = false } = proposal;
+  const { raft, transactions, splits, logs, quotas, sweeper, growth, write } = deps;
+  // After a split, the keys of the logs that moved stay here until the splitter deletes them. A task that
+  // scans the map still finds such a log, and might expire it although it is in use in the other shard.
   const isMoved = by === "task" && "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
   if (isMoved) return "moved";
 
-  const result = transactions.propose(data ?? encodeLogEntry(entry), formatOf(entry), continues);
+  const { role, lastIndex, currentTerm: term } = raft.state;
+  if (role.name !== "leader") return "not-leader";
+  // A split holds the log until one of its own steps releases it.
+  if (transactions.mustWait && name !== SHARDS_LOG) return "busy";
+  const id = { index: toIndex(lastIndex + 1), term };
+  const whole = withBookkeeping(withDerived(entry, id, logs.map), id, logs.map);
+  const result = transactions.propose(encodeLogEntry(whole), formatOf(entry), continues);
   const isAppended = typeof result !== "string";
   if (isAppended) {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.
-    quotas.proposed(name, entry);
+    quotas.proposed(name, whole);
+    sweeper.proposed(whole);
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
-  if (by === "splitter") {
-    // The splitter decides on the rows instead of the cached logs, so it simply invalidates the cache.
-    write();
-    logs.forget();
-  } else if (isAppended) {
-    write();
-    logs.proposed(entry, result.index, result.term);
-  }
+  write();
   return result;
 }

@@ -2,77 +2,67 @@
 // (decision 30). It reads straight from storage and writes nothing, so it works without a leader, and even on
 // a damaged node.
 
-import { continues, decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
+import type { Loss } from "../core/backup/sections.ts";
+import { decodeBlock, isIntactBlock } from "../core/log/entry-codec.ts";
 import { NEVER, splitsIn } from "../core/log/splits.ts";
-import { type Entry, type Index, toIndex } from "../core/raft/types.ts";
-import type { Answer, Failure } from "../protocol/transport/requests.ts";
-import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../protocol/transport/salvage.ts";
+import type { LoggedBatch } from "../core/log/types.ts";
+import { Memtable } from "../core/map/memtable.ts";
+import { toIndex } from "../core/raft/types.ts";
+import { MapReads } from "../core/state-machine/reads.ts";
+import type { SalvageRequest, SalvageSummary } from "../protocol/transport/backup.ts";
+import type { Answer, Failure, Request } from "../protocol/transport/requests.ts";
+import { readPart } from "./backup.ts";
 import type { Host } from "./host.ts";
-import { type Storage, StorageError } from "./storage/contract.ts";
+import { ifIntact } from "./store/errors.ts";
+import type { SalvagedStore } from "./store/salvaged-store.ts";
 
 const failure = (reason: Failure["reason"]): Failure => ({ kind: "failure", reason, leader: null });
 
-/** Returns the next page of rows, whether they are committed or not. */
-export function salvageRows(storage: Storage, request: SalvageRequest): Salvaged | Failure {
-  const boot = storage.load();
-  if (boot?.phase !== "started") return failure("not-leader");
-  const { lastIndex, lastTerm, snapshot } = boot;
-  const page = intactRows(storage, request, lastIndex);
-  // Only a snapshot can leave a log that ends inside a transaction (decision 42). The page may lack the last
-  // row, because a download can resume just after it.
-  const last = intactRows(storage, { ...request, after: toIndex(Math.max(0, lastIndex - 1)) }, lastIndex);
-  const isInside = last.entries.some(continues);
-  const isPartial = lastIndex < snapshot.readableIndex || isInside;
-  return { kind: "salvaged", ...page, lastIndex, lastTerm, isPartial, splits: splitsOf(storage) };
+export const isSalvage = (request: Request): request is SalvageRequest => request.kind.startsWith("salvage");
+
+/** The node must have started. */
+export function salvage(host: Host, request: SalvageRequest, answer: (answer: Answer) => void): void {
+  if (request.kind === "salvage-block") {
+    salvageBlock(host, request, answer);
+    return;
+  }
+  const store = host.storage.salvage();
+  const { lastIndex, lastTerm } = store;
+  if (request.kind === "salvage")
+    answer({ kind: "salvaged", lastIndex, lastTerm, ...readPart(request, store) });
+  else answer(summaryOf(store, host.storage.size()));
 }
 
-/**
- * Reads a page that stops before the first damaged row, and reports that row so that the caller can skip it.
- */
-function intactRows(
-  storage: Storage,
-  { after, bytesMax, countMax }: SalvageRequest,
-  lastIndex: Index,
-): Pick<Salvaged, "entries" | "upTo" | "damaged"> {
-  const read = (to: number): readonly Entry[] =>
-    storage.rows(toIndex(after + 1), toIndex(to), bytesMax, countMax);
-  try {
-    const entries = read(lastIndex);
-    return { entries, upTo: entries.at(-1)?.index ?? lastIndex, damaged: null };
-  } catch (error) {
-    if (!(error instanceof StorageError) || error.index === null) throw error;
-    const { index } = error;
-    return {
-      entries: read(index - 1),
-      upTo: index,
-      damaged: { index, log: storage.logNameOf(index) },
-    };
-  }
+function summaryOf(store: SalvagedStore, storedBytes: number): SalvageSummary {
+  const { lastIndex, lastTerm } = store;
+  const losses: Loss[] = [];
+  if (store.hasDamagedEnd) losses.push({ kind: "loss", cause: "damaged-log", at: lastIndex + 1, keys: null });
+  if (store.isPartial) losses.push({ kind: "loss", cause: "partial-snapshot", at: 0, keys: null });
+  const splits = ifIntact(() => splitsOf(store));
+  return { kind: "salvage-summary", lastIndex, lastTerm, losses, storedBytes, splits };
 }
 
-function splitsOf(storage: Storage): Salvaged["splits"] {
-  try {
-    return splitsIn(storage.steps()).map(({ at, regions, steps }) => ({
-      at,
-      regions,
-      isSplit: steps.split !== NEVER,
-      isReleased: steps.released !== NEVER,
-    }));
-  } catch (error) {
-    if (error instanceof StorageError) return null;
-    throw error;
-  }
+function splitsOf(store: SalvagedStore): SalvageSummary["splits"] {
+  const map = new Memtable(store.pages);
+  for (const entry of store.entries(toIndex(store.mapIndex + 1), store.lastIndex))
+    for (const change of store.apply(entry)) map.apply(change);
+  return splitsIn(new MapReads(map).steps()).map(({ at, regions, steps }) => ({
+    at,
+    regions,
+    isSplit: steps.split !== NEVER,
+    isReleased: steps.released !== NEVER,
+  }));
 }
 
 /**
  * Answers with the batches in one block of an archived segment. It reads no rows, since any may be damaged.
  */
-export function salvageBlock(
+function salvageBlock(
   { archive }: Host,
-  { name, offset, block }: SalvageBlockRequest,
+  { name, offset, block }: Extract<SalvageRequest, { readonly kind: "salvage-block" }>,
   answer: (answer: Answer) => void,
 ): void {
-  const give = (entries: readonly Entry[] | null): void => answer({ kind: "salvaged-block", entries });
+  const give = (batches: readonly LoggedBatch[] | null): void => answer({ kind: "salvaged-block", batches });
   const unavailable = (): void => answer(failure("archive-unavailable"));
   if (archive === null) unavailable();
   archive?.get(name, offset, block.length, (bytes) => {

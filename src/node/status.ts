@@ -2,7 +2,7 @@ import { membersOf, suffrageOf } from "../core/raft/configuration.ts";
 import { NEWEST_FORMAT } from "../core/raft/format.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
 import type { LoadStatus, MemberMeasures, PeerStatus, Status } from "../protocol/transport/status.ts";
-import type { Boot } from "./storage/contract.ts";
+import type { Boot } from "./storage/storage.ts";
 import type { MemberDeps } from "./wiring.ts";
 
 type Deps = Pick<
@@ -13,6 +13,7 @@ type Deps = Pick<
   | "counters"
   | "load"
   | "waiting"
+  | "storage"
   | "placement"
   | "growth"
   | "splitter"
@@ -28,7 +29,7 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
   const state = member?.raft.state;
   const { configuration, configurationIndex } = state ?? identity;
   const { lastIndex, lastTerm, snapshot } = state ?? boot;
-  const { alarms = 0, calls = 0, rows = 0 } = member?.counters ?? {};
+  const { alarms = 0, calls = 0 } = member?.counters ?? {};
   // The fields are listed one by one because spreads are slow, and the simulator calls this after every step.
   const status: Status = {
     identity,
@@ -50,7 +51,7 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
     snapshotIndex: snapshot.index,
     corruptEntries: member?.raft.corruptEntries ?? 0,
     asleep: state !== undefined && state.sleepState !== null,
-    counters: { alarms, calls, rows },
+    counters: { alarms, calls, rows: member?.storage.writes ?? 0 },
   };
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
@@ -95,7 +96,7 @@ export function measuresOf(
   return {
     ...counters.measures(raft.state),
     tenants: limiter.busiest(TENANTS_MAX).map((one) => ({ ...one, ...load.of(one.tenant) })),
-    storageObsoleteBytes: storage.obsoleteBytes(raft.state.commitIndex),
+    storageObsoleteBytes: storage.store.space.obsoleteBytes,
     storageLimitBytes: storageLimit.highWaterMark,
     storageIsFull: storageLimit.isFull,
     storageIsExhausted: storageLimit.isExhausted,

@@ -4,9 +4,9 @@ import type { NodeDeps } from "./host.ts";
 import type { Quotas } from "./requests/quotas.ts";
 import { Growth } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
+import { Cleaner } from "./tasks/cleaner.ts";
 import { Compaction } from "./tasks/compaction.ts";
 import { Decommissioner } from "./tasks/decommissioner.ts";
-import { Forgetter } from "./tasks/forgetter.ts";
 import { Placement } from "./tasks/placement.ts";
 import { Replacer } from "./tasks/replacer.ts";
 import { Scrubber } from "./tasks/scrubber.ts";
@@ -27,23 +27,23 @@ export function createTasks(
   const { archive } = deps.host;
   const placement = new Placement(deps);
   const storageLimit = new StorageLimit(deps, hints);
-  const compaction = new Compaction(deps, storageLimit);
   const growth = new Growth(deps, storageLimit, splitter, hints);
+  const sweeper = new Sweeper(deps, hints);
   const archiving = archive ? [new Archiver(deps, archive, hints), new Reclaimer(deps, archive, hints)] : [];
   const tasks: readonly BackgroundTask[] = [
     splitter,
     placement,
     new Replacer(deps),
     new Decommissioner(deps, hints),
-    new Sweeper(deps, hints),
-    new Forgetter(deps, compaction, hints),
+    sweeper,
+    new Cleaner(deps, hints),
     ...archiving,
     storageLimit,
     quotas,
     growth,
     new Scrubber(deps),
-    // Compaction comes last, so that it sees the entries that the other tasks have proposed.
-    compaction,
+    // Compaction comes last, because the other tasks may read the entries that it drops.
+    new Compaction(deps, storageLimit),
   ];
-  return { tasks, placement, storageLimit, compaction, growth };
+  return { tasks, placement, storageLimit, sweeper, growth };
 }

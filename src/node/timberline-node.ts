@@ -13,6 +13,7 @@ import { CodecError } from "../core/log/packed.ts";
 import type { Identity } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import { softInvariants } from "../core/soft-invariant.ts";
+import type { NodeOptions } from "../protocol/platform/node-options.ts";
 import { type NodeVars, optionsFrom } from "../protocol/platform/node-options.ts";
 import { accountLimitIn } from "../protocol/transport/account-limit.ts";
 import { originOf, ownPath, refuseOutsider } from "../protocol/transport/boundary.ts";
@@ -23,15 +24,16 @@ import { decodeCall, encodeReply } from "../protocol/transport/request-codec.ts"
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { Status } from "../protocol/transport/status.ts";
 import { Alarm } from "./alarm.ts";
-import { ObjectCalls } from "./handlers/object-calls.ts";
+import { ObjectCalls } from "./handlers/turns/object-calls.ts";
 import { ObjectCounters, servedLine } from "./measures.ts";
 import { Node } from "./node.ts";
 import { ObjectHost } from "./object-host.ts";
 import type { FanOutOptions } from "./reading/fan-out.ts";
 import type { Sockets } from "./sessions/sockets.ts";
-import type { Storage } from "./storage/contract.ts";
-import { Ballast, type Database, isFullError } from "./storage/database.ts";
-import { SqliteStorage } from "./storage/sqlite.ts";
+import { Ballast, isFullError } from "./storage/ballast.ts";
+import { Storage } from "./storage/storage.ts";
+import type { Database } from "./store/database.ts";
+import { StoreMemory } from "./store/memory.ts";
 
 /**
  * An alarm that is this late counts as lost and is set again. If it was merely delayed, for example by
@@ -45,6 +47,9 @@ const ALARM_LOST_AFTER_MS = 2_000;
  * is then remembered there.
  */
 const endedFull = new Set<string>();
+
+/** The nodes of an isolate share its memory. */
+const memory = new StoreMemory();
 
 /**
  * The ids of objects that stopped because the account reached a limit. They can't store that fact, but the
@@ -95,7 +100,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
     const options = optionsFrom(env);
     const host = new ObjectHost({
       counters: this.#counters,
-      storage: this.openStorage(),
+      storage: this.openStorage(options),
       ballast: new Ballast(this.#counted().sql, endedFull.delete(ctx.id.toString())),
       alarm: this.#alarm,
       nodes,
@@ -128,8 +133,8 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
   }
 
   /** Where this node keeps its state. */
-  protected openStorage(): Storage {
-    return new SqliteStorage(this.#counted());
+  protected openStorage(options: NodeOptions): Storage {
+    return new Storage(this.#counted(), memory, options.store);
   }
 
   /**

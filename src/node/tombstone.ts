@@ -7,7 +7,7 @@
 
 import { type Identity, isMember } from "../core/raft/configuration.ts";
 import type { Host } from "./host.ts";
-import type { Boot } from "./storage/contract.ts";
+import type { Boot } from "./storage/storage.ts";
 
 export const isTombstone = ({ id, configuration }: Identity): boolean =>
   id < configuration.nextId && !isMember(configuration, id);

@@ -1,6 +1,6 @@
 // Transactions: consecutive entries that commit all or none (decision 42).
 //
-// Each entry but the last is marked as `continues`. The leader writes them atomically, and no AppendEntries
+// Each entry but the last is marked as `continues`. The leader writes them in one cycle, and no AppendEntries
 // ends at a marked entry (`core/raft/replicate.ts`). So the majority that commits the first entry holds all
 // of them, and so does every later leader.
 
@@ -8,34 +8,37 @@ import { markContinues } from "../core/log/entry-codec.ts";
 import { TRANSACTION_FORMAT } from "../core/log/format-of.ts";
 import type { Raft } from "../core/raft/raft.ts";
 import { type Index, invariant } from "../core/raft/types.ts";
-import type { WriteBehind } from "./storage/write-behind.ts";
+import type { RaftStore } from "./store/raft-store.ts";
 
 /** Passes proposals to Raft, and checks that those of a transaction form one unbroken run of entries. */
 export class Transactions {
   readonly #raft: Raft;
-  readonly #storage: WriteBehind;
+  readonly #store: RaftStore;
   readonly #write: () => void;
   #isOpen = false;
   /** The last entry of the open transaction, if it has any. */
   #last: { readonly index: Index; readonly continues: boolean } | null = null;
 
-  constructor(raft: Raft, storage: WriteBehind, write: () => void) {
+  constructor(raft: Raft, store: RaftStore, write: () => void) {
     this.#raft = raft;
-    this.#storage = storage;
+    this.#store = store;
     this.#write = write;
+  }
+
+  /** Whether the store has no room for the next entry. A transaction that has begun always ends. */
+  get mustWait(): boolean {
+    return !this.#isOpen && !this.#store.takesEntries(this.#raft);
   }
 
   /** See `NodeDeps.transaction`. */
   run(body: () => void, format = TRANSACTION_FORMAT): boolean {
     invariant(!this.#isOpen, "transactions don't nest");
-    if (!this.#raft.admitsTransaction) return false;
+    if (!this.#raft.admitsTransaction || this.mustWait) return false;
     if (!this.#raft.allowFormat(Math.max(format, TRANSACTION_FORMAT))) return false;
     this.#write();
     this.#isOpen = true;
-    this.#storage.transaction(() => {
-      body();
-      invariant(this.#last?.continues !== true, "a transaction has no last entry");
-    });
+    body();
+    invariant(this.#last?.continues !== true, "a transaction has no last entry");
     this.#isOpen = false;
     this.#last = null;
     return true;

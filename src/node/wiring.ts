@@ -1,5 +1,4 @@
 import { continues } from "../core/log/entry-codec.ts";
-import { Raft } from "../core/raft/raft.ts";
 import { RateLimiter } from "../isolate/rate-limiter.ts";
 import { Clock } from "../isolate/time.ts";
 import type { NodeOptions } from "../protocol/platform/node-options.ts";
@@ -17,10 +16,10 @@ import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
+import { SharedCycles } from "./shared-cycles.ts";
 import { Splitter } from "./splits/splitter.ts";
-import type { Boot } from "./storage/contract.ts";
-import { RecentEntries, RecentLogs } from "./storage/recent.ts";
-import { WriteBehind } from "./storage/write-behind.ts";
+import { MemberStorage } from "./storage/member-storage.ts";
+import type { Boot } from "./storage/storage.ts";
 import { createTasks } from "./task-list.ts";
 import { rankIn } from "./tasks/placement.ts";
 import type { TrimPermit } from "./tasks/sweeper.ts";
@@ -37,31 +36,34 @@ interface DriveLoop extends Pick<NodeDeps, "enter" | "write"> {
 
 /** Creates a member's components from its stored state, and connects them. */
 export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLoop) {
-  const { identity, hardState, sleepState, lastIndex, lastTerm, snapshot } = boot;
-  const storage = new WriteBehind(host.storage);
+  const { identity, hardState } = boot;
+  const storage = new MemberStorage(host.storage);
   const clock = new Clock(() => host.now());
   const now = (): number => clock.now();
-  const log = new RecentEntries(storage);
   const ranked = { ...options, ...rankIn(options.leaderRegions, identity.region) };
   const base = { configuration: identity.configuration, index: identity.configurationIndex };
-  const stored = { id: identity.id, base, log, hardState, sleepState, lastIndex, lastTerm, snapshot };
-  const raft = new Raft(
-    { ...stored, options: ranked, continues, random: () => host.random(), trace: host.trace },
-    now(),
-  );
+  const settings = { id: identity.id, hardState, base, options: ranked, continues, trace: host.trace };
+  const raft = storage.store.boot({ ...settings, random: () => host.random() }, now(), storage);
+  // A node that starts asleep knows that its whole log is committed.
+  storage.commit(raft.state.commitIndex);
   const splits = new Splits(identity, raft, storage);
-  // Reading the slots verifies the steps of splits. A leader with a damaged step must not resume its term.
-  if (raft.state.role.name === "leader") splits.slotsAt(lastIndex);
-  const logs = new RecentLogs(raft.state, storage);
+  // A leader that can't read its steps must not resume its term.
+  if (raft.state.role.name === "leader") splits.slotsAt(boot.lastIndex);
+  storage.store.holdFrom(() => splits.heldIndex);
+  const logs = storage.latest;
   const counters = new NodeCounters(() => host.now());
   // A node that starts asleep knows its leader already.
   counters.watchLeader(raft.state);
-  const transactions = new Transactions(raft, storage, loop.write);
+  const transactions = new Transactions(raft, storage.store, loop.write);
   const transaction: NodeDeps["transaction"] = (body, format) => transactions.run(body, format);
-  // Proposals need the quotas and the growth task, which are created below. No constructor proposes.
-  const proposeAlone = (entry: NewEntry): ProposeResult =>
-    proposeEntry({ raft, transactions, splits, logs, quotas, growth, write: loop.write }, entry);
-  const propose = (entry: NewEntry): ProposeResult => handlers.propose(entry);
+  // Proposals need the quotas and two tasks, which are created below. No constructor proposes.
+  const proposeToRaft = (entry: NewEntry): ProposeResult =>
+    proposeEntry({ raft, transactions, splits, logs, quotas, sweeper, growth, write: loop.write }, entry);
+  const sharedCycles = new SharedCycles({ ...loop, host, storage, now });
+  const propose = (entry: NewEntry): ProposeResult => {
+    if (entry.by === "request") sharedCycles.clientWrites();
+    return handlers.propose(entry);
+  };
   const node = {
     ...loop,
     host,
@@ -87,11 +89,11 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const splitter = new Splitter(node);
   const permitted: TrimPermit = (log, before) => handlers.store?.retention.permitted(log, before) ?? 0;
   const background = createTasks({ ...node, permitted }, hints, splitter, quotas);
-  const { storageLimit, growth } = background;
+  const { storageLimit, sweeper, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector(node);
   const handlers = new Handlers(
-    { ...node, propose: proposeAlone, logs, replica, storageLimit },
+    { ...node, propose: proposeToRaft, logs, replica, storageLimit, sharedCycles },
     detector,
     hints,
   );
@@ -102,7 +104,6 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     ...background,
     tasks,
     handlers,
-    log,
     /** The logs as of the leader's last entry, committed or not. */
     logs,
     limiter,

@@ -15,7 +15,7 @@ import type { NodeId } from "../core/raft/types.ts";
 import { nullIfProblem, ProblemError } from "../protocol/http/problem.ts";
 import { distance, distanceBetween } from "../protocol/platform/regions.ts";
 import { type AnswerOf, type DoneAnswer, mayRunAgain } from "../protocol/transport/answers.ts";
-import { NoSqliteError } from "../protocol/transport/classes.ts";
+import { UnusableStorageError } from "../protocol/transport/classes.ts";
 import type { EraseRequest } from "../protocol/transport/erasure.ts";
 import type {
   HandlerRequest,
@@ -87,7 +87,7 @@ export class LeaderCall<R extends RoutedRequest> {
       const answer = await this.#untilAnswered();
       if (!attempts.mayHaveHappened || this.#coversAllCopies(answer)) return answer;
     } catch (error) {
-      const saysNothingHappened = error instanceof ProblemError || error instanceof NoSqliteError;
+      const saysNothingHappened = error instanceof ProblemError || error instanceof UnusableStorageError;
       if (!attempts.mayHaveHappened || !saysNothingHappened) throw error;
     } finally {
       attempts.end();

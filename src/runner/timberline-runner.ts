@@ -1,6 +1,6 @@
 import { DurableObject, exports } from "cloudflare:workers";
 import type { Invocation, JobResult, Report } from "../core/handlers/invocation.ts";
-import { decodeValue } from "../core/handlers/state.ts";
+import { unpack } from "../core/log/packed.ts";
 import { outages } from "../isolate/outages.ts";
 import { byTimer } from "../isolate/time.ts";
 import type { Env } from "../protocol/platform/env.ts";
@@ -45,7 +45,7 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     if (path === CLASS_PATH) return new Response(RUNNER_CLASS);
     if (this.#runner.needsReset && this.#accepted === 0)
       this.ctx.abort("restarting the runner, because a handler timed out and ignored its abort signal");
-    const invocation = decodeValue<Invocation>(new Uint8Array(await request.arrayBuffer()));
+    const invocation = unpack(new Uint8Array(await request.arrayBuffer()))[0] as Invocation;
     const refusal = this.#refusalOf(invocation);
     if (refusal !== null) return new Response(frameOf(invocation.jobs.map((_, at) => [at, refusal])));
     const { readable, writable } = new IdentityTransformStream();

@@ -86,11 +86,11 @@ async function nodeBytes(): Promise<number> {
   return Math.max(...members.map((member) => member.storage_bytes));
 }
 
-const [rounds, quotaBytes] = [12, 2_000_000];
-/** Obsolete rows that a node may keep until it collects them, bytes. */
-const garbageBytes = 4_194_304;
+const [rounds, quotaBytes] = [20, 2_000_000];
+/** Replaced values that a node may still keep in its Raft log: 8 MiB after its checkpoint, and 2 before. */
+const replacedBytes = 10_485_760;
 
-describe("with heartbeats, which let the nodes collect garbage,", () => {
+describe("with heartbeats, which let the nodes free space,", () => {
   beforeAll(async () => {
     await cluster.stop();
     Object.assign(timing, {
@@ -117,7 +117,7 @@ describe("with heartbeats, which let the nodes collect garbage,", () => {
           // The last type of body is the most general one, and so the largest.
           await statusOf(probes.findLast(({ path }) => path === probes[0]?.path) as Probe);
         }
-      await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + garbageBytes);
+      await expect.poll(nodeBytes).toBeLessThanOrEqual(before + quotaBytes + replacedBytes);
     },
   );
 });

@@ -1,18 +1,21 @@
 import { expect, test } from "vitest";
+import { keptFigures } from "../../scripts/bench/figures.ts";
+import { ORDERS_PER_SECOND } from "../../scripts/bench/reference/workload.ts";
 import { countWork } from "../../scripts/cost/count.ts";
-import { compare, distancesOf, TOLERANCE, tellMonth } from "../../scripts/cost/month.ts";
+import { compare, distancesOf, fullWorkOf, scaled, TOLERANCE, tellMonth } from "../../scripts/cost/month.ts";
+import { shopLoad, shopRecords } from "../../scripts/cost/shop.ts";
 import { priceOf, prices, workOf } from "../../src/tools/cli/cost.ts";
 import { searchSize } from "../suite/nightly.ts";
 
 const three = ["wnam", "enam", "weur"];
-const shop = { handlers: 1, emits: true };
+const shop = { handlers: 1, emitting: 1 };
 
 const usual = [
   { what: "ten logs and a reader", regions: three, terms: { appendsPerS: 10, logs: 10, readers: 1 } },
   {
     what: "a handler that waits, many logs and distant producers",
     regions: three,
-    terms: { appendsPerS: 5, logs: 40, producers: 6, waitMs: 200, ...shop },
+    terms: { appendsPerS: 5, logs: 40, waitMs: 200, ...shop },
   },
   { what: "lone orders in one region", regions: ["wnam"], terms: { appendsPerS: 0.4, ...shop } },
 ];
@@ -32,15 +35,23 @@ test.concurrent.for(searchSize({ usual, nightly: [...usual, retention, calls] })
   "the model is within 10 % of the bill for $what",
   { retry: 3 },
   async ({ regions, terms }, { annotate }) => {
-    const places = { nodes: regions, producers: "producers" in terms ? regions : ["wnam"] };
+    const places = { nodes: regions, producers: "waitMs" in terms ? regions : ["wnam"] };
     const load = { readers: 0, ...distancesOf(places), ...terms };
-    // Each node deletes its trimmed rows in bursts, at its own times. A short bill may miss half of them.
-    const seconds = terms === retention.terms ? 50 : 15;
-    const { text, off } = compare(workOf(load), await countWork(load, places, seconds), load);
+    const { text, off } = compare(workOf(load), await countWork(load, places, 15), load);
     await annotate(text);
     expect(Math.abs(off), text).toBeLessThanOrEqual(TOLERANCE);
   },
 );
+
+test("the model is within 10 % of the aged shop's published bill, which has checkpoints", () => {
+  const load = shopLoad(ORDERS_PER_SECOND);
+  const { text, off } = compare(
+    fullWorkOf(load, shopRecords),
+    scaled(keptFigures().bills.shop, ORDERS_PER_SECOND),
+    load,
+  );
+  expect(Math.abs(off), text).toBeLessThanOrEqual(TOLERANCE);
+});
 
 test("retention bounds the storage of a month, but not that of the outputs", () => {
   const load = { appendsPerS: 10, readers: 0, nodes: 1, roundTripMs: 0 };

@@ -1,6 +1,6 @@
 /**
  * The rows that common workloads write, as the strict runtime bills them: three distant nodes with the
- * settings of production. docs/explanation/cost.md states these counts.
+ * settings of production. These short runs have no checkpoint: see `test/workerd/goals.test.ts`.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout } from "node:timers/promises";
@@ -22,15 +22,13 @@ const vars = { TIMBERLINE_DISTANT: "on", TIMBERLINE_ADMIN_TOKEN: "admin" };
 describe.concurrent("ten appends a second", () => {
   const cluster = useCluster({ vars: { TIMBERLINE_DISTANT: "on" } });
 
-  // The bounds of the worst cases, 9.8 and 21.8, are the bills of indexes that have every row.
   test.for([
-    { to: "ten logs", logs: 10, most: 6 },
-    { to: "one log, each by a new producer", logs: 1, hasIds: true, most: 9.8 },
-    { to: "so many logs that none gets two", logs: 74, most: 9.8 },
-    { to: "a new log each", logs: 0, most: 21.8 },
-    // This bound is the tightest, so it comes when the other clusters have started.
-    { to: "one log", logs: 1, most: 4 },
-  ])("to $to write at most $most rows each", inTurn, async ({ logs: length, hasIds, most }, { annotate }) => {
+    { to: "ten logs", logs: 10 },
+    { to: "one log, each by a new producer", logs: 1, hasIds: true },
+    { to: "so many logs that none gets two", logs: 74 },
+    { to: "a new log each", logs: 0 },
+    { to: "one log", logs: 1 },
+  ])("to $to write at most 4 rows each", inTurn, async ({ logs: length, hasIds }, { annotate }) => {
     const client = new Client(cluster.url, LEADER).library;
     const newLog = () => client.log(randomUUID());
     const logs = Array.from({ length }, newLog);
@@ -40,14 +38,13 @@ describe.concurrent("ten appends a second", () => {
     );
     await annotate(`${rows} rows`);
     expect(rows).toBeGreaterThan(3);
-    expect(rows).toBeLessThanOrEqual(most);
+    expect(rows).toBeLessThanOrEqual(4);
   });
 });
 
-// The second lone order starts the runs of the sparse index, so the bill includes their index rows.
 test.concurrent.for([
-  { how: "at five a second", run: { rate: 5, warmUp: 15, count: 32 }, most: 13 },
-  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 12 }, most: 18 },
+  { how: "at five a second", run: { rate: 5, warmUp: 15, count: 32 }, most: 8 },
+  { how: "alone", run: { rate: 0.4, warmUp: 1, count: 12 }, most: 15 },
 ])("an order with its invoice, $how, writes at most $most rows", attempts, ({ run, most }, { annotate }) =>
   withShop({}, false, async ({ url }) => {
     const client = new Client(url, LEADER);
@@ -56,8 +53,7 @@ test.concurrent.for([
     await annotate(`${rows} rows`);
     // The last invoice may be in flight.
     expect(tail).toBeGreaterThanOrEqual(run.warmUp + run.count - 1);
-    // With fewer rows, a stall has let the orders share their entries.
-    expect(rows).toBeGreaterThan(9);
+    expect(rows).toBeGreaterThan(3);
     expect(rows).toBeLessThanOrEqual(most);
   }),
 );

@@ -145,7 +145,7 @@ async function pullersLeft({ directory }: ChaosCluster): Promise<readonly string
   return readPullers(directory).map((node) => `the node ${node} still pulls`);
 }
 
-/** Once nothing is left to do, a shard has healed, falls asleep, and all its members have the same rows. */
+/** Once nothing is left to do, a shard has healed, falls asleep, and all its members have the same map. */
 async function findingsAtRest(scene: Scene, shard: string): Promise<readonly string[]> {
   const { url, directory } = scene.cluster;
   const flaws = await flawsLeft(scene, shard);
@@ -153,5 +153,5 @@ async function findingsAtRest(scene: Scene, shard: string): Promise<readonly str
   if (!(await until(async () => (await statusOf(url, shardQuery(shard))).asleep, WAIT_TIMEOUT_MS)))
     return ["the cluster does not come to rest"];
   const { voters } = (await statusOf(url, shardQuery(shard))).configuration;
-  return judgeReplicas(readReplicas(directory, shard).filter(({ node }) => voters.includes(node)));
+  return judgeReplicas(readReplicas(directory, shard, voters));
 }

@@ -1,11 +1,9 @@
-import { decide } from "../../src/core/log/decide.ts";
 import { withFingerprint } from "../../src/core/log/fingerprint.ts";
 import { appendCommand, createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command, ProducerTuple } from "../../src/core/log/types.ts";
 import { appendedJson } from "../../src/protocol/records/schemas.ts";
 import { refusalProblem } from "../../src/routing/refusal.ts";
-import { begun, lastIndex, run } from "../node/storage/fixture.ts";
-import { memoryStorage } from "../node/storage/node-database.ts";
+import { Machine, run } from "../core/state-machine/machine.ts";
 
 /** An append, as a session sends it. */
 export interface Append {
@@ -22,7 +20,7 @@ const now = 1_000;
 export class FakeLog {
   /** The values of all records that it ever had, by their sequence numbers. */
   readonly values: unknown[] = [];
-  readonly #storage = begun(memoryStorage());
+  readonly #machine = new Machine();
 
   constructor() {
     this.create();
@@ -33,7 +31,7 @@ export class FakeLog {
   }
 
   run(command: Command): void {
-    run(this.#storage, [command], { now });
+    run(this.#machine, [command], { now });
   }
 
   /** Throws the problem of a refusal. */
@@ -53,10 +51,7 @@ export class FakeLog {
       closes: close,
       contentType: isJson ? "application/json" : null,
     });
-    const decision = decide(command, this.#storage.view(lastIndex(this.#storage)), now);
-    this.run(command);
-    const outcome =
-      decision.kind === "answer" ? decision.outcome : decision.outcome(lastIndex(this.#storage), 1);
+    const outcome = this.#machine.run(command);
     if (outcome.kind === "refused") throw refusalProblem(outcome.refusal, "orders");
     if (outcome.kind !== "appended") throw new Error(`an append was ${outcome.kind}`);
     if (!outcome.duplicate) this.values.push(...records.map(({ json }) => json));

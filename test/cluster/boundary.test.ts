@@ -4,7 +4,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { encodeValue } from "../../src/core/handlers/state.ts";
+import { encodeValue } from "../../src/core/handlers/typed-metadata.ts";
 import { bundleWorker } from "../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../src/tools/local/runtime.ts";
 import { batchOf } from "../core/handlers/records.ts";

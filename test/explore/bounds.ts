@@ -23,7 +23,7 @@ export interface Bounds {
   readonly delegations: number;
   /** Reads for which the leader appends a no-op at once. */
   readonly writingReads: number;
-  /** Times that a leader compacts its log as far as it may. Only a start with maps allows it. */
+  /** Times that a leader compacts its log as far as it may. */
   readonly compactions: number;
 }
 

@@ -8,9 +8,9 @@ import type { Message } from "../../src/core/raft/messages.ts";
 import type { Raft } from "../../src/core/raft/raft.ts";
 import { mayTrail } from "../../src/core/raft/ready.ts";
 import { type NodeId, toIndex } from "../../src/core/raft/types.ts";
-import { both, type Disk, type Image, type Outputs } from "../core/raft/harness/disk.ts";
+import { both, Disk, type Image, type Outputs } from "../core/raft/harness/disk.ts";
 import { bytesOf } from "../core/raft/harness/entries.ts";
-import { compactAll, diskOf } from "./copies.ts";
+import { compactAll } from "./copies.ts";
 import { atOnce, type Core, electionDue, heartbeatDue, options, rebase, silentFor } from "./time.ts";
 import { proposeTransaction } from "./transactions.ts";
 
@@ -58,7 +58,7 @@ const nothing: Outputs = { messages: [], reads: [] };
 
 /** A node that has just started from its disk. */
 export function boot(id: NodeId, image: Image, configuration: Configuration): NodeState {
-  const core = coreOf(start(id, diskOf(image), configuration), atOnce);
+  const core = coreOf(start(id, new Disk(image), configuration), atOnce);
   return { core, written: image, durable: image, held: nothing, isWriting: false };
 }
 
@@ -152,7 +152,7 @@ function sync(node: NodeState): Applied {
 }
 
 function run(node: NodeState, now: number, act: (raft: Raft, disk: Disk) => void, maySleep = false): Applied {
-  const disk = diskOf(node.written);
+  const disk = new Disk(node.written);
   const raft = start(node.core.id, disk, node.core.configuration);
   Object.assign(raft.state, structuredClone(node.core));
   act(raft, disk);

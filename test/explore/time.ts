@@ -44,8 +44,6 @@ export function rebase(core: Core, now: number): void {
     progress.ackedAt = recent(progress.ackedAt);
     // Only a change of members asks for it.
     progress.answeredAt = progress.ackedAt;
-    // Only a node without a map uses it, and such a node compacts nothing here.
-    progress.advancedAt = 0;
     const { copy } = progress;
     if (copy === null) continue;
     // A pin does not expire, but `rest` ends that of an absent peer. After `silence`, a chunk counts as lost.

@@ -1,6 +1,5 @@
 import { expect, it, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
 import { costMs } from "../../src/isolate/rate-limiter.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import { Listener } from "./follower.ts";
@@ -27,7 +26,7 @@ function archived() {
     node.flush();
     bucket.settle();
   }
-  const incarnation = node.machine.storage.view(toIndex(1_000)).incarnation("a");
+  const incarnation = node.node.deps?.logs.incarnation("a");
   if (incarnation?.state.archived !== 2) throw new Error("the records are not archived");
   const bounds = { pageRecords: 1, pageBytes: 1, roundBytes: 1_000_000, stallMs: 30_000 };
   const fanOut = new FanOut(() => node.node.replica, node.machine, bounds);

@@ -4,17 +4,18 @@ import { ITEM_BYTES } from "../../src/core/log/metadata.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { toSeq } from "../../src/core/log/types.ts";
-import type { LogView } from "../../src/core/log/view.ts";
 import { Raft } from "../../src/core/raft/raft.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import type { MapReads } from "../../src/core/state-machine/reads.ts";
 import { usageOf } from "../../src/node/reading/usage.ts";
 import type { ArchiveOptions } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, PageQuery, PageResult, PageStart } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { eagerStore } from "../simulation/scripted/world.ts";
 import { Leader, options as plainOptions } from "./leader.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import { appendTo, forkOf } from "./storage/fixture.ts";
-import { damageEntries, lostEntry } from "./storage/stored.ts";
+import { storedBatches } from "./storage/stored.ts";
 
 const archive: ArchiveOptions = {
   rule: { afterBytes: 40, afterAgeMs: null },
@@ -32,7 +33,7 @@ class Archived {
 
   constructor(commands: readonly Command[], archiving: ArchiveOptions = archive, sleepAfterMs = 0) {
     this.leader = new Leader({
-      options: { trailingEntries: 1, archive: archiving, sleepAfterMs },
+      options: { store: eagerStore, archive: archiving, sleepAfterMs },
       prepare: (machine) => machine.useArchive(this.bucket),
     });
     for (const command of commands) this.do(command);
@@ -89,17 +90,12 @@ class Archived {
     return answer.result;
   }
 
-  get view(): LogView {
-    return this.leader.machine.storage.view(toIndex(1_000_000));
+  get view(): MapReads {
+    return this.leader.node.deps?.logs ?? expect.fail("no member");
   }
 
   archived(name: string): number {
     return this.view.incarnation(name)?.state.archived ?? 0;
-  }
-
-  /** The rows that are left. */
-  get rows(): number {
-    return this.leader.machine.storage.rows(toIndex(1), toIndex(1_000_000), 1_000_000, 1_000).length;
   }
 }
 
@@ -136,12 +132,6 @@ describe("old records", () => {
     expect(node.rest().archived("a")).toBeGreaterThan(0);
   });
 
-  it.each([4, 6])("are not archived past record %i, if the leader has lost its row", (start) => {
-    const node = new Archived([createCommand("a"), ...batches("a", 40)], { ...archive, blockBytes: 10_000 });
-    damageEntries(node.leader.machine.database, (entry) => entry.start === start, lostEntry);
-    expect(node.rest().archived("a")).toBeLessThanOrEqual(start);
-  });
-
   it("go into segments of about the size that is set, also if their entries are far larger than they are", () => {
     const producer = (seq: number) => ({ id: "p".repeat(255), epoch: 0, seq });
     const appends = Array.from({ length: 60 }, (_, seq) =>
@@ -161,18 +151,16 @@ describe("old records", () => {
     cluster.do(forkOf("a", "a2"));
     cluster.do({ kind: "trim", name: "a2", before: 1 });
     cluster.do({ kind: "delete", name: "a" });
-    const { storage } = cluster.rest().leader.machine;
-    const usage = usageOf({ prefix: "a", after: null }, storage, toIndex(1_000_000));
+    const { view } = cluster.rest();
+    const usage = usageOf({ prefix: "a", after: null }, view);
     expect(usage.bytes).toBe(2 * ITEM_BYTES + bytes);
   });
 
-  it("move to segments, and their rows go", () => {
+  it("move to segments, and leave the map", () => {
     const cluster = filled();
     const [segments, archived] = [cluster.bucket.objects.size, cluster.archived("a")];
     expect([segments, archived]).toEqual([2, 24]);
-    // Rows go once their entry and another one are compacted.
-    for (const command of [createCommand("b"), createCommand("c"), createCommand("d")]) cluster.do(command);
-    expect(cluster.rest().rows).toBe(segments + (40 - archived) / 2 + 3);
+    expect(storedBatches(cluster.leader.machine.database)).toHaveLength((40 - archived) / 2);
     expect(cluster.page("a")).toMatchObject({ from: 0, next: 40, tail: 40, complete: true });
   });
 

@@ -1,203 +1,202 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
-import type { Message } from "../../src/core/raft/messages.ts";
-import { type Entry, toIndex } from "../../src/core/raft/types.ts";
-import { evaluate } from "../../src/node/reading/queries.ts";
-import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
-import { between } from "../core/raft/harness/messages.ts";
-import { SoloNode } from "../simulation/scripted/solo-node.ts";
-import { Leader, options as leaderOptions } from "./leader.ts";
-import {
-  appendTo,
-  begun,
-  command,
-  everything,
-  forkOf,
-  madeLog,
-  noop,
-  persist,
-  run,
-} from "./storage/fixture.ts";
-import { memoryStorage } from "./storage/node-database.ts";
-
-const options = { ...leaderOptions, trailingEntries: 3, obsoleteRowsMax: 2 };
-
-const ask = (kind: "create" | "delete"): Request => ({
-  kind: "command",
-  command: kind === "create" ? createCommand("a") : { kind, name: "a" },
-});
-const append: Request = { kind: "command", command: appendTo("a") };
-
-const newFollower = (): SoloNode => new SoloNode({ id: 2, voters: 3, options });
-
-describe("a node compacts its log", () => {
-  it("to a few trailing entries, and removes a bounded number of obsolete rows with each input", () => {
-    const leader = new Leader({ options });
-    const { machine, node } = leader;
-    const rows = (): number => machine.storage.rows(toIndex(1), everything, 1_000_000, 1_000).length;
-    const input = (run: () => void): void => {
-      const before = rows();
-      run();
-      expect(before - rows()).toBeLessThanOrEqual(options.obsoleteRowsMax);
-    };
-    const run = (request: Request): void => {
-      input(() => node.request(request, 5_000, true, () => {}));
-      while (machine.gate.pendingSyncs > 0) input(() => machine.gate.flush());
-      const { commitIndex = 0, snapshotIndex = 0 } = node.status() ?? {};
-      expect(commitIndex - snapshotIndex).toBeLessThanOrEqual(2 * options.trailingEntries);
-    };
-    run(ask("create"));
-    for (let i = 0; i < 10; i++) run(append);
-    run(ask("delete"));
-    for (let i = 0; i < 20; i++) run(i % 2 === 0 ? ask("create") : ask("delete"));
-    expect(node.status()?.lastIndex).toBe(33);
-    expect(rows()).toBeLessThan(12);
-    leader.restart();
-    expect(leader.node.status()).toMatchObject({ lastIndex: 33, snapshotIndex: 28 });
-  });
-});
-
-it("a node compacts its log by its bytes too, where its entries are large", () => {
-  const leader = new Leader({ options: { trailingBytes: 1_000 } });
-  const { node } = leader;
-  const large: Request = { kind: "command", command: appendTo("a", { bytes: 500 }) };
-  for (const request of [ask("create"), ...Array.from({ length: 12 }, () => large)]) {
-    leader.ask(request);
-  }
-  const { commitIndex = 0, snapshotIndex = 0 } = node.status() ?? {};
-  expect(commitIndex).toBe(14);
-  expect(commitIndex - snapshotIndex).toBeLessThanOrEqual(4);
-});
+import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import { OrderedMap } from "../../src/node/store/ordered-map.ts";
+import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { eagerStore, testOptions } from "../simulation/scripted/world.ts";
+import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";
+import { page } from "./leader.ts";
+import { asking, doing, stepOf } from "./splitting.ts";
+import { appendTo, forkOf } from "./storage/fixture.ts";
+import { isPage, storedEntries, storedRows } from "./storage/stored.ts";
 
 it.each([
-  ["trimmed", { kind: "trim", name: "a", before: 3 }],
-  ["deleted", { kind: "delete", name: "a" }],
-] as const)("%s records are removed soon, also if nothing is written after that", (_, command) => {
-  const leader = new Leader();
-  const large: Request = { kind: "command", command: appendTo("a", { bytes: 50_000 }) };
-  for (const request of [ask("create"), large, large, large]) leader.ask(request);
-  const before = leader.machine.storage.size();
-  leader.ask({ kind: "command", command });
-  expect(leader.node.measures?.storageObsoleteBytes).toBeGreaterThan(149_000);
-  for (let fired = 0; fired < 3; fired += 1) {
-    leader.fireAlarm(10_000);
-    leader.flush();
-  }
-  expect(before - leader.machine.storage.size()).toBeGreaterThan(140_000);
-  expect(leader.node.measures?.storageObsoleteBytes).toBe(0);
+  ["rows", 300, 4, 80],
+  ["bytes", 20, 100_000, 5],
+])("each node keeps its log short, by its %s", (_, count, bytes, entriesMax) => {
+  const cluster = shardWith({ store: eagerStore });
+  run(cluster, ...times(count, appendTo("a", { bytes })));
+  cluster.pass(1_000);
+  for (const { database } of cluster.machines)
+    expect(storedEntries(database).length).toBeLessThan(entriesMax);
+  for (const id of ids) cluster.restart(id);
+  cluster.pass(3_000);
+  expect(cluster.ask(1, page({ at: "tail" }))).toMatchObject({ result: { tail: count } });
 });
 
-it("one committed entry stays, though it is larger than the trailing entries may be", () => {
-  const leader = new Leader({ options: { ...options, trailingEntries: 1_000, trailingBytes: 100 } });
-  for (const request of [ask("create"), append, append, append]) {
-    leader.ask(request);
-    leader.ask({ kind: "command", command: appendTo("a", { bytes: 1_000 }) });
-    const { commitIndex = 0, snapshotIndex = 0 } = leader.node.status() ?? {};
-    expect(commitIndex - snapshotIndex).toBeGreaterThanOrEqual(1);
+it("a lone append pays for no checkpoint, and yet a wake replays little", () => {
+  const cluster = shardWith({ sleepAfterMs: 200 });
+  const checkpoints = vi.spyOn(OrderedMap.prototype, "beginCheckpoint");
+  for (const command of times(100, appendTo("a"))) {
+    run(cluster, command);
+    cluster.pass(1_000);
+    for (const id of ids)
+      expect(storeAt(cluster, id).space.replaySize.rows).toBeLessThan(
+        defaultStoreOptions.replayAsleepMax.rows,
+      );
   }
-  expect(leader.node.status()?.snapshotIndex).toBeGreaterThan(0);
+  expect(checkpoints.mock.calls.length).toBeLessThanOrEqual(2 * ids.length);
+  checkpoints.mockRestore();
 });
 
-/** Create "a" and append to it; the log is deleted and made again before the snapshot's end. */
-const made = command(1, madeLog("a", 0, 1));
-const again = command(5, madeLog("a", 7, 3));
+describe("a short outage costs no copy", () => {
+  const store = { ...eagerStore, catchUpMax: { rows: 100, bytes: 1_000_000 } };
 
-function chunk(prevIndex: number, lastIndex: number, entries: readonly Entry[]): Message {
-  return between(1, 2).in(1).chunk({ prevIndex, lastIndex, lastTerm: 1, snapshotIndex: 6, entries });
+  function expectToCatchUp(cluster: ScriptedCluster): void {
+    cluster.pass(12_000);
+    cluster.isolate(1);
+    cluster.until(() => storeAt(cluster, 3).appliedIndex > storeAt(cluster, 1).log.lastIndex);
+    expect(hasHadCopy(cluster, 3)).toBe(false);
+  }
+
+  it("if the leader is lost when it ends", () => {
+    const cluster = shardWith({ store });
+    cluster.isolate(3);
+    run(cluster, ...times(40, appendTo("a")));
+    expectToCatchUp(cluster);
+  });
+
+  it("if much is deleted meanwhile", () => {
+    const cluster = shardWith({ store });
+    run(cluster, ...times(4, appendTo("a", { bytes: 200_000 })));
+    cluster.isolate(3);
+    run(cluster, { kind: "delete", name: "a" });
+    expectToCatchUp(cluster);
+  });
+});
+
+/** Node 3 misses that "a" is made again, and that "b" is forked and deleted. It gets half of a copy. */
+function halfCopied(cluster: ScriptedCluster): void {
+  cluster.isolate(3);
+  run(cluster, appendTo("a", { count: 7 }), ...times(9, appendTo("b", { bytes: 500 })), forkOf("b", "f"));
+  run(cluster, { kind: "delete", name: "a" }, { kind: "delete", name: "b" }, createCommand("a"));
+  cluster.compact(1);
+  cluster.heal();
+  cluster.until(() => storedRows(cluster.machine(3).database, isPage).length > 3);
+  cluster.isolate(3);
+  expect(storeAt(cluster, 3).stored.incomingCopy).not.toBeNull();
 }
 
-/** A local read of what a node says of "a". */
-function describeAt(follower: SoloNode): Answer[] {
-  const query = { kind: "describe", name: "a" } as const;
-  const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-  return follower.send(request);
-}
-
-const next = between(1, 2)
-  .in(1)
-  .append({ prevIndex: 6, prevTerm: 1, entries: [noop(7)], commitIndex: 7 });
-
-describe("a reader is never shown half of a snapshot", () => {
-  it("and waits until all of it is there", () => {
-    const follower = newFollower();
-    follower.hear(chunk(0, 1, [made]));
-    const answers = describeAt(follower);
-    follower.hear(chunk(1, 5, [again]));
-    expect([answers, follower.node.status()?.commitIndex]).toEqual([[], 5]);
-    follower.hear(chunk(5, 6, []));
-    expect(answers).toMatchObject([{ index: 6, result: { tail: 7, state: { earliest: 7, createdAt: 3 } } }]);
+describe("a reader is never shown half of a copy", () => {
+  it.each([false, true])("and waits until all of it is there. The node restarts: %s", (restarts) => {
+    const cluster = shardWith({ store: eagerStore });
+    halfCopied(cluster);
+    if (restarts) cluster.restart(3);
+    const described = cluster.send(3, asking({ kind: "describe", name: "a" }, "local"));
+    const whole = {
+      from: { at: "earliest" },
+      until: null,
+      recordsMax: 9,
+      bytesMax: 9_999,
+      waitMs: 0,
+    } as const;
+    const forked = cluster.send(3, asking({ kind: "page", name: "f", ...whole }, "local"));
+    cluster.pass(300);
+    expect([described, forked]).toEqual([[], []]);
+    cluster.heal();
+    cluster.pass(3_000);
+    expect(described).toMatchObject([{ result: { tail: 7, state: { earliest: 7 } } }]);
+    expect(forked).toMatchObject([{ result: { from: 0, next: 9 } }]);
   });
 
-  it("nor does it lose what a fork reads, when the fork is in the other half", () => {
-    const sender = begun(memoryStorage());
-    run(sender, [
-      createCommand("a"),
-      appendTo("a", { count: 2 }),
-      forkOf("a", "f"),
-      { kind: "delete", name: "a" },
-    ]);
-    run(sender, [createCommand("z"), appendTo("z"), appendTo("z"), { kind: "fence", name: "f", token: "x" }]);
-    const metadata = { index: toIndex(8), term: 1, readableIndex: toIndex(8) };
-    sender.write(persist({ snapshot: { metadata, rows: [] } }));
-    sender.collectGarbage(100);
-    const rows = sender.rows(toIndex(1), toIndex(8), 9_999, 99);
-    // The row that made the fork is replaced by the one that fenced it.
-    expect(rows.map(({ index }) => index)).toEqual([2, 4, 5, 6, 7, 8]);
-    const follower = newFollower();
-    const halves = [rows.slice(0, 3), rows.slice(3)] as const;
-    const parts = { lastTerm: 1, snapshotIndex: 8 };
-    follower.hear(
-      between(1, 2)
-        .in(1)
-        .chunk({ ...parts, prevIndex: 0, lastIndex: 5, entries: halves[0] }),
-    );
-    follower.hear(
-      between(1, 2)
-        .in(1)
-        .chunk({ ...parts, prevIndex: 5, lastIndex: 8, entries: halves[1] }),
-    );
-    const whole = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
-    const page = evaluate({ kind: "page", name: "f", ...whole }, follower.machine.storage, toIndex(8));
-    expect(page).toMatchObject({ kind: "page", batches: [{ start: 0, count: 2 }], next: 2 });
-  });
-
-  it("nor after a restart in the middle", () => {
-    const follower = newFollower();
-    follower.hear(chunk(0, 1, [made]));
-    follower.restart();
-    const entries = [2, 3, 4].map((index) => noop(index));
-    follower.hear(between(1, 2).in(1).append({ prevIndex: 1, prevTerm: 1, entries, commitIndex: 4 }));
-    const answers = describeAt(follower);
-    expect([answers, follower.node.status()?.commitIndex]).toEqual([[], 4]);
-    follower.hear(chunk(4, 5, [again]), chunk(5, 6, []), next);
-    expect(answers).toHaveLength(1);
-  });
-
-  it("not even a request that waited for the log to change", () => {
-    const follower = newFollower();
-    const first = between(1, 2)
-      .in(1)
-      .append({ entries: [made], commitIndex: 1 });
-    follower.hear(first);
-    const limits = { recordsMax: 9, bytesMax: 999, waitMs: 4_000 };
-    const query = { kind: "page", name: "a", from: { at: "tail" }, until: null, ...limits } as const;
-    const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
-    const answers = follower.send(request);
-    follower.hear(chunk(1, 4, []));
+  it("not even one that waited for the log to change", () => {
+    const cluster = shardWith({ store: eagerStore });
+    cluster.pass(200);
+    const answers = cluster.send(3, { ...page({ at: "tail" }, 30_000), consistency: "local" });
+    halfCopied(cluster);
     expect(answers).toEqual([]);
-    follower.hear(chunk(4, 6, [again]));
-    expect(answers).toMatchObject([{ index: 6, result: { kind: "page", from: 7, tail: 7 } }]);
+    cluster.heal();
+    cluster.pass(3_000);
+    expect(answers).toMatchObject([{ result: { kind: "page", from: 7, tail: 7 } }]);
   });
 });
 
-describe("a leader that was deposed", () => {
-  it("can't tell what became of its entry, once a snapshot covers it and leaves it out", () => {
-    const leader = new Leader({ voters: 3, options });
-    const answers = leader.send(ask("create"));
-    leader.flush();
-    leader.hear(
-      between(2, 1).in(2).chunk({ prevIndex: 0, lastIndex: 4, lastTerm: 2, snapshotIndex: 4, entries: [] }),
-    );
-    expect(answers).toMatchObject([{ kind: "failure", reason: "outcome-unknown" }]);
+it("a deposed leader can't tell what became of its entry, once a copy covers it", () => {
+  const cluster = shardWith({ checkQuorum: false });
+  cluster.isolate(1);
+  const answers = cluster.send(1, doing(appendTo("a")));
+  cluster.until(() => cluster.leader() === 2);
+  run(cluster, ...times(3, appendTo("b")));
+  cluster.compact(2);
+  cluster.heal();
+  cluster.pass(3_000);
+  expect([hasHadCopy(cluster, 1), answers]).toMatchObject([true, [{ reason: "outcome-unknown" }]]);
+});
+
+it("while the pin of a split is full, the leader takes only the steps of that split", () => {
+  const cluster = shardWith({ store: { ...defaultStoreOptions, pinBytesMax: 10_000 } });
+  cluster.isolate("main~8/3");
+  cluster.ask(1, { kind: "split" });
+  run(cluster, appendTo("a", { bytes: 11_000 }));
+  expect(cluster.ask(1, doing(appendTo("a")))).toMatchObject({ reason: "busy" });
+  expect(cluster.node(1).deps?.transaction(() => {})).toBe(false);
+  cluster.heal();
+  cluster.until(() => stepOf(cluster) === undefined);
+  expect(cluster.node(1).status()?.splitPoints).toHaveLength(1);
+});
+
+it("a split that stalls with a full pin is cancelled soon, so that writes go on", () => {
+  const store = { ...defaultStoreOptions, pinBytesMax: 10_000 };
+  const cluster = shardWith({ store, split: { ...testOptions.split, afterMs: 180_000 } });
+  cluster.isolate("main~8/3");
+  cluster.ask(1, { kind: "split" });
+  run(cluster, appendTo("a", { bytes: 11_000 }));
+  cluster.pass(11 * cluster.options.electionTimeoutMs);
+  run(cluster, appendTo("a"));
+});
+
+it("a backup that is abandoned loses its pin, even in a sleep", () => {
+  const cluster = shardWith({ store: eagerStore, sleepAfterMs: 200 });
+  const store = storeAt(cluster, 1);
+  store.pinLog(store.appliedIndex, cluster.node(1).deps?.now() ?? 0);
+  run(cluster, ...times(30, appendTo("a")));
+  cluster.pass(eagerStore.pinIdleMsMax - 1_000);
+  expect(store.log.compacted.index).toBeLessThan(4);
+  cluster.pass(2_000);
+  expect(store.log.compacted.index).toBeGreaterThan(20);
+  expect(cluster.machine(1).pendingTimers).toBe(0);
+});
+
+describe("while a checkpoint takes very long,", () => {
+  const store = { ...defaultStoreOptions, replayMax: { rows: 4_096, bytes: 1_000_000 } };
+  const large = appendTo("a", { bytes: 500_000 });
+  const unapplied = (cluster: ScriptedCluster, id: number): number =>
+    storeAt(cluster, id).log.lastIndex - storeAt(cluster, id).appliedIndex;
+
+  it("a follower takes a bounded number of entries, and the others go on", () => {
+    const cluster = shardWith({ store });
+    const stall = vi.spyOn(storeAt(cluster, 3), "step").mockReturnValue(false);
+    run(cluster, ...times(20, large));
+    cluster.pass(1_000);
+    expect(unapplied(cluster, 3)).toBeLessThanOrEqual(4);
+    stall.mockRestore();
+    cluster.until(() => storeAt(cluster, 3).appliedIndex === storeAt(cluster, 1).log.lastIndex);
+    expect(hasHadCopy(cluster, 3)).toBe(false);
+  });
+
+  it("followers that take no entries still hold no election", () => {
+    const cluster = shardWith({ store, uncommittedBytesMax: 16_000_000, requestsMax: 100, inflightMax: 50 });
+    for (const id of [2, 3]) vi.spyOn(storeAt(cluster, id), "step").mockReturnValue(false);
+    for (const command of [...times(20, large), ...times(40, appendTo("a"))]) {
+      cluster.send(1, doing(command));
+      cluster.pass(80);
+    }
+    expect([2, 3].map((id) => storeAt(cluster, id).isBacklogged)).toEqual([true, true]);
+    expect(cluster.node(1).status()).toMatchObject({ role: "leader", currentTerm: 1 });
+  });
+
+  it("a leader lets requests wait, and takes no transaction once its backlog is long", () => {
+    const cluster = shardWith({ store, uncommittedBytesMax: 16_000_000 });
+    const stall = vi.spyOn(storeAt(cluster, 1), "step").mockReturnValue(false);
+    run(cluster, ...times(8, large));
+    const first = cluster.send(1, { kind: "commands", commands: times(5, large) });
+    cluster.pass(300);
+    const before = unapplied(cluster, 1);
+    const second = cluster.send(1, doing(appendTo("b")));
+    cluster.pass(50);
+    expect([unapplied(cluster, 1), cluster.node(1).deps?.transaction(() => {})]).toEqual([before, false]);
+    stall.mockRestore();
+    cluster.pass(1_000);
+    expect([first, second]).toMatchObject([[{ kind: "outcomes" }], [{ kind: "outcome" }]]);
   });
 });

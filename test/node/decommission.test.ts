@@ -1,10 +1,11 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { defaultStoreOptions } from "../../src/core/store-options.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import type { NodeName, ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { batch, damageAt, described, filled, grow, low, options, splitWithout, stepOf } from "./splitting.ts";
-import { storedEntries } from "./storage/stored.ts";
+import { extraByte, filledRows } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -12,7 +13,7 @@ const regions = ["wnam", "enam", "weur"];
 const longMs = 200 * options.electionTimeoutMs;
 
 const rowsAt = (cluster: ScriptedCluster, node: NodeName): number =>
-  storedEntries(cluster.machine(node).database).length;
+  filledRows(cluster.machine(node).database);
 
 const changing = (remove: readonly number[], add: readonly number[] = []): Request => ({
   kind: "members",
@@ -59,17 +60,9 @@ describe("no rows stay at", () => {
   });
 
   it.each<[string, (cluster: ScriptedCluster) => void]>([
-    [
-      "entries",
-      (cluster) =>
-        cluster.damageEntries(
-          3,
-          () => true,
-          () => ({ term: 9 }),
-        ),
-    ],
-    ["term", (cluster) => cluster.damage(3, "UPDATE node SET current_term = 7")],
-    ["identity", (cluster) => cluster.damage(3, "UPDATE node SET identity = '{'")],
+    ["rows", (cluster) => cluster.damageRows(3, () => true, extraByte)],
+    ["directory", (cluster) => cluster.damage(3, "UPDATE wal_directory SET data = x'00'")],
+    ["identity", (cluster) => cluster.damage(3, "UPDATE node SET data = x'00'")],
   ])("a node that was replaced after damage to its %s", (_, damage) => {
     const cluster = filled();
     damage(cluster);
@@ -117,7 +110,7 @@ describe("no rows stay at", () => {
     cluster.isolate("main~8/3");
     cluster.ask(1, { kind: "split" });
     cluster.until(() => rowsAt(cluster, "main~8/1") > 0);
-    cluster.damage("main~8/1", "UPDATE node SET current_term = 7");
+    cluster.damage("main~8/1", "UPDATE checkpoint SET data = x'00'");
     cluster.restart("main~8/1");
     expectEmptied(cluster, "main~8/1");
     expect([stepOf(cluster), damageAt(cluster, "main~8/1")]).toEqual([undefined, expect.any(String)]);
@@ -135,7 +128,7 @@ describe("no rows stay at", () => {
 });
 
 it("a removed node only points to the members, while it deletes its rows in steps and afterwards", () => {
-  const cluster = filled();
+  const cluster = filled({ ...options, store: defaultStoreOptions });
   for (let seq = 3; seq < 600; seq += 1) cluster.ask(1, batch(low, seq));
   cluster.ask(1, changing([3]));
   for (const [least, most] of [

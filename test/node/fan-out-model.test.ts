@@ -164,7 +164,7 @@ class FollowedCluster {
     const index = replica?.readableIndex ?? null;
     if (replica === null || index === null) return null;
     const all = { until: null, recordsMax: 10_000, bytesMax: 1_000_000 };
-    const page = replica.page({ name: log, from: { at: "earliest" }, ...all }, index);
+    const page = replica.page({ name: log, from: { at: "earliest" }, ...all });
     return page?.kind === "page" ? page : null;
   }
 

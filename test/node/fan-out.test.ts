@@ -4,7 +4,7 @@ import { type Command, type LogId, toSeq } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
 import type { Replica } from "../../src/node/reading/replica.ts";
-import { StorageError } from "../../src/node/storage/contract.ts";
+import { StorageError } from "../../src/node/store/errors.ts";
 import type { ReaderPosition } from "../../src/protocol/sessions/protocol.ts";
 import { Listener, upTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
@@ -325,9 +325,9 @@ describe("a live reader ends", () => {
   it("where this node can't find the records, and others go on", () => {
     append();
     append();
-    const { storage } = leader.machine;
-    const read = storage.batchEntries.bind(storage);
-    vi.spyOn(storage, "batchEntries").mockImplementation((range) => {
+    const { committed } = leader.node.deps?.storage ?? expect.fail("no member");
+    const read = committed.batches.bind(committed);
+    vi.spyOn(committed, "batches").mockImplementation((range) => {
       if (range.from > 0) return read(range);
       throw new StorageError("unreadable", "record 0 is in no row");
     });

@@ -1,16 +1,17 @@
 import { describe, expect, it, vi } from "vitest";
-import { ALIASES_LOG } from "../../src/core/log/limits.ts";
+import { ALIASES_LOG, FORGOTTEN_LOG } from "../../src/core/log/limits.ts";
 import { consumerKey, ITEM_BYTES } from "../../src/core/log/metadata.ts";
 import { aliasCommand, slotOf } from "../../src/core/log/slot.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
+import { CleanupStep } from "../../src/core/state-machine/cleanup.ts";
 import { defaultForgetting } from "../../src/protocol/platform/node-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { pageQuery } from "../simulation/splits/answers.ts";
 import { A_WEEK_MS, age, tombstonesAt } from "./forgetting.ts";
 import { asking, described, doing, forkOf, high, low, options, split } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { storedEntries } from "./storage/stored.ts";
+import { storedKeys } from "./storage/stored.ts";
 
 const deletion = (name: string): Command => ({ kind: "delete", name });
 const setKey = (name: string, key: string, value: Uint8Array | null = Uint8Array.of(1)): Command => ({
@@ -89,11 +90,11 @@ it("refuses late commands after their tombstones are gone, even if a wrong clock
     );
 });
 
-it("keeps the tombstone of a key while it holds the time of its log", () => {
-  const cluster = after(filling("a"), setKey("a", "k"), setKey("a", "k", null), filling("b"), deletion("b"));
-  age(cluster);
+it("keeps the tombstone of a key for a week", () => {
+  const cluster = after(filling("a"), setKey("a", "k"), setKey("a", "k", null));
+  age(cluster, A_WEEK_MS - defaultForgetting.everyMs);
   expect(tombstonesAt(cluster, 1)).toEqual(["k"]);
-  age(run(cluster, { kind: "trim", name: "a", before: 1 }));
+  age(cluster, defaultForgetting.everyMs);
   expect(tombstonesAt(cluster, 1)).toEqual([]);
 });
 
@@ -104,44 +105,67 @@ it("brings nothing back at a member that has missed the tombstones", () => {
   cluster.isolate(3);
   age(run(cluster, setKey("b", "k", null), filling("b"), deletion("a"), deletion("fork")));
   expect(tombstonesAt(cluster, 1)).toEqual([]);
+  cluster.compact(1, 2);
   cluster.heal();
   age(cluster, 0);
-  const rowsAt = (node: number) =>
-    storedEntries(cluster.machine(node).database, ({ log }) => Number(log) > 0).map(({ index }) => index);
-  expect(rowsAt(3)).toEqual(rowsAt(1));
+  expect(storedKeys(cluster.machine(3).database)).toEqual(storedKeys(cluster.machine(1).database));
 });
 
-it("makes no pass while nothing was compacted and no tombstone is due, even after a restart", () => {
-  const cluster = after(filling("a"), deletion("a"));
-  age(cluster, defaultForgetting.everyMs);
-  cluster.restart(1);
-  const inventory = vi.spyOn(cluster.machine(1).storage, "inventory");
-  age(cluster, defaultForgetting.everyMs);
-  expect(inventory).not.toHaveBeenCalled();
-  age(cluster);
-  expect(inventory).toHaveBeenCalled();
-});
+describe("a pass of the cleanup", () => {
+  /** A pass comes to the tombstone "last" after `count` other logs. */
+  function withLogs(count: number, stepKeys: number, sleepAfterMs = options.sleepAfterMs): ScriptedCluster {
+    const forgetting = { ...defaultForgetting, stepKeys };
+    const cluster = new ScriptedCluster({
+      regions: ["weur"],
+      options: { ...options, forgetting, sleepAfterMs, uncommittedBytesMax: 10_000_000 },
+    });
+    const names = Array.from({ length: count }, (_, at) => `log-${at}`);
+    cluster.ask(1, { kind: "commands", commands: names.map((name) => createCommand(name)) });
+    run(cluster, filling("last"), deletion("last"));
+    cluster.pass(5_000);
+    return cluster;
+  }
 
-it("drops each tombstone on time, but reads the pages of old logs only once a week", () => {
-  const forgetting = { ...defaultForgetting, pageRows: 50 };
-  const cluster = new ScriptedCluster({ options: { ...options, forgetting } });
-  const pass = (ms: number): void => {
-    for (const jump of [ms, 0, 0, 0]) age(cluster, jump);
-  };
-  const churn = (name: string) => run(cluster, filling(name), deletion(name));
-  const commands = Array.from({ length: 400 }, (_, at) => createCommand(`old-${at}`));
-  cluster.ask(1, { kind: "commands", commands });
-  churn("a");
-  pass(forgetting.everyMs);
-  const inventory = vi.spyOn(cluster.machine(1).storage, "inventory");
-  churn("b");
-  pass(forgetting.everyMs);
-  expect(inventory.mock.calls.length).toBe(0);
-  pass(A_WEEK_MS - 2 * forgetting.everyMs);
-  expect(tombstonesAt(cluster, 1)).toEqual(["b"]);
-  expect(inventory.mock.calls.flatMap(([rows]) => rows).length).toBeLessThanOrEqual(forgetting.pageRows);
-  pass(forgetting.everyMs);
-  expect(tombstonesAt(cluster, 1)).toEqual([]);
+  it("runs once a day, even after a restart, and writes nothing if it finds nothing", () => {
+    const cluster = after(filling("a"), deletion("a"));
+    using steps = vi.spyOn(CleanupStep.prototype, "changes", "get");
+    const counts = [0, 1, 2, 3].map(() => {
+      age(cluster, defaultForgetting.everyMs / 2);
+      cluster.restart(1);
+      return steps.mock.calls.length;
+    });
+    expect(counts).toEqual([0, 1, 1, 2]);
+    expect(storedKeys(cluster.machine(1).database).join()).not.toContain(FORGOTTEN_LOG);
+  });
+
+  it("wakes no shard, and keeps one awake only once it has taken a day", () => {
+    const cluster = withLogs(60, 1);
+    const leftAfterWake = (): number => {
+      cluster.ask(1, described("a"));
+      cluster.pass(defaultForgetting.everyMs);
+      expect(cluster.node(1).status()?.asleep).toBe(true);
+      return tombstonesAt(cluster, 1).length;
+    };
+    cluster.pass(2 * A_WEEK_MS);
+    expect(tombstonesAt(cluster, 1)).toHaveLength(1);
+    expect(leftAfterWake()).toBe(1);
+    cluster.pass(60_000);
+    expect(leftAfterWake()).toBe(0);
+  });
+
+  it("ends although each term is too short for it", () => {
+    // The pass takes four steps, and each term has time for two.
+    const cluster = withLogs(3_100, 8_192, 100 * A_WEEK_MS);
+    cluster.jumpClocks(2 * A_WEEK_MS);
+    using steps = vi.spyOn(CleanupStep.prototype, "changes", "get");
+    for (const _ of [1, 2]) {
+      expect(tombstonesAt(cluster, 1)).toEqual(["last"]);
+      steps.mockClear();
+      cluster.until(() => new Set(steps.mock.contexts).size === 2);
+      run(cluster, filling("log-0")).restart(1);
+    }
+    expect(tombstonesAt(cluster, 1)).toEqual([]);
+  });
 });
 
 describe("after a split", () => {

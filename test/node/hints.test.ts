@@ -4,7 +4,8 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import type { Command } from "../../src/core/log/types.ts";
 import type { Answer, RequestHeader } from "../../src/protocol/transport/requests.ts";
 import { Leader, options } from "./leader.ts";
-import { appendTo, everything } from "./storage/fixture.ts";
+import { appendTo } from "./storage/fixture.ts";
+import { storedView } from "./storage/stored.ts";
 
 const drowsy = { ...options, sleepAfterMs: 500 };
 const names = Array.from({ length: 120 }, (_, at) => `log-${at}`);
@@ -28,7 +29,7 @@ function asleepAfter(commands: readonly Command[]) {
   return {
     leader,
     wake,
-    incarnationOf: (name: string) => leader.machine.storage.view(everything).incarnation(name),
+    incarnationOf: (name: string) => storedView(leader.machine.database).incarnation(name),
   };
 }
 

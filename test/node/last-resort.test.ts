@@ -1,23 +1,23 @@
 import { describe, expect, it, vi } from "vitest";
 import type { Command } from "../../src/core/log/types.ts";
-import { Ballast } from "../../src/node/storage/database.ts";
-import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
-import { updateNode } from "../../src/node/storage/sqlite-node.ts";
+import { Ballast, isFullError } from "../../src/node/storage/ballast.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { append, create, Leader, page } from "./leader.ts";
-import { begun } from "./storage/fixture.ts";
+import { doing } from "./splitting.ts";
+import { appendTo, begun, persist, storageOn } from "./storage/fixture.ts";
 import { NodeDatabase } from "./storage/node-database.ts";
 
-/** A node that leads alone, after SQLite itself has refused one of its appends. */
-function refused() {
+/** A node that leads alone, and has taken appends until SQLite itself had no room. */
+function refused(storageBytesMax = 2_097_152, pages = 200, bytes = 5_000) {
   // Each write is durable at once, because SQLite undoes all that is open when it finds no room.
   const database = new NodeDatabase();
+  let storage = storageOn(database);
   const solo = new SoloNode({
-    // This limit is not reached. It keeps the ballast at its least size.
-    options: { storageBytesMax: 2_097_152 },
-    prepare: (machine) => Object.defineProperty(machine, "storage", { value: new SqliteStorage(database) }),
+    // This limit is not reached. By default it keeps the ballast at its least size.
+    options: { storageBytesMax },
+    prepare: (machine) => Object.defineProperty(machine, "storage", { get: () => storage }),
   });
   const limit = (pages: number) => database.sql.exec(`PRAGMA max_page_count = ${pages}`);
   const pass = (ms: number): void => {
@@ -26,19 +26,30 @@ function refused() {
   };
   const restart = (wasFull: boolean): void => {
     solo.machine.ballast = new Ballast(database.sql, wasFull);
+    storage = storageOn(database);
     solo.restart();
     pass(2_000);
   };
   const ask = (request: Request) => solo.ask(request);
-  limit(200);
+  limit(pages);
   restart(false);
   ask(create);
   let stored = 0;
-  expect(() => {
-    while (ask(append(5_000))?.kind === "outcome") stored += 1;
-  }).toThrow("database or disk is full");
-  restart(true);
-  return { ask, pass, restart, limit, stored, isExhausted: () => solo.node.measures?.storageIsExhausted };
+  const isExhausted = () => solo.node.measures?.storageIsExhausted;
+  const batchAt = (seq: number) => doing(appendTo("a", { bytes, producer: { id: "p", epoch: 0, seq } }));
+  // At first the node finds room again, by giving up its log.
+  for (let isOver = false; !isOver; ) {
+    isOver = isExhausted() === true;
+    try {
+      // An append may be stored although the node fails right after it, so its producer sends it again.
+      while (ask(batchAt(stored))?.kind === "outcome") stored += 1;
+    } catch (error) {
+      if (!isFullError(error)) throw error;
+      restart(true);
+    }
+    pass(61_000);
+  }
+  return { ask, pass, restart, limit, stored, isExhausted };
 }
 
 describe("a node whose storage has ended before its limit", () => {
@@ -53,7 +64,7 @@ describe("a node whose storage has ended before its limit", () => {
   });
 
   it.each<Command>([
-    { kind: "trim", name: "a", before: 70 },
+    { kind: "trim", name: "a", before: 60 },
     { kind: "delete", name: "a" },
   ])("takes records again after a $kind", (command) => {
     const { ask, pass, isExhausted } = refused();
@@ -62,6 +73,13 @@ describe("a node whose storage has ended before its limit", () => {
     expect(isExhausted()).toBe(false);
     ask(create);
     expect(ask(append())).toMatchObject({ outcome: { kind: "appended" } });
+  });
+
+  it("has kept room for a large checkpoint, which must be written before a deletion frees anything", () => {
+    const { ask, pass, stored } = refused(1_000_000_000, 1_600, 100_000);
+    ask({ kind: "command", command: { kind: "trim", name: "a", before: stored } });
+    pass(1_000);
+    expect(ask(append())).toMatchObject({ outcome: { kind: "appended", start: stored } });
   });
 
   it("takes records again a minute after the platform has more room", () => {
@@ -74,15 +92,15 @@ describe("a node whose storage has ended before its limit", () => {
 
 it("ballast that finds no room leaves the other writes of its transaction alone", () => {
   const database = new NodeDatabase();
-  const storage = begun(new SqliteStorage(database));
+  const storage = begun(storageOn(database));
   const ballast = new Ballast(database.sql, false);
   database.sql.exec("PRAGMA max_page_count = 60");
   database.transactionSync(() => {
-    updateNode(database.sql, { current_term: 7 });
+    storage.write(persist({ hardState: { currentTerm: 7, votedFor: null } }));
     ballast.take(131_072);
   });
   expect(ballast.read()).toBeNull();
-  expect(storage.load()?.hardState.currentTerm).toBe(7);
+  expect(storageOn(database).load()?.hardState.currentTerm).toBe(7);
 });
 
 it("a leader remembers through its sleep that a follower has no reserve", () => {
@@ -108,7 +126,7 @@ it("a leader remembers through its sleep that a follower has no reserve", () => 
 
 it("a node without a leader finds out that the platform takes no writes, although it has nothing to write", () => {
   const database = new NodeDatabase();
-  begun(new SqliteStorage(database));
+  begun(storageOn(database));
   const leader = new Leader({
     voters: 3,
     prepare: (machine) => {

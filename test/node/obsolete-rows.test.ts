@@ -3,14 +3,14 @@ import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
 import { APP_SNAPSHOT_KEY } from "../../src/core/log/metadata.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import { Leader, options as leaderOptions } from "./leader.ts";
 import { appendTo, snapshotOf } from "./storage/fixture.ts";
 
-const { trailingEntries, trailingBytes, uncommittedBytesMax, obsoleteRowsMax } = optionsFrom({});
-const options = { ...leaderOptions, trailingEntries, trailingBytes, uncommittedBytesMax, obsoleteRowsMax };
+/** A node that keeps a 128th of the usual log. */
+const size = { rows: 32, bytes: 65_536 };
+const options = { store: { ...leaderOptions.store, replayMax: size, catchUpMax: size, spareRows: 64 } };
 
-/** A node with the trailing entries of a deployed one, and a log of 1,000 records. */
+/** It has a log of 1,000 records. */
 class Restarting extends Leader {
   constructor() {
     super({ options });
@@ -24,7 +24,7 @@ class Restarting extends Leader {
     expect(this.node.status()?.lastIndex).toBeGreaterThan(before);
   }
 
-  /** Restarts the node, and returns its size once it has collected its garbage, bytes. */
+  /** Restarts the node, and returns its size in bytes once it has done its background work. */
   sizeAfterRestart(): number {
     this.restart();
     for (let alarms = 0; alarms < 6; alarms += 1) {
@@ -84,10 +84,11 @@ it.each(Object.entries(replacements))(
 it.each([
   ["deleted", metadata("a", APP_SNAPSHOT_KEY, null)],
   ["replaced by a small one", snapshotOf("a", 2, "x")],
-])("a large snapshot that is %s gives its room back, although nothing else is written", (_, command) => {
+])("a large snapshot that is %s gives its room back with the next checkpoint", (_, command) => {
   const node = new Restarting();
   node.command(snapshotOf("a", 1, "x".repeat(900_000)));
   const before = node.sizeAfterRestart();
   node.command(command);
+  for (let row = 0; row < size.rows; row += 1) node.command(appendTo("a"));
   expect(before - node.sizeAfterRestart()).toBeGreaterThan(880_000);
 });

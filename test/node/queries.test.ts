@@ -1,12 +1,11 @@
 import { describe, expect, it, vi } from "vitest";
-import { decide } from "../../src/core/log/decide.ts";
 import { decodeRecords } from "../../src/core/log/records.ts";
 import { createCommand } from "../../src/core/log/state.ts";
-import type { Command, CreateEntry } from "../../src/core/log/types.ts";
+import type { Command } from "../../src/core/log/types.ts";
 import { evaluate } from "../../src/node/reading/queries.ts";
 import type { PageQuery, PageResult, QueryResult } from "../../src/protocol/transport/requests.ts";
-import { appendTo, begun, command, everything, forkOf, persist, run } from "./storage/fixture.ts";
-import { memoryStorage } from "./storage/node-database.ts";
+import { Machine, run } from "../core/state-machine/machine.ts";
+import { appendTo, forkOf } from "./storage/fixture.ts";
 
 const remove = (name: string): Command => ({ kind: "delete", name });
 
@@ -14,11 +13,11 @@ const remove = (name: string): Command => ({ kind: "delete", name });
  * What a node answers with these commands behind it, the first of them done at 1,000 and each 10 ms later.
  */
 function asked(commands: readonly Command[], query: Parameters<typeof evaluate>[0]): QueryResult {
-  const storage = begun(memoryStorage());
+  const machine = new Machine();
   commands.forEach((command, at) => {
-    run(storage, [command], { now: 1_000 + 10 * at });
+    run(machine, [command], { now: 1_000 + 10 * at });
   });
-  return evaluate(query, storage, everything);
+  return evaluate(query, machine.view);
 }
 
 function pageOf(name: string, commands: readonly Command[], parts: Partial<PageQuery> = {}): PageResult {
@@ -166,8 +165,8 @@ it("the ends of many logs are those of the logs that are there, forks and trimme
 });
 
 it("a search through very many logs pauses, and says where it goes on", () => {
-  const storage = begun(memoryStorage());
-  const names = vi.spyOn(storage, "names");
+  const machine = new Machine();
+  const names = vi.spyOn(machine.view, "names");
   names.mockReturnValue(Array.from({ length: 2_000 }, (_, i) => `l${String(i).padStart(4, "0")}`));
   const query = {
     kind: "logs",
@@ -177,24 +176,18 @@ it("a search through very many logs pauses, and says where it goes on", () => {
     after: null,
     limit: 5,
   } as const;
-  expect(evaluate(query, storage, everything)).toEqual({ kind: "logs", logs: [], next: "l1999" });
+  expect(evaluate(query, machine.view)).toEqual({ kind: "logs", logs: [], next: "l1999" });
 });
 
 it("of a log with very many forks the newest are listed", () => {
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand("a")]);
-  const decision = decide(forkOf("a", "f"), storage.view(everything), 1_000);
-  if (decision.kind !== "propose") throw new Error("a fork was refused");
-  const { entry } = decision;
-  const forks = Array.from({ length: 1_002 }, (_, i) =>
-    command(i + 2, { ...entry, name: `f${i}` } as CreateEntry),
-  );
-  storage.write(persist({ append: forks }));
+  const machine = new Machine();
+  run(machine, [createCommand("a")]);
+  for (let i = 0; i < 1_002; i += 1) machine.run(forkOf("a", `f${i}`));
   const names: string[] = [];
   const sizes: number[] = [];
   for (let after: string | null = ""; after !== null; ) {
     const query = { kind: "logs", prefix: "", contains: "", forksOf: "a", after, limit: 2_000 } as const;
-    const result = evaluate(query, storage, everything);
+    const result = evaluate(query, machine.view);
     if (result.kind !== "logs") throw new Error("no logs");
     names.push(...result.logs.map(({ name }) => name));
     sizes.push(result.logs.length);

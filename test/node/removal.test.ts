@@ -1,36 +1,47 @@
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { append, create, Leader, options } from "./leader.ts";
+import { ids, run, shardWith, sizeAt, times } from "./compacting.ts";
+import { append, options } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
-it("a leader removes obsolete rows in steps, and pauses between them", () => {
-  const leader = new Leader({ voters: 3 });
-  const rows = (): number => leader.machine.storage.rows(toIndex(1), toIndex(1_000_000), 1e9, 1e6).length;
-  const commit = (): void => {
-    leader.flush();
-    leader.acknowledge();
-    leader.flush();
-  };
-  leader.send(create);
-  commit();
-  for (let count = 0; count < 10 * options.obsoleteRowsMax; count += 1) {
-    leader.send(append());
-    commit();
-  }
-  leader.send({ kind: "command", command: { kind: "delete", name: "a" } });
-  commit();
-  for (let beats = 0; beats < 40; beats += 1) {
-    leader.fireAlarm(500);
-    leader.acknowledge();
-    const before = rows();
-    // No time passes. At most two writes were in flight, and what waited for them removes rows too.
-    leader.flush();
-    expect(before - rows()).toBeLessThanOrEqual(2 * options.obsoleteRowsMax);
-  }
-  expect(rows()).toBeLessThan(10);
+const removals: readonly Command[] = [
+  { kind: "trim", name: "a", before: 3 },
+  { kind: "delete", name: "a" },
+];
+
+describe.each([
+  ["the log", 0],
+  ["the log", 200],
+  ["pages", 0],
+  ["pages", 200],
+])("large records in %s, with sleepAfterMs %i,", (where, sleepAfterMs) => {
+  it.each(removals)("free their space soon after a $kind, although nothing else is written", (command) => {
+    const cluster = shardWith({ sleepAfterMs });
+    run(cluster, ...times(3, appendTo("a", { bytes: 60_000 })));
+    cluster.pass(1_000);
+    if (where === "pages") cluster.compact(...ids);
+    const before = sizeAt(cluster, 1);
+    run(cluster, command);
+    expect(cluster.node(1).measures?.storageObsoleteBytes).toBeGreaterThan(179_000);
+    cluster.pass(10_000);
+    for (const id of ids) {
+      expect(before - sizeAt(cluster, id)).toBeGreaterThan(160_000);
+      expect(cluster.node(id).measures?.storageObsoleteBytes).toBe(0);
+    }
+  });
+});
+
+it("a node frees a large range in steps, and pauses between them", () => {
+  const cluster = shardWith({ store: { ...options.store, stepBytes: 50_000 } });
+  run(cluster, ...times(40, appendTo("a", { bytes: 30_000 })));
+  cluster.compact(1);
+  run(cluster, { kind: "delete", name: "a" });
+  cluster.pass(0);
+  expect(sizeAt(cluster, 1)).toBeGreaterThan(900_000);
+  cluster.pass(1_000);
+  expect(sizeAt(cluster, 1)).toBeLessThan(200_000);
 });
 
 it("a cluster that was full, and fell asleep after a trim, has room again", () => {
@@ -39,20 +50,29 @@ it("a cluster that was full, and fell asleep after a trim, has room again", () =
     options: { sleepAfterMs: 200, storageBytesMax: 1_000_000 },
   });
   cluster.elect(1);
-  const run = (command: Command): string => {
+  const ask = (command: Command): string => {
     const answers = cluster.send(1, { kind: "command", command });
     cluster.deliver();
     if (answers.length === 0) cluster.heartbeat(1);
     return JSON.stringify(answers);
   };
-  run(createCommand("a"));
-  while (!run(appendTo("a", { bytes: 30_000 })).includes("storage-full"));
+  ask(createCommand("a"));
+  while (!ask(appendTo("a", { bytes: 30_000 })).includes("storage-full"));
   expect(cluster.node(1).measures?.storageIsFull).toBe(true);
-  run({ kind: "trim", name: "a", before: 20 });
+  ask({ kind: "trim", name: "a", before: 20 });
   while (cluster.node(1).status()?.asleep !== true) cluster.heartbeat(1);
   for (let pauses = 0; pauses < 20; pauses += 1) {
     cluster.pass(options.heartbeatMs);
     cluster.deliver();
   }
   expect(cluster.node(1).measures?.storageIsFull).toBe(false);
+});
+
+it("a shard says that it is full only once it has no room left to free", () => {
+  const cluster = shardWith({ storageBytesMax: 4_000_000 });
+  let stored = 0;
+  while (cluster.ask(1, append(100_000)).kind === "outcome") stored += 1;
+  cluster.pass(20_000);
+  expect(stored).toBeGreaterThan(26);
+  expect(cluster.ask(1, append(100_000))).toMatchObject({ reason: "storage-full" });
 });

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { toIndex } from "../../src/core/raft/types.ts";
-import { RUN_SPAN } from "../../src/node/storage/sparse-index.ts";
+import { schema } from "../../src/core/state-machine/schema.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {
@@ -17,7 +17,15 @@ import {
   splitWithout,
   stepOf,
 } from "./splitting.ts";
-import { atIndex, extraByte, wipedData, wrongLog } from "./storage/stored.ts";
+import {
+  extraByte,
+  isPage,
+  lostRow,
+  mendPages,
+  storedBatches,
+  wipedData,
+  withKey,
+} from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -34,8 +42,12 @@ const records = asking(
   "local",
 );
 
-/** Entry 3 is the first batch of the log `low`. */
-const firstBatch = atIndex(3);
+/** Moves all that a node has into its one page, and damages that. */
+function damagePage(cluster: ScriptedCluster, node: string): void {
+  cluster.pass(options.heartbeatMs);
+  cluster.compact(node);
+  cluster.damageRows(node, isPage, extraByte);
+}
 
 const configurationAt = (cluster: ScriptedCluster, node: string) => cluster.node(node).configuration;
 
@@ -66,20 +78,20 @@ describe("a node that finds a bad checksum", () => {
   function damaged(): ScriptedCluster {
     const cluster = filled();
     cluster.isolate("main/4");
-    cluster.damageEntries("main/2", firstBatch, extraByte);
+    damagePage(cluster, "main/2");
     expect(cluster.ask("main/2", records)).toMatchObject({ kind: "failure" });
     return cluster;
   }
 
   it("serves nothing but its status from then on, even if the row is right again", () => {
     const cluster = damaged();
-    cluster.damageEntries("main/2", firstBatch, ({ data }) => ({ data: data.slice(0, -1) }));
+    mendPages(cluster.machine(2).database);
     cluster.restart("main/2");
     const { lastIndex } = cluster.node("main/2").status() ?? {};
     for (const request of [records, described(high), batch(low, 3)])
       expect(cluster.ask("main/2", request)).toMatchObject({ reason: "not-leader" });
     expect(cluster.ask("main/1", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
-    expect(cluster.node("main/2").status()).toMatchObject({ damage: "entry 3 is damaged", lastIndex });
+    expect(cluster.node("main/2").status()).toMatchObject({ damage: "a page is damaged", lastIndex });
     expect(cluster.node("main/2").replica).toBeNull();
   });
 
@@ -94,12 +106,13 @@ describe("a node that finds a bad checksum", () => {
   it("keeps its rows until it is replaced, and names the members that it knew", () => {
     const cluster = filled();
     grow(cluster, "main/1", [4]);
-    cluster.damageEntries("main/2", firstBatch, extraByte);
+    damagePage(cluster, "main/2");
     cluster.ask("main/2", records);
     cluster.until(() => configurationAt(cluster, "main/1")?.regions[2] === undefined);
     const node = cluster.node("main/2");
     expect(node.membersAfter(toIndex(0))?.members.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
-    expect(cluster.machine("main/2").storage.rows(toIndex(4), toIndex(5), 9_000, 9)).toHaveLength(2);
+    mendPages(cluster.machine(2).database);
+    expect(storedBatches(cluster.machine("main/2").database)).toHaveLength(6);
   });
 
   it("steps down if it can't send a row that only it has, and the others go on", () => {
@@ -107,20 +120,20 @@ describe("a node that finds a bad checksum", () => {
     cluster.isolate("main/1");
     cluster.send("main/1", batch(low, 3));
     cluster.pass(10);
-    cluster.damageEntries("main/1", (_, at, all) => at === all.length - 1, wipedData);
+    cluster.damageRows("main/1", (_, at, all) => at === all.length - 1, wipedData);
     for (const id of [1, 2, 3]) cluster.restart(`main/${id}`);
     cluster.heal();
     untilVoters(cluster, "main/2", [2, 3, 4]);
     expect(cluster.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
-  it.each([3, 4])("answers no read across row %i, if a wrong column takes it out of the index", (row) => {
-    const cluster = filled();
-    // Row 4 is the anchor of a run. A gap only shows if the log goes on after that run.
-    for (let seq = 3; seq <= 3 + RUN_SPAN; seq += 1) cluster.ask("main/1", batch(low, seq));
+  it("answers no read across a page that is lost", () => {
+    const cluster = filled({ ...options, store: { ...options.store, pageBytes: 60 } });
     cluster.pass(1_000);
-    cluster.damageEntries("main/2", atIndex(row), wrongLog);
-    expect(cluster.ask("main/2", records)).toMatchObject({ kind: "failure", reason: "unreadable" });
+    cluster.compact(2);
+    cluster.damageRows(2, withKey(schema.batches(toIndex(2)).at(2).key), lostRow);
+    expect(cluster.ask(2, records)).toMatchObject({ kind: "failure" });
+    expect(damageAt(cluster, "main/2")).toBe("a page is missing");
   });
 });
 
@@ -131,7 +144,7 @@ describe("the leader replaces, in the same region,", () => {
   ])("%s that finds damage while the shard sleeps", (_, node, other, voters, region) => {
     const cluster = filled();
     cluster.pass(1_000);
-    cluster.damageEntries(node, firstBatch, extraByte);
+    damagePage(cluster, node);
     cluster.ask(node, records);
     untilVoters(cluster, other, voters);
     const replacement = { member: Number(node.at(-1)), fault: "damaged", by: 4, count: 1 };
@@ -140,9 +153,9 @@ describe("the leader replaces, in the same region,", () => {
     cluster.until(() => voters.every((id) => cluster.node(`main/${id}`).status()?.asleep));
   });
 
-  it.each(["current_term = 7", "identity = '{'"])("a member whose own row has %s", (change) => {
+  it.each(["wal", "node"])("a member that can't start, because its table %s is damaged", (table) => {
     const cluster = filled();
-    cluster.damage("main/3", `UPDATE node SET ${change}`);
+    cluster.damage("main/3", `UPDATE ${table} SET data = x'00'`);
     cluster.restart("main/3");
     untilVoters(cluster, "main/1", [1, 2, 4]);
     expect(configurationAt(cluster, "main/1")?.replacement).toMatchObject({ member: 3, fault: "damaged" });
@@ -298,8 +311,8 @@ it("an old instance of an object does not say that the storage is lost, because 
 it("a damaged node names the voters to a new node, whose other sources may all be gone", () => {
   const cluster = filled();
   grow(cluster, "main/1", [4]);
-  cluster.damageEntries("main/2", firstBatch, extraByte);
+  damagePage(cluster, "main/2");
   cluster.ask("main/2", records);
-  const pull = asking({ kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 }, "local");
+  const pull = asking({ kind: "pull", at: 0x8000, place: "" }, "local");
   expect(cluster.ask("main/2", pull).voters?.map(({ id }) => id)).toEqual([1, 2, 3, 4]);
 });

@@ -1,42 +1,81 @@
-import { beforeEach, expect, it, vi } from "vitest";
-import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { append, create, options } from "./leader.ts";
-import { atIndex, extraByte } from "./storage/stored.ts";
+import { beforeEach, describe, expect, it, vi } from "vitest";
+import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { ids, run, shardWith, times } from "./compacting.ts";
+import { options } from "./leader.ts";
+import { appendTo } from "./storage/fixture.ts";
+import { atIndex, damageRows, extraByte, lostRow, type Which } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockClear().mockReturnValue());
 
 /** A damaged node is soon replaced and emptied, so only the Worker's log still tells what it found. */
-function expectDamageAt(index: number): void {
-  expect(console.error).toHaveBeenCalledWith(expect.stringContaining(`replaced: entry ${index} is damaged`));
+function expectFound(what: string): void {
+  expect(console.error).toHaveBeenCalledWith(expect.stringMatching(`replaced: ${what}`));
 }
 
-/** Node 1 leads, and all have the same rows: a log, and its batches from entry 3 on. */
-function filled(batches: number): ScriptedCluster {
-  const cluster = new ScriptedCluster({ options });
-  for (const request of [create, ...Array.from({ length: batches }, () => append(20))])
-    cluster.ask("main/1", request);
+/** Each batch of "a" has a page. The log has 20 batches of "b". All of them are in the cache. */
+function filled(pages: number, sleepAfterMs = 0): ScriptedCluster {
+  const cluster = shardWith({ sleepAfterMs, store: { ...defaultStoreOptions, pageBytes: 600 } });
+  run(cluster, ...times(pages, appendTo("a", { bytes: 400 })));
+  cluster.pass(options.heartbeatMs);
+  cluster.compact(...ids);
+  run(cluster, ...times(20, appendTo("b")));
   return cluster;
 }
 
-it.each([
-  ["main/1", 3],
-  ["main/2", 20],
-  ["main/3", 42],
-])("%s finds its damaged row %i, although nobody reads it", (node, index) => {
-  const cluster = filled(40);
-  cluster.damageEntries(node, atIndex(index), extraByte);
-  cluster.pass(20 * options.heartbeatMs);
-  expectDamageAt(index);
+const nthPage =
+  (nth: number): Which =>
+  (_, at) =>
+    at === nth;
+
+describe.each([
+  ["damaged", extraByte],
+  ["missing", lostRow],
+])("a node finds a row that is %s, although nobody reads it:", (how, change) => {
+  it.each([
+    [1, 0],
+    [2, 10],
+    [3, 19],
+  ])("node %i, page %i", (id, nth) => {
+    const cluster = filled(20);
+    cluster.machine(id).hasDecayed = true;
+    damageRows(cluster.machine(id).database, nthPage(nth), change);
+    cluster.pass(20 * options.heartbeatMs);
+    expectFound(`a page is ${how}`);
+  });
+
+  it.each([
+    [1, 24],
+    [2, 43],
+  ])("node %i, entry %i", (id, index) => {
+    const cluster = filled(20);
+    cluster.machine(id).hasDecayed = true;
+    damageRows(cluster.machine(id).database, atIndex(index), change);
+    cluster.pass(20 * options.heartbeatMs);
+    expectFound(`row \\d+ of the log is ${how}`);
+  });
 });
 
-it("a pass keeps up with a log that grows fast", () => {
-  const cluster = filled(0);
-  const grow = (): void => {
-    for (let i = 0; i < 50; i += 1) cluster.ask("main/1", append(20));
-    cluster.pass(2 * options.heartbeatMs);
-  };
-  for (let checks = 0; checks < 16; checks += 1) grow();
-  cluster.damageEntries("main/2", atIndex(700), extraByte);
-  for (let checks = 0; checks < 4; checks += 1) grow();
-  expectDamageAt(700);
+it("a pass is faster while the shard grows fast", () => {
+  for (const nth of [20, 70]) {
+    vi.mocked(console.error).mockClear();
+    const cluster = filled(100);
+    cluster.damageRows(2, nthPage(nth), extraByte);
+    for (let checks = 0; checks < 10; checks += 1) {
+      run(cluster, ...times(50, appendTo("b")));
+      cluster.pass(2 * options.heartbeatMs);
+    }
+    expectFound("a page is damaged");
+  }
+});
+
+it("short-lived instances reach all pages between them", () => {
+  const cluster = filled(10, 20);
+  cluster.damageRows(2, nthPage(6), lostRow);
+  for (let wakes = 0; wakes < 40; wakes += 1) {
+    cluster.pass(1_000 + wakes);
+    cluster.restart(2);
+    run(cluster, appendTo("b"));
+  }
+  expectFound("a page is missing");
 });

@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { defaultMemoryLimits } from "../../src/node/store/memory.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
 import { options as leaderOptions, once } from "./leader.ts";
 import { doing } from "./splitting.ts";
 import { appendTo, command, madeLog, noop } from "./storage/fixture.ts";
+import { rowsContaining } from "./storage/stored.ts";
 
 const options = { ...leaderOptions, sleepAfterMs: 2_000 };
 
@@ -135,15 +137,25 @@ test("what it does is counted", () => {
   expect(follower.node.status()?.counters).toEqual({ alarms: 1, calls: 3, rows: 1 });
 });
 
-test("a leader without peers removes its obsolete rows before it sleeps", () => {
-  const cluster = new ScriptedCluster({
-    regions: ["weur"],
-    options: { sleepAfterMs: 1, obsoleteRowsMax: 1 },
-  });
+test("a leader without peers erases a large log that was deleted, without another request", () => {
+  const cluster = new ScriptedCluster({ regions: ["weur"], options: { sleepAfterMs: 1 } });
+  const { database } = cluster.machine(1);
+  const append = appendTo("a", { bytes: 10_000, fill: "x".charCodeAt(0) });
   cluster.ask(1, doing(createCommand("a")));
-  for (let count = 0; count < 20; count += 1) cluster.ask(1, doing(appendTo("a")));
+  for (let count = 0; count < 20; count += 1) cluster.ask(1, doing(append));
+  expect(rowsContaining(database, "xxxx")).toBeGreaterThan(0);
   cluster.ask(1, doing({ kind: "delete", name: "a" }));
+  cluster.pass(1_000);
+  expect([cluster.node(1).status()?.asleep, rowsContaining(database, "xxxx")]).toEqual([true, 0]);
+});
+
+test("a request is served although a neighbor has taken the sleeping node's memory", () => {
+  const cluster = new ScriptedCluster({ regions: ["weur"], options: { sleepAfterMs: 1 } });
+  cluster.ask(1, doing(createCommand("a")));
   cluster.untilAsleep();
-  // Only the deletion and the no-op after it are left.
-  expect(cluster.machine(1).storage.rows(toIndex(1), toIndex(100), 1_000_000, 100)).toHaveLength(2);
+  cluster.pass(60_000);
+  const { memory, store } = cluster.machine(1).disk.storage;
+  memory.reserve(Symbol(), defaultMemoryLimits.changeBytes);
+  expect(store.lacksMemory).toBe(true);
+  expect(cluster.ask(1, doing(appendTo("a")))).toMatchObject({ outcome: { kind: "appended" } });
 });

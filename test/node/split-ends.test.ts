@@ -1,17 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import {
-  batch,
-  filled,
-  high,
-  isInitialized,
-  low,
-  newNodes,
-  options,
-  splitWithout,
-  stepOf,
-} from "./splitting.ts";
+import { batch, filled, high, isInitialized, low, newNodes, splitWithout, stepOf } from "./splitting.ts";
 
 const cancel: Request = { kind: "split", cancel: 0x8000 };
 
@@ -66,7 +56,7 @@ describe("no member denies a split that has happened, because a salvage may have
   }
 
   test("if the old leader has answered only a heartbeat of the next one", () => {
-    const cluster = filled({ ...options, trailingEntries: 100 });
+    const cluster = filled();
     cluster.isolate(...newNodes);
     cluster.ask("main/1", { kind: "split" });
     cluster.pass(200);

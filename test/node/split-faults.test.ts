@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { pack } from "../../src/core/log/packed.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
-import type { Request } from "../../src/protocol/transport/requests.ts";
+import { schema } from "../../src/core/state-machine/schema.ts";
+import type { PulledPart, Request } from "../../src/protocol/transport/requests.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import {
   asking,
@@ -15,23 +17,13 @@ import {
   low,
   newNodes,
   options,
-  otherLow,
   split,
   splitPoints,
   splitWithout,
   stepOf,
 } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
-import {
-  atIndex,
-  type Change,
-  extraByte,
-  lostEntry,
-  type Which,
-  withName,
-  wrongLog,
-  wrongName,
-} from "./storage/stored.ts";
+import { type Change, containing, lostRow, storedBatches, withKey, wrongBit } from "./storage/stored.ts";
 
 beforeEach(() => void vi.spyOn(console, "error").mockReturnValue());
 
@@ -59,6 +51,7 @@ describe("a new node", () => {
       cluster.send("main~8/1", { ...doing(appendTo(high, { bytes })), tenant });
     const large = options.uncommittedBytesMax / 5;
     const answers = [send("a", large), send("a", large), send("a", large), send("b", 4)];
+    cluster.pass(0);
     expect(answers).toMatchObject([[], expect.anything(), [{ reason: "not-leader" }], []]);
     cluster.heal();
     cluster.until(() => answers.every(({ length }) => length > 0));
@@ -66,49 +59,36 @@ describe("a new node", () => {
   });
 });
 
-test.each<[string, Change]>([
-  ["incarnation", wrongLog],
-  ["name", () => ({ name: otherLow })],
-])("an old follower with a wrong %s of a log gives a new node no wrong page", (_, change) => {
+const damages: [string, Change][] = [
+  ["a wrong bit", wrongBit],
+  ["a lost row", lostRow],
+];
+
+test.each(damages)(
+  "an old follower with %s among its pages finds it in the scan, and the next split succeeds",
+  (_, change) => {
+    const cluster = filled();
+    for (let count = 0; count < 3; count += 1) cluster.ask("main/1", doing(appendTo(high, { bytes: 700 })));
+    cluster.pass(150);
+    cluster.compact(2);
+    const log = cluster.node(2).deps?.storage.committed.incarnation(high)?.id ?? toIndex(0);
+    cluster.damageRows(2, withKey(schema.batches(log).at(5).key), change);
+    cluster.ask("main/1", { kind: "split" });
+    cluster.until(() => damageAt(cluster, "main/2") !== undefined);
+    cluster.until(() => cluster.node(1).configuration?.voters.join() === "1,3,4");
+    cluster.pass(100);
+    expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ at: 0x8001 });
+    cluster.until(() => stepOf(cluster) === undefined);
+    for (const id of [1, 2, 3])
+      expect(storedBatches(cluster.machine(`main~8001/${id}`).database)).toHaveLength(6);
+  },
+);
+
+test.each(damages)("an old follower with %s in its log causes no new node to be abandoned", (_, change) => {
   const cluster = filled();
   splitWithout(cluster, newNodes);
   cluster.pass(100);
-  cluster.damageEntries("main/2", withName(high), change);
-  const pull = { kind: "pull", at: 0x8000, after: toIndex(1), bytesMax: 9_000 } as const;
-  expect(cluster.ask("main/2", asking(pull, "local"))).toMatchObject({ kind: "failure" });
-  expect(damageAt(cluster, "main/2")).toBeDefined();
-  cluster.heal();
-  cluster.until(() => stepOf(cluster) === undefined);
-  for (const node of newNodes)
-    expect(cluster.ask(node, described(high))).toMatchObject({ result: { tail: 3 } });
-});
-
-test.each([
-  ["all members answer", 0],
-  ["only that follower answers at first", 3_000],
-])("a record that a follower has lost unnoticed is missing at only one new follower if %s", (_, ms) => {
-  const cluster = filled();
-  const lastBatch = cluster.node("main/2").status()?.lastIndex ?? 0;
-  cluster.ask("main/1", doing({ kind: "delete", name: low }));
-  cluster.pass(15_000);
-  cluster.damageEntries("main/2", atIndex(lastBatch), lostEntry);
-  for (const node of newNodes) {
-    const machine = cluster.machine(node);
-    const [ask, until] = [machine.ask.bind(machine), machine.now() + ms];
-    machine.ask = (to, request, timeoutMs, done) =>
-      to.id === 2 || machine.now() >= until ? ask(to, request, timeoutMs, done) : done(null);
-  }
-  split(cluster);
-  const tails = newNodes.map((node) => cluster.ask(node, described(high)));
-  expect(tails).toMatchObject([3, 2, 3].map((tail) => ({ result: { tail } })));
-  expect(cluster.ask("main~8/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
-});
-
-test("a follower whose plan is hidden by a wrong column causes no new node to be abandoned", () => {
-  const cluster = filled();
-  splitWithout(cluster, newNodes);
-  cluster.pass(100);
-  cluster.damageEntries("main/2", withName("_shards"), wrongName);
+  cluster.damageRows("main/2", containing("g#32768:split"), change);
   cluster.restart("main/2");
   cluster.heal();
   const until = cluster.now + 4_000;
@@ -137,58 +117,56 @@ describe("if a member is replaced during the copy", () => {
     return cluster;
   }
 
-  test("the copy of the leader leads first", () => {
+  test("the new node in the leader's region leads first", () => {
     expect(copying(2).node("main~8/2").status()?.role).toBe("leader");
   });
 
-  test("a leader that no new node copies cancels the split", () => {
+  test("a leader that joined after the plan completes the split, and the new shard keeps its own members", () => {
     const cluster = copying(4);
-    expect([stepOf(cluster, "main/4"), cluster.node("main/4").status()?.splitPoints]).toEqual([
-      undefined,
-      [],
-    ]);
+    expect(cluster.node("main/4").status()?.splitPoints).toEqual(splitPoints);
+    expect(cluster.node("main~8/1").configuration?.voters).toEqual([1, 2, 3]);
   });
 });
 
-test("a new node drops a pulled page with a row whose checksum is wrong", () => {
+function emptied(part: PulledPart): PulledPart {
+  const data = pack([]);
+  if (part.kind === "chunk") return { ...part, chunk: { ...part.chunk, data } };
+  return part.kind === "entries" ? { ...part, entries: part.entries.map((one) => ({ ...one, data })) } : part;
+}
+
+test("a new node drops chunks and entries whose checksums are wrong", () => {
   const cluster = filled();
   const machine = cluster.machine("main~8/1");
   const ask = machine.ask.bind(machine);
-  vi.spyOn(machine, "ask").mockImplementationOnce((to, request, ms, done) =>
+  const seen = new Set<string>();
+  machine.ask = (to, request, ms, done) =>
     ask(to, request, ms, (answer) => {
-      if (answer?.kind !== "result" || answer.result.kind !== "pulled") throw new Error("no page");
-      const entries = answer.result.entries.map((entry) => ({ ...entry, checksum: entry.checksum + 1 }));
-      done({ ...answer, result: { ...answer.result, entries } });
-    }),
-  );
+      if (answer?.kind !== "result" || answer.result.kind !== "pulled") return done(answer);
+      const { part } = answer.result;
+      const isNew = !seen.has(JSON.stringify(part));
+      seen.add(JSON.stringify(part));
+      done({ ...answer, result: { kind: "pulled", part: isNew ? emptied(part) : part } });
+    });
   split(cluster);
   expect(cluster.ask("main~8/1", described(high))).toMatchObject({ result: { tail: 3 } });
 });
 
-describe("a node that has a step damaged or hidden", () => {
-  function splitOnce(): ScriptedCluster {
+describe.each(damages)("a leader with %s where its steps are", (_, change) => {
+  function compacted(): ScriptedCluster {
     const cluster = filled();
     split(cluster);
     cluster.pass(1_000);
+    cluster.compact(1);
     return cluster;
   }
 
-  const ofStep =
-    (step: string): Which =>
-    ({ key }) =>
-      new RegExp(`^g#.*:${step}$`).test(key ?? "");
+  function damaged(cluster = compacted()): ScriptedCluster {
+    cluster.damageRows(1, ({ items }) => items.some(([key]) => key.includes("g#")), change);
+    return cluster;
+  }
 
-  test.each<[string, Which, Change]>([
-    ["wrong data in a step", ofStep("planned"), extraByte],
-    ["a wrong name of the steps' log", withName("_shards"), wrongName],
-    ["a wrong incarnation of the steps' log", withName("_shards"), wrongLog],
-    ["a step in a wrong log", ofStep("cleared"), wrongLog],
-    ["a wrong key of a step", ofStep("cleared"), () => ({ key: "g#32768:cancelled" })],
-    ["a step turned into a removal", ofStep("split"), () => ({ removes: 1 })],
-    ["a lost step", ofStep("released"), lostEntry],
-  ])("takes no record of a moved log as the leader, and another one leads, after %s", (_, which, change) => {
-    const cluster = splitOnce();
-    cluster.damageEntries("main/1", which, change);
+  test("takes no record of a moved log, and another one leads", () => {
+    const cluster = damaged();
     cluster.restart("main/1");
     expect(cluster.ask("main/1", batch(high, 3))).toMatchObject({ reason: "not-leader" });
     cluster.until(() => cluster.node("main/2").status()?.role === "leader");
@@ -196,34 +174,36 @@ describe("a node that has a step damaged or hidden", () => {
     expect(cluster.ask("main/2", batch(low, 3))).toMatchObject({ outcome: { start: 3 } });
   });
 
-  test.each([
-    ["incarnation", wrongLog],
-    ["name", wrongName],
-  ])("writes no step if the log of the steps has a wrong %s", (_, change) => {
-    const cluster = splitOnce();
+  test("plans no split", () => {
+    const cluster = damaged();
     const { lastIndex } = cluster.node("main/1").status() ?? {};
-    cluster.damageEntries("main/1", withName("_shards"), change);
     expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ kind: "failure" });
     expect(cluster.node("main/1").status()).toMatchObject({ lastIndex, damage: expect.any(String) });
   });
 
-  const hidden: Which = ({ key }) => key === "g#32768:cleared";
-
-  test("gives no rows to a new node, which could not tell that a step is missing", () => {
-    const cluster = splitOnce();
-    cluster.network.passes = (_, to) => !to.startsWith("main~4");
-    cluster.ask("main/1", { kind: "split" });
-    cluster.pass(100);
-    cluster.damageEntries("main/2", hidden, lostEntry);
-    const pull = { kind: "pull", at: 0x4000, after: toIndex(0), bytesMax: 1_000 } as const;
-    expect(cluster.ask("main/2", asking(pull))).toMatchObject({ kind: "failure" });
-  });
-
-  test("gives no snapshot to an added member", () => {
-    const cluster = splitOnce();
-    cluster.damageEntries("main/1", hidden, lostEntry);
+  test("gives no copy to an added member", () => {
+    const cluster = compacted();
+    // Any earlier, and the leader could find the damage before it adds the member.
+    cluster.network.passes = (_, to) => {
+      if (to === "main/4") damaged(cluster).heal();
+      return true;
+    };
     grow(cluster, "main/1", [4], "main/2");
     expect(damageAt(cluster, "main/1")).toBeDefined();
     expect(cluster.node("main/4").status()).toMatchObject({ splitPoints });
   });
+});
+
+test("a member in the middle of a copy knows no split, and still serves no log that has moved", () => {
+  const cluster = filled();
+  split(cluster);
+  cluster.isolate(3);
+  for (const seq of [3, 4]) cluster.ask("main/1", batch(low, seq));
+  cluster.compact(1, 2);
+  cluster.heal();
+  cluster.until(() => cluster.node(3).deps?.storage.isComplete === false);
+  const requests = [batch(high, 3), asking({ kind: "describe", name: high }, "local")];
+  const answers = requests.map((request) => cluster.send(3, request));
+  cluster.until(() => answers.flat().length === 2);
+  for (const answer of answers.flat()) expect(answer).toMatchObject({ reason: "moved", splitPoints });
 });

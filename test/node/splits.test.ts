@@ -1,9 +1,11 @@
 import { describe, expect, test } from "vitest";
+import { SOURCE_PREFIX } from "../../src/core/handlers/keys.ts";
 import { BACKUPS_LOG } from "../../src/core/log/limits.ts";
 import { slotOf } from "../../src/core/log/slot.ts";
-import { NEVER, splitsIn } from "../../src/core/log/splits.ts";
+import { NEVER } from "../../src/core/log/splits.ts";
 import { createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
+import { defaultStoreOptions } from "../../src/core/store-options.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { MemoryBucket } from "./memory-bucket.ts";
 import {
@@ -26,7 +28,7 @@ import {
   stepOf,
 } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
-import { storedEntries } from "./storage/stored.ts";
+import { storedBatches, storedKeys } from "./storage/stored.ts";
 
 describe("a split", () => {
   test("moves the upper half to a shard that is initialized asleep, and needs no election", () => {
@@ -73,8 +75,7 @@ describe("a split", () => {
     cluster.ask("main~8/1", batch(high, 3));
     const nodes = ["main/1", "main/2", "main/3", ...newNodes];
     cluster.until(() => nodes.every((node) => cluster.node(node).status()?.asleep));
-    const batches = (node: string) =>
-      storedEntries(cluster.machine(node).database, ({ count }) => Number(count) > 0).length;
+    const batches = (node: string) => storedBatches(cluster.machine(node).database).length;
     expect(nodes.map(batches)).toEqual([3, 3, 3, 4, 4, 4]);
   });
 
@@ -86,7 +87,7 @@ describe("a split", () => {
   });
 
   test("is named by a node that has started again and knows no commit index", () => {
-    const cluster = filled({ ...options, trailingEntries: 1_000 });
+    const cluster = filled({ ...options, store: defaultStoreOptions });
     split(cluster);
     cluster.network.passes = () => false;
     cluster.restart("main/2");
@@ -153,7 +154,7 @@ describe("a split", () => {
       });
   });
 
-  test("keeps the rows for a node that is cut off, until that node is initialized", () => {
+  test("keeps the entries for a node that is cut off, until that node is initialized", () => {
     const cluster = filled();
     splitWithout(cluster, ["main~8/3"]);
     for (let seq = 3; seq < 12; seq += 1) cluster.ask("main/1", batch(low, seq));
@@ -174,7 +175,7 @@ describe("a split", () => {
     expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ reason: "split-in-progress" });
     expect(cluster.ask("main/1", batch(high, 3))).toMatchObject({ outcome: { start: 3 } });
     cluster.until(() => stepOf(cluster) === undefined);
-    cluster.until(() => storedEntries(cluster.machine("main~8/1").database).length === 0);
+    cluster.until(() => storedKeys(cluster.machine("main~8/1").database).length === 0);
     expect(cluster.ask("main/1", { kind: "split" })).toMatchObject({ at: 0x8001 });
     cluster.until(() => stepOf(cluster) === undefined);
     expect(cluster.ask("main~8001/1", described(high))).toMatchObject({ result: { tail: 4 } });
@@ -274,12 +275,26 @@ describe("a shard by itself", () => {
     expect(cluster.node("main/1").status()?.splitPoints).toEqual(splitPoints);
   });
 
+  test("splits when it is the states of its logs that fill it", () => {
+    const split = { ...growing.split, writesPerSecond: 1_000 };
+    const cluster = new ScriptedCluster({
+      options: { ...growing, split, storageBytesMax: 4_000_000, sleepAfterMs: 0 },
+    });
+    const state = { key: `${SOURCE_PREFIX}cart state`, value: new Uint8Array(30_000), expectedVersion: null };
+    for (let at = 0; at < 60; at += 1) {
+      cluster.ask("main/1", doing(createCommand(`cart-${at}`)));
+      cluster.ask("main/1", doing({ kind: "metadata", name: `cart-${at}`, ...state }));
+    }
+    cluster.pass(10_000);
+    expect(cluster.node("main/1").status()?.splitPoints).toEqual(splitPoints);
+  });
+
   test("waits twice as long after each further split that was cancelled, because each copy is billed", () => {
     const cluster = filled({ ...growing, split: { ...growing.split, afterMs: 300 } });
     cluster.network.passes = (_, to) => !to.includes("~");
     load(cluster, [low, high], 8_000);
     // Attempts begin after about 0.6, 2, 4.5 and 8.5 s.
-    const splits = splitsIn(cluster.machine("main/1").storage.steps());
+    const splits = cluster.node("main/1").deps?.splits.all ?? [];
     expect(splits.filter(({ steps }) => steps.cancelled !== NEVER)).toHaveLength(3);
   });
 });

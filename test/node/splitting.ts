@@ -6,10 +6,16 @@ import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { Query, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { eagerStore } from "../simulation/scripted/world.ts";
 import { options as plain } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
-export const options = { ...plain, sleepAfterMs: 200, appendBytesMax: 200, trailingEntries: 2 };
+export const options = {
+  ...plain,
+  sleepAfterMs: 200,
+  appendBytesMax: 200,
+  store: { ...eagerStore, chunkBytes: 200 },
+};
 const names = Array.from({ length: 40 }, (_, at) => `log-${at}`);
 export const [low = "", otherLow = ""] = names.filter((name) => slotOf(name) < 0x4000);
 export const [high = "", otherHigh = ""] = names.filter((name) => slotOf(name) > 0x8001);

@@ -1,14 +1,15 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import type { Settings } from "../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.ts";
 import { toSeq } from "../../src/core/log/types.ts";
 import type { Incarnation } from "../../src/core/log/view.ts";
-import { toIndex } from "../../src/core/raft/types.ts";
+import { RetentionGuard } from "../../src/node/handlers/cursors/retention.ts";
 import type { Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Leader, options } from "./leader.ts";
 import { described } from "./splitting.ts";
 import { appendTo } from "./storage/fixture.ts";
+import { storedView } from "./storage/stored.ts";
 
 const createWith = (name: string, parts: Partial<Settings>): Request => ({
   kind: "command",
@@ -18,7 +19,7 @@ const keeping = (records: number) => ({ retention: { ...keepAll, records } });
 const append = (name: string): Request => ({ kind: "command", command: appendTo(name, { count: 4 }) });
 
 const incarnationOf = ({ machine }: Leader, name: string): Incarnation | null =>
-  machine.storage.view(toIndex(1_000_000)).incarnation(name);
+  storedView(machine.database).incarnation(name);
 
 it("a leader trims what retention does not keep, with its next alarms", () => {
   const leader = new Leader();
@@ -59,9 +60,7 @@ it("a leader looks once more before its cluster sleeps, because no alarm fires a
   const { counters } = cluster.node(1).status() ?? {};
   cluster.ask(1, append("a"));
   expect(cluster.node(1).status()).toMatchObject({ asleep: true, counters: { alarms: counters?.alarms } });
-  const query = { name: "a", from: { at: "earliest" }, until: null, recordsMax: 1, bytesMax: 1 } as const;
-  const { replica } = cluster.node(1);
-  expect(replica?.page(query, toIndex(1_000_000))).toMatchObject({ earliest: 1, tail: 4 });
+  expect(storedView(cluster.machine(1).database).incarnation("a")?.state.earliest).toBe(1);
 });
 
 it("a quiet log has its turn beside more busy ones than one step takes", () => {
@@ -93,7 +92,7 @@ it("a leader without peers that a read wakes sweeps before it sleeps again", () 
   const cluster = new ScriptedCluster({ regions: ["weur"], options: { sleepAfterMs: 200 } });
   cluster.ask(1, createWith("a", { ttlS: 60 }));
   cluster.pass(100_000);
-  const isDeleted = () => cluster.machine(1).storage.view(toIndex(1_000_000)).incarnation("a")?.deleted;
+  const isDeleted = () => storedView(cluster.machine(1).database).incarnation("a")?.deleted;
   expect(isDeleted()).toBe(false);
   cluster.ask(1, described("b"));
   cluster.untilAsleep();
@@ -106,15 +105,15 @@ it("an alarm while the shard falls asleep begins no sweep that would go on in it
     options: { sleepAfterMs: 1, electionTimeoutMs: 60_000, uncommittedBytesMax: 100_000 },
   });
   cluster.elect(1);
-  // These fill the first step of the sweep, which only moves them and so does not keep the shard awake.
-  const renewed = Array.from({ length: 200 }, (_, at) => `renewed-${at}`);
-  const settings = { ...plainSettings, ttlS: 4 };
-  cluster.ask(1, {
-    kind: "commands",
-    commands: [...renewed, "a"].map((name) => createCommand(name, { settings })),
-  });
+  // These fill the first step of the sweep, which proposes nothing and so does not keep the shard awake.
+  using _ = vi.spyOn(RetentionGuard.prototype, "permitted").mockReturnValue(0);
+  const held = Array.from({ length: 200 }, (_, at) => `held-${at}`);
+  const settings = { ...plainSettings, retention: { ...keepAll, ageMs: 4_300 } };
+  const commands = held.flatMap((name) => [createCommand(name, { settings }), appendTo(name)]);
+  cluster.ask(1, { kind: "commands", commands });
+  cluster.ask(1, createWith("a", { ttlS: 4 }));
   cluster.pass(3_000);
-  cluster.ask(1, { kind: "commands", commands: renewed.map((name) => appendTo(name, {})) });
+  cluster.ask(1, createWith("c", {}));
   cluster.pass(500);
   cluster.deliver();
   cluster.network.passes = (_from, _to, messages) => !messages.some((one) => "sleep" in one && one.sleep);
@@ -126,5 +125,5 @@ it("an alarm while the shard falls asleep begins no sweep that would go on in it
   expect(cluster.node(1).status()).toMatchObject({ role: "leader", asleep: true });
   cluster.ask(1, described("b"));
   cluster.pass(100);
-  expect(cluster.machine(1).storage.view(toIndex(1_000_000)).incarnation("a")?.deleted).toBe(true);
+  expect(storedView(cluster.machine(1).database).incarnation("a")?.deleted).toBe(true);
 });

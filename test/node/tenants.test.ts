@@ -12,15 +12,16 @@ import { aliasCommand } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { MapReads } from "../../src/core/state-machine/reads.ts";
 import { RateLimiter } from "../../src/isolate/rate-limiter.ts";
 import { FanOut } from "../../src/node/reading/fan-out.ts";
-import { usageOf } from "../../src/node/reading/usage.ts";
-import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
+import { COUNTERS_MAX, usageOf } from "../../src/node/reading/usage.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { Listener } from "./follower.ts";
 import { Leader, options, page } from "./leader.ts";
 import { appendTo, forkOf, snapshotOf } from "./storage/fixture.ts";
+import { storedView } from "./storage/stored.ts";
 
 const roomy = { ...options, requestsMax: 4_096, readersMax: 2_048, uncommittedBytesMax: 16_777_216 };
 
@@ -45,6 +46,9 @@ const consumer = (name: string, id: string): Command => ({
   holder: null,
   leaseMs: null,
 });
+
+/** More than one step of a count takes. */
+const manyLogs = Array.from({ length: COUNTERS_MAX + 100 }, (_, at) => createCommand(`m/${at}`));
 
 /** What came of a command, in one word. */
 function verdict(answer: Answer | undefined): string | undefined {
@@ -78,7 +82,7 @@ class Shared extends Leader {
   }
 
   usage(prefix: string) {
-    return usageOf({ prefix, after: null }, this.machine.storage, this.lastIndex);
+    return usageOf({ prefix, after: null }, storedView(this.machine.database));
   }
 
   flood(request: Request, count: number, timeoutMs = 60_000): Answer[][] {
@@ -155,17 +159,6 @@ describe("the time of a node", () => {
       queuedBytes: 0,
       uncommittedBytes: 0,
     });
-  });
-
-  it("is charged for the removed metadata entries that a read steps over", () => {
-    const node = new Shared();
-    for (let at = 0; at < 100; at += 1)
-      for (const value of [Uint8Array.of(1), null])
-        node.command({ kind: "metadata", name: "a", key: `c${at}`, value, expectedVersion: null });
-    const query = { kind: "metadata-list", name: "a", prefix: "c", after: null, limit: 1 } as const;
-    const answer = node.ask({ ...page({ at: "tail" }), query, tenant: "a" });
-    expect(answer).toMatchObject({ result: { entries: [] } });
-    expect(node.workMs("a")).toBeGreaterThan(9);
   });
 
   it("is charged for the search that a read of a deleted log makes among its forks", () => {
@@ -287,12 +280,12 @@ describe("the limits of a tenant", () => {
     expect(node.usage("a")).toMatchObject({ logs: 0, bytes: 2 * ITEM_BYTES });
   });
 
-  it("count the consumers of a deleted log as long as a fork keeps their rows", () => {
+  it("give back the consumers of a deleted log, although a fork keeps its records", () => {
     const node = new Shared();
     for (const step of [appendTo("a"), consumer("a", "c"), forkOf("a", "a2")]) node.command(step);
     const { bytes } = node.usage("a");
     node.command({ kind: "delete", name: "a" });
-    expect(node.usage("a").bytes).toBe(bytes);
+    expect(node.usage("a").bytes).toBe(bytes - ITEM_BYTES);
     node.command({ kind: "delete", name: "a2" });
     expect(node.usage("a").bytes).toBe(2 * ITEM_BYTES);
   });
@@ -312,20 +305,20 @@ describe("the limits of a tenant", () => {
 
   it("count many logs in parts, also those that are made meanwhile, and serve others in between", () => {
     const node = new Shared();
-    for (let at = 0; at < 600; at += 1) node.command(createCommand(`m/${at}`));
-    const waiting = node.send(command(createCommand("m/last"), "m/", { logs: 603 }));
+    node.ask({ kind: "commands", commands: manyLogs });
+    const waiting = node.send(command(createCommand("m/last"), "m/", { logs: manyLogs.length + 3 }));
     for (const name of ["m/00", "m/z"]) expect(node.command(createCommand(name))).toBe("created");
     expect(waiting).toEqual([]);
     node.work(10);
     expect(waiting.map(verdict)).toEqual(["created"]);
-    expect(node.command(createCommand("m/more"), "m/", { logs: 603 })).toBe("logs-limit");
+    expect(node.command(createCommand("m/more"), "m/", { logs: manyLogs.length + 3 })).toBe("logs-limit");
   });
 
   it("see what was freed before a request came, and stop counting although more is freed all the time", () => {
     const node = new Shared();
-    for (let at = 0; at < 600; at += 1) node.command(createCommand(`m/${at}`));
-    node.command(limitOf("m/", { logs: 600 }));
-    const create = (name: string) => node.send(command(createCommand(name), "m/", { logs: 600 }));
+    node.ask({ kind: "commands", commands: manyLogs });
+    node.command(limitOf("m/", { logs: manyLogs.length }));
+    const create = (name: string) => node.send(command(createCommand(name), "m/", { logs: manyLogs.length }));
     const first = create("m/x");
     node.command({ kind: "delete", name: "m/0" });
     node.command({ kind: "delete", name: "m/1" });
@@ -409,7 +402,7 @@ it("a log forgets its deleted forks, but for one that another fork still needs",
       node.fireAlarm(1_000);
       node.flush();
     }
-    return node.machine.storage.view(node.lastIndex).forksOf(source);
+    return [...storedView(node.machine.database).forksOf(source)];
   };
   const forks = [forkOf("a", "x"), forkOf("a", "y"), forkOf("y", "z")];
   expect(forksAfter(appendTo("a"), ...forks, ...["x", "y", "a"].map(remove))).toHaveLength(1);
@@ -423,32 +416,24 @@ it("a log forgets its deleted forks, but for one that another fork still needs",
 describe("many forks at the end of a long chain", () => {
   const [depth, width] = [20, 50];
 
-  /** `before`: where the first log is trimmed. */
-  function family(before: number) {
+  function family() {
     const node = new Shared();
     for (const step of [createCommand("f/0"), appendTo("f/0", { count: 2 })]) node.command(step);
-    node.command({ kind: "trim", name: "f/0", before });
+    node.command({ kind: "trim", name: "f/0", before: 1 });
     for (let at = 1; at < depth + width; at += 1)
       node.command(forkOf(`f/${Math.min(at, depth) - 1}`, `f/${at}`));
-    const looks = vi.spyOn(SqliteView.prototype, "forksOf");
+    const looks = vi.spyOn(MapReads.prototype, "forksOf");
     onTestFinished(() => looks.mockRestore());
     return { node, looks: () => looks.mock.calls.length };
   }
 
-  it("are looked at once by a count, which their tenant pays for", () => {
-    const { node, looks } = family(1);
-    expect(node.usage("f/").rows).toBeGreaterThan(4 * (depth + width));
-    expect(looks()).toBe(depth + width);
-  });
-
-  it("are not looked at while their sources keep all records", () => {
-    const { node, looks } = family(0);
-    node.usage("f/");
-    expect(looks()).toBe(0);
+  it("are not looked at by a count", () => {
+    const { node, looks } = family();
+    expect([node.usage("f/").logs, looks()]).toEqual([depth + width, 0]);
   });
 
   it.each([1, depth + width])("are not looked at for each source when %i logs are deleted", (count) => {
-    const { node, looks } = family(1);
+    const { node, looks } = family();
     for (let at = 1; at <= count; at += 1) node.command({ kind: "delete", name: `f/${depth + width - at}` });
     for (let second = 0; second < 60; second += 1) {
       node.fireAlarm(1_000);
@@ -473,28 +458,17 @@ describe("an alias", () => {
     expect(node.command(createCommand("t/4"), "t/")).toBe("bytes-limit");
   });
 
-  it.each([
-    ["aliases", 520, 30],
-    ["logs", 30, 520],
-    ["both", 510, 520],
-  ])("is counted once if the %s don't fit into one part", (_, aliases, logs) => {
+  it("is counted once, among logs that don't fit into one part", () => {
     const node = new Shared();
-    node.command(createCommand(ALIASES_LOG));
-    // Both kinds of names spread over the same range, so each has names on both sides of the split point.
-    const names = (count: number, end: string) =>
-      Array.from(
-        { length: count },
-        (_, at) => `t/${String(Math.floor((at * 999) / (count - 1))).padStart(3, "0")}${end}`,
-      );
-    for (const name of names(aliases, "a")) node.send(command(alias(name)));
-    for (const name of names(logs, "b")) node.send(command(createCommand(name)));
-    node.work(10);
-    const first = node.usage("t/");
-    const second = usageOf({ prefix: "t/", after: first.next }, node.machine.storage, node.lastIndex);
+    const logs = manyLogs.slice(COUNTERS_MAX / 2);
+    const aliases = logs.map(({ name }) => alias(`${name}a`));
+    node.ask({ kind: "commands", commands: [createCommand(ALIASES_LOG), ...logs, ...aliases] });
+    const first = node.usage("m/");
+    const second = usageOf({ prefix: "m/", after: first.next }, storedView(node.machine.database));
     expect([first.next === null, second.next]).toEqual([false, null]);
     expect([first.logs + second.logs, first.bytes + second.bytes]).toEqual([
-      logs,
-      (aliases + logs) * ITEM_BYTES,
+      logs.length,
+      2 * logs.length * ITEM_BYTES,
     ]);
   });
 });

@@ -6,7 +6,7 @@ import type { Command } from "../../src/core/log/types.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
 import type { MemberDeps } from "../../src/node/wiring.ts";
 import { SoloNode } from "../simulation/scripted/solo-node.ts";
-import { appendTo, everything, lastIndex } from "./storage/fixture.ts";
+import { appendTo, lastIndex } from "./storage/fixture.ts";
 
 /** A leader whose Raft log holds its no-op and the creation of the log "a". One entry fills its cap. */
 function leading(): { solo: SoloNode; deps: MemberDeps } {
@@ -53,7 +53,7 @@ test("a transaction may be empty, or have one entry", () => {
     deps.transaction(() => {});
     deps.transaction(() => propose(deps, setKey));
   });
-  expect(lastIndex(deps.storage)).toBe(3);
+  expect(lastIndex(deps.host.storage)).toBe(3);
 });
 
 test.each<[string, string, (deps: MemberDeps) => void]>([
@@ -80,13 +80,12 @@ test.each<[string, string, (deps: MemberDeps) => void]>([
 ])("a transaction that %s stops the node, and leaves no row", (_, message, misbehave) => {
   const { deps } = leading();
   const body = (): void => {
-    // The second decision writes the first entry, and the second entry is still queued.
     propose(deps, setKey, true);
     propose(deps, setKey, true);
     misbehave(deps);
   };
   expect(() => deps.enter(() => deps.transaction(body))).toThrow(message);
-  expect(lastIndex(deps.storage)).toBe(2);
+  expect(lastIndex(deps.host.storage)).toBe(2);
 });
 
 test("a marked entry outside a transaction stops the node", () => {
@@ -101,8 +100,8 @@ test("after a metadata entry, the leader knows the log's tail without reading it
   solo.pass(5);
   deps.enter(() => propose(deps, setKey));
   const log = toIndex(2);
-  const stored = deps.storage.view(everything).tail(log);
-  const reads = vi.spyOn(solo.machine.storage, "view");
-  expect(deps.logs.tail(log)).toEqual(stored);
+  solo.machine.disk.storage.evictCache();
+  const reads = vi.spyOn(solo.machine.database.sql, "exec");
+  expect(deps.logs.tail(log)).toMatchObject({ seq: 1, timestamp: deps.logs.metadata(log, "k")?.timestamp });
   expect(reads).not.toHaveBeenCalled();
 });

@@ -4,7 +4,7 @@ import { PRODUCER_MEMORY_MS } from "../../src/core/log/limits.ts";
 import { appendBatches } from "../../src/tools/cli/files/append-batches.ts";
 import { options } from "../node/leader.ts";
 import { MemoryBucket } from "../node/memory-bucket.ts";
-import { storedEntries, type Which } from "../node/storage/stored.ts";
+import { storedKeys } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { newIsolate, runningNodes } from "./running-nodes.ts";
 
@@ -28,14 +28,7 @@ async function lead(node: number): Promise<void> {
   expect(nodes.cluster.node(`main/${node}`).status()?.role).toBe("leader");
 }
 
-/** Makes the nodes compact, without a trim of the log. */
-async function compact(): Promise<void> {
-  await newIsolate(nodes).send("PUT", "/v1/logs/other");
-  await newIsolate(nodes).send("DELETE", "/v1/logs/other");
-  nodes.cluster.pass(12_000);
-}
-
-/** Three batches are trimmed. Their producer's last row stays. */
+/** Three batches are trimmed. Their producer's key stays. */
 beforeEach(async () => {
   const archive = { ...options.archive, segmentBytes: 600, blockBytes: 600 };
   nodes = runningNodes({ options: { archive }, archive: new MemoryBucket() });
@@ -45,7 +38,7 @@ beforeEach(async () => {
   nodes.cluster.pass(12_000);
 });
 
-test("a producer whose records are trimmed is known for seven days, and no longer, although its row is still there", async () => {
+test("a producer whose records are trimmed is known for seven days, and no longer, although its key is still there", async () => {
   nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS - 60_000);
   expect(await send(2)).toBe("was at 2");
   nodes.cluster.jumpClocks(60_000);
@@ -57,19 +50,17 @@ test("a producer whose records are trimmed is known for seven days, and no longe
   ]);
 });
 
-describe("a forgotten producer that begins again, while only some members have removed its row,", () => {
+describe("a forgotten producer that begins again, after the cleanup has freed its key,", () => {
   beforeEach(async () => {
     nodes.cluster.jumpClocks(PRODUCER_MEMORY_MS);
     await sendJson(`${path}/fence`, { token: "writer" });
-    await compact();
+    nodes.cluster.pass(12_000);
+    nodes.cluster.compact(1, 2, 3);
     await sendJson("/v1/cluster/members", { add: [{ region: "eeur" }], remove: [3] });
     nodes.cluster.pass(15_000);
     await lead(4);
-    const ofSensor: Which = ({ producer }) => producer === "sensor";
-    const held = [1, 4].map(
-      (id) => storedEntries(nodes.cluster.machine(`main/${id}`).database, ofSensor).length,
-    );
-    expect(held).toEqual([1, 0]);
+    for (const id of [1, 4])
+      expect(storedKeys(nodes.cluster.machine(id).database).join()).not.toContain("sensor");
   });
 
   test("has each batch stored, whichever member leads", async () => {
@@ -87,7 +78,7 @@ describe("a forgotten producer that begins again, while only some members have r
   });
 });
 
-test("a producer that begins again is known to a member that gets only its second batch, while a fork keeps its old row", async () => {
+test("a producer that begins again is known to a member that gets only its second batch, while a fork keeps its old batch", async () => {
   await send(3);
   expect((await newIsolate(nodes).sendJson("PUT", "/v1/logs/b", { fork: { source: "a" } })).status).toBe(201);
   await sendJson(`${path}/trim`, { before: 4 });
@@ -97,7 +88,7 @@ test("a producer that begins again is known to a member that gets only its secon
   expect([await send(0), await send(1)]).toEqual(["at 4", "at 5"]);
   await newIsolate(nodes).appendRecords("a", { data: ".".repeat(700) });
   nodes.cluster.pass(25_000);
-  await compact();
+  nodes.cluster.compact(1, 2);
   nodes.down.clear();
   nodes.cluster.pass(5_000);
   await lead(3);

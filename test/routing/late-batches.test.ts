@@ -4,10 +4,10 @@ import { createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
 import { AppendQueue } from "../../src/node/sessions/appends.ts";
 import type { AskableNode } from "../../src/node/sessions/ask.ts";
-import { SqliteView } from "../../src/node/storage/sqlite-view.ts";
 import type { Answer, Request } from "../../src/protocol/transport/requests.ts";
 import { Leader } from "../node/leader.ts";
 import { appendTo } from "../node/storage/fixture.ts";
+import { isRead } from "../node/storage/node-database.ts";
 
 const tuple = (seq: number) => ({ id: "p", epoch: 0, seq });
 const batch = (seq: number) => appendTo("a", { producer: tuple(seq) });
@@ -78,10 +78,10 @@ describe.each(Object.entries(waysToForget))("a log that was %s", (_, forget) => 
     const node = forgetful();
     node.command(batch(0));
     expect(node.pipeline(1, 2)).toEqual(allAppended);
-    const reads = vi.spyOn(SqliteView.prototype, "batchStoredBy");
+    const statements = vi.spyOn(node.machine.database.sql, "exec");
     expect(node.pipeline(3, 4, 5)).toEqual(allAppended);
-    expect(reads).not.toHaveBeenCalled();
-    reads.mockRestore();
+    expect(statements.mock.calls.map(([query]) => isRead(query))).toEqual([false, false, false]);
+    statements.mockRestore();
   });
 
   it("takes the batches that a session sends right behind the first one", async () => {

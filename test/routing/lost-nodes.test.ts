@@ -228,6 +228,9 @@ test("a look at a shard that is only planned calls none of its nodes, which may 
 });
 
 test("a split ends if only an added node knows that a lost new node was replaced", async () => {
+  // Otherwise the split would end after a while, because a majority has started.
+  nodes = runningNodes({ options: { split: { ...nodes.cluster.options.split, afterMs: 3_600_000 } } });
+  api = newIsolate(nodes);
   beginSplit(nodes);
   nodes.cluster.network.passes = (from, to) => !(from.startsWith("main/") && to === "main~8/3");
   nodes.cluster.pass(1_000);

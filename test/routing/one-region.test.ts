@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { wrongBit } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 import { high, low, members } from "./split-scene.ts";
@@ -55,11 +56,7 @@ describe.each(["wnam", "wnam,enam,weur"])(
 
     test("after its first node has found damage", async () => {
       await grow();
-      nodes.cluster.damageEntries(
-        "main/1",
-        () => true,
-        ({ term }) => ({ term: term + 1 }),
-      );
+      nodes.cluster.damageRows("main/1", () => true, wrongBit);
       nodes.cluster.restart("main/1");
       await expectServed(low, regions);
       expect(nodes.cluster.node("main/1").status()?.damage).toBeDefined();

@@ -3,11 +3,13 @@ import { noLimits, type TenantLimits } from "../../src/core/log/metadata.ts";
 import { aliasOf } from "../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../src/core/log/state.ts";
 import type { CreateCommand } from "../../src/core/log/types.ts";
+import { MapReads } from "../../src/core/state-machine/reads.ts";
 import { ProblemError } from "../../src/protocol/http/problem.ts";
 import type { Env } from "../../src/protocol/platform/env.ts";
 import { createApi } from "../../src/routing/context.ts";
 import { firstShard } from "../../src/routing/shard.ts";
-import { appendTo, everything } from "../node/storage/fixture.ts";
+import { appendTo } from "../node/storage/fixture.ts";
+import { storedMap } from "../node/storage/stored.ts";
 import type { ScriptedNodes } from "../simulation/scripted/nodes.ts";
 import { namesIn, newIsolate, runningNodes, splitShard } from "./running-nodes.ts";
 
@@ -18,7 +20,7 @@ const { count, records } = appendTo(name, { bytes: 2_000 });
 let nodes: ScriptedNodes;
 
 const at = (anchor: number) => ({ fork: { sourceName, anchor, at: null, subOffset: 0 } });
-const alias = () => aliasOf(name, nodes.cluster.machine("main/1").storage.view(everything));
+const alias = () => aliasOf(name, new MapReads(storedMap(nodes.cluster.machine("main/1").database)));
 
 /** Forks a log of another shard as a tenant, and says in one word what came of it. */
 async function fork(parts: Partial<CreateCommand>, limits: Partial<TenantLimits> = {}): Promise<string> {

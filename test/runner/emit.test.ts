@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
 import { CALL_HEADER, STATE_BYTES_MAX } from "../../src/core/handlers/app-state.ts";
-import { encodeValue } from "../../src/core/handlers/state.ts";
+import { encodeValue } from "../../src/core/handlers/typed-metadata.ts";
 import { BATCH_BYTES_MAX, ENTRY_BYTES_MAX, HANDLERS_LOG } from "../../src/core/log/limits.ts";
 import { decodeRecords, encodeRecords, sliceBatch } from "../../src/core/log/records.ts";
 import type { HandlerContext, HandlerOptions } from "../../src/runner/definition.ts";

@@ -2,7 +2,6 @@ import { URL } from "node:url";
 import { expect, test } from "vitest";
 import { replayCommand, type Simulation, simulations } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
-import { neverCompared } from "./shadow/reads.ts";
 import type { Run } from "./summary.ts";
 
 /** Runs seeds on a thread of their own, because a run replaces the timers of its thread. */
@@ -33,11 +32,9 @@ test("fixed seeds of the whole path find nothing, and their clients meet every k
 });
 
 test("fixed seeds of the handlers and the bank find nothing, and replay to the same history", async () => {
-  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 20, 71, 2]);
+  const runs = await runsOf("handlers", [...seedsFrom(1, 13), 20, 25, 85, 2]);
   expect(runs.at(-1)).toEqual(runs[1]);
-  const counted = runs.flatMap(({ coverage }) => [...coverage.keys()]);
-  expect(neverCompared("handlers", counted)).toEqual([]);
-  expect(counted).toEqual(
+  expect(runs.flatMap(({ coverage }) => [...coverage.keys()])).toEqual(
     expect.arrayContaining([
       "bank: a credit",
       "bank: a release",
@@ -66,7 +63,7 @@ test("fixed seeds of the handlers and the bank find nothing, and replay to the s
       "handlers: an input has a letter",
       "handlers: an output for another shard, duplicate",
       "handlers: an election between a cursor and its outputs",
-      "handlers: a new leader has a watermark, with cursors",
+      "handlers: a new leader has unread logs",
     ]),
   );
 });

@@ -5,12 +5,9 @@ import { URL } from "node:url";
 import { integerOption, parseCommandLine, runProgram } from "../../scripts/options.ts";
 import { defaultEvents, replayCommand, simulations, splitEvents } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
-import { neverCompared } from "./shadow/reads.ts";
 import { Summary } from "./summary.ts";
 
 const SEEDS = "1000";
-/** A search of this many seeds fails unless the shadow has compared all that it should. */
-const SEEDS_TO_COMPARE_ALL = 100;
 
 const USAGE = `Usage: npm run sim -- [options]
 
@@ -78,8 +75,5 @@ await runProgram(USAGE, async () => {
 
   console.log(summary.table());
   console.log(summary.line());
-  const isLong = range.seeds >= SEEDS_TO_COMPARE_ALL && summary.findings === 0;
-  const missing = isLong ? neverCompared(simulation, summary.counted) : [];
-  for (const name of missing) console.log(`never counted: ${name}`);
-  process.exitCode = summary.findings + missing.length > 0 ? 1 : 0;
+  process.exitCode = summary.findings > 0 ? 1 : 0;
 });

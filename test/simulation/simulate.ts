@@ -9,7 +9,7 @@
 
 import { CodecError } from "../../src/core/log/packed.ts";
 import { bootstrapIdentity, type Identity } from "../../src/core/raft/configuration.ts";
-import { StorageError } from "../../src/node/storage/contract.ts";
+import { StorageError } from "../../src/node/store/errors.ts";
 import "./fatal-invariants.ts";
 import { Audit } from "./checks/audit.ts";
 import { FinalPhase } from "./checks/final-phase.ts";
@@ -18,7 +18,6 @@ import { Oracle } from "./checks/oracle.ts";
 import { Histories } from "./clients/history.ts";
 import { hasTransactions, startTransactions } from "./clients/transactions.ts";
 import { startClients } from "./clients/workload.ts";
-import { runShadow } from "./shadow/shadow.ts";
 import type { Run } from "./summary.ts";
 import { Adversary } from "./world/adversary.ts";
 import { Bucket } from "./world/bucket.ts";
@@ -91,10 +90,7 @@ function play(seed: number, world: World, events: number): void {
   const audit = new Audit(machines, world.oracle, bucket);
   while (world.scheduler.events < events && world.scheduler.step()) audit.passed(world.scheduler.events);
   new FinalPhase(ground).run();
-  for (const { storage } of machines) storage.recycle();
-  const { commits, committed } = world.oracle;
-  const entries = Array.from({ length: commits.last }, (_, at) => committed(at + 1).entry);
-  runShadow(seed, { entries, splits: [] }, world.coverage);
+  for (const { disk } of machines) disk.recycle();
 }
 
 function attempt(run: () => void): string | null {

@@ -4,7 +4,6 @@ import { searchSize } from "../suite/nightly.ts";
 import { common, rare } from "./expected-coverage.ts";
 import { replayCommand } from "./replay-command.ts";
 import { search, seedsFrom } from "./search.ts";
-import { neverCompared } from "./shadow/reads.ts";
 import { type RunReport, Summary } from "./summary.ts";
 
 /** Together, the nightly seeds inject every fault, and reach every case in `expected-coverage.ts`. */
@@ -24,7 +23,6 @@ test(`${seeds.length} seeds find nothing, and the faults do strike`, { timeout: 
   };
   await search(seeds, { events, jobs, stopAtFirst: false }, take);
   expect(findings).toEqual([]);
-  expect(neverCompared("core", coverage)).toEqual([]);
   const optional = searchSize({ usual: rare, nightly: [] });
   const required = (names: readonly string[]) =>
     names.filter((name) => /^(fault|reached): /.test(name) && !optional.includes(name)).sort();

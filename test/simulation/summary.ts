@@ -37,11 +37,6 @@ export class Summary {
     for (const [name, count] of coverage) this.#coverage.set(name, (this.#coverage.get(name) ?? 0) + count);
   }
 
-  /** The names of all that was counted at least once. */
-  get counted(): Iterable<string> {
-    return this.#coverage.keys();
-  }
-
   /** How often each fault struck, and each state was reached. */
   table(): string {
     const rows = [...this.#coverage].sort(([a], [b]) => (a < b ? -1 : 1));

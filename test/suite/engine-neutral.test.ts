@@ -1,13 +1,13 @@
 import { globSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { expect, it } from "vitest";
 
 const tests = join(import.meta.dirname, "..");
-const usesTable = /\b(?:FROM|INTO|JOIN|TABLE|UPDATE)\s+entries\b|\bentries\s+SET\b|name = '(?:entries)'/;
+const usesTable = /\b(?:FROM|INTO|JOIN|TABLE|UPDATE)\s+(?:pages|wal)\b/;
 
-it("only the storage's own tests use the SQL of its entries", () => {
+it("only the storage's own tests use the SQL of its pages and its log", () => {
   const files = globSync("**/*.{ts,tsx}", { cwd: tests, exclude: ["**/node_modules"] });
   const users = files.filter((file) => usesTable.test(readFileSync(join(tests, file), "utf8")));
-  const outside = users.filter((file) => !file.startsWith(join("node", "storage")));
-  expect(outside).toEqual([join("workerd", "storage.test.ts")]);
+  const folders = new Set(users.map((file) => dirname(file)));
+  expect(folders).toEqual(new Set([join("node", "storage"), join("node", "store")]));
 });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { storedEntries } from "../node/storage/stored.ts";
+import { rowsContaining } from "../node/storage/stored.ts";
 import { TestCluster } from "./cluster.ts";
 
 it("a removed object deletes its rows, and restarts as a tombstone", async () => {
@@ -9,12 +9,13 @@ it("a removed object deletes its rows, and restarts as a tombstone", async () =>
   const leader = await cluster.leader();
   const old = (leader % 3) + 1;
   await cluster.read(old, "a");
+  const copies = () => cluster.inside(old, ({ storage }) => rowsContaining(storage, "secret"));
+  expect(await copies()).toBe(1);
   const startedAt = (await cluster.status(old))?.measures?.startedAt ?? Infinity;
 
   await cluster.ask(leader, { kind: "members", change: { add: [], remove: [old], expectedIndex: null } });
   await expect.poll(() => cluster.status(old)).toMatchObject({ isRemoved: true, lastIndex: 0 });
   expect((await cluster.status(old))?.measures?.startedAt).toBeGreaterThan(startedAt);
-  const rows = await cluster.inside(old, ({ storage }) => storedEntries(storage));
-  expect(rows).toEqual([]);
+  expect(await copies()).toBe(0);
   expect(await cluster.read(leader, "a")).toMatchObject({ next: 1 });
 });

@@ -1,35 +1,25 @@
 /**
- * The rows that handlers read and write with many logs. docs/explanation/cost.md states these counts. The
- * nightly run has the full sizes.
+ * The rows that handlers read and write with many young logs. The nightly run has the full sizes.
+ * `goals.test.ts` has the bills of aged logs.
  */
+
 import { env } from "cloudflare:workers";
 import { expect, test } from "vitest";
 import { CALL_HEADER } from "../../src/core/handlers/app-state.ts";
 import { encodeRecords } from "../../src/core/log/records.ts";
 import { appendCommand, createCommand } from "../../src/core/log/state.ts";
 import type { Command } from "../../src/core/log/types.ts";
-import {
-  type Definition,
-  define,
-  type HandlerContext,
-  type HandlerOptions,
-  type HandlerRecord,
-} from "../../src/runner/definition.ts";
+import { type Definition, define } from "../../src/runner/definition.ts";
 import { RetryAfterError } from "../../src/runner/errors.ts";
 import { batchOf, range } from "../core/handlers/records.ts";
 import { inObject } from "./bare.ts";
 import { BilledShard } from "./billed-shard.ts";
+import { DAY_MS, handler, type Run } from "./bills/load.ts";
+import { noBill } from "./bills/world.ts";
 
 const sizes = env.IS_NIGHTLY
   ? { logs: 1_000, orders: 4_000, stuck: 5_000, failing: 2_000, timers: 100_000 }
   : { logs: 100, orders: 300, stuck: 600, failing: 400, timers: 1_000 };
-
-const DAY_MS = 86_400_000;
-
-type Run = (record: HandlerRecord, context: HandlerContext) => unknown;
-
-const handler = (run: Run, options: Partial<HandlerOptions> = {}, name = "h"): Definition =>
-  define(name, { logs: "in/*", ...options }, { form: "record", run });
 
 /** Each append has a producer of its own, as if it had an id. */
 const order = (log: string, batch = batchOf([1])): Command =>
@@ -45,23 +35,19 @@ async function run(shard: BilledShard, commands: readonly Command[]): Promise<vo
   await shard.rest();
 }
 
-/** A deletion makes each node collect all its garbage, which a bill would otherwise leave for later. */
-const collectGarbage = (shard: BilledShard) =>
-  run(shard, [createCommand("x"), { kind: "delete", name: "x" }]);
-
-/** The rows written for each record, at ten a second to many logs in turn, with all garbage collected. */
+/** The rows written for each record, at ten a second to many logs in turn, while the Raft log still grows. */
 async function steadyRows(shard: BilledShard, batch = batchOf([1])): Promise<number> {
   await run(
     shard,
     inputs(sizes.logs).map((log) => order(log, batch)),
   );
-  await collectGarbage(shard);
+  await shard.checkpoint();
   const { rowsWritten } = await shard.billOf(async () => {
     for (const at of range(0, sizes.orders)) {
       shard.send([order(`in/${at % sizes.logs}`, batch)]);
       await shard.pass(100);
     }
-    await collectGarbage(shard);
+    await shard.checkpoint();
   });
   for (const status of shard.leader.handlers ?? []) expect(status).toMatchObject({ lag: 0, openLetters: 0 });
   return rowsWritten / sizes.orders;
@@ -72,14 +58,14 @@ const expectAtMost = (what: string, count: number, most: number): void =>
 
 test("an order in one of many logs, with its invoice", () =>
   withShard([handler(({ seq }, { emit }) => emit("invoices", { json: seq }))], async (shard) => {
-    expectAtMost("rows written", await steadyRows(shard), 20);
+    expectAtMost("rows written", await steadyRows(shard), 8);
   }));
 
 test("an order with ten handlers that emit nothing", () =>
   withShard(
     range(0, 10).map((at) => handler(() => {}, {}, `h${at}`)),
     async (shard) => {
-      expectAtMost("rows written", await steadyRows(shard), 40);
+      expectAtMost("rows written", await steadyRows(shard), 8);
     },
   ));
 
@@ -90,7 +76,7 @@ test("a call to one of many accounts", () => {
     { format: "json", headers: [[CALL_HEADER, "h"]], value: Uint8Array.of(49) },
   ]);
   return withShard([ledger], async (shard) => {
-    expectAtMost("rows written", await steadyRows(shard, { count: 1, records }), 30);
+    expectAtMost("rows written", await steadyRows(shard, { count: 1, records }), 14);
   });
 });
 
@@ -110,9 +96,6 @@ test("a post costs the same for each feed, whether it has 99 or 100", () => {
 
 /** Bounds the rows that lone requests read, before and after an eviction. */
 async function expectCheapRequests(shard: BilledShard): Promise<void> {
-  // The sweepers read new entries in batches. Let them finish with those that the test has just made.
-  shard.evict();
-  await run(shard, [order("other"), order("in/healthy", batchOf([0]))]);
   const requests = {
     status: () => expect(shard.leader.handlers).toHaveLength(1),
     "an unrelated append": () => run(shard, [order("other")]),
@@ -179,7 +162,7 @@ test("timers that are due next week wake no node, and make no request dearer", {
     expect(shard.leader.handlers).toMatchObject([{ timers: sizes.timers, lag: 0 }]);
     await expectCheapRequests(shard);
     const week = await shard.billOf(() => shard.pass(6.99 * DAY_MS));
-    expect(week).toEqual({ rowsRead: 0, rowsWritten: 0, alarms: 0 });
+    expect(week).toEqual(noBill);
     await shard.pass(0.02 * DAY_MS);
     expect(shard.leader.handlers).toMatchObject([{ timers: 0, openLetters: 0 }]);
   });

@@ -6,6 +6,7 @@ import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { originOf } from "../../src/protocol/transport/boundary.ts";
 import { prepareNode, requestAbort } from "../../src/protocol/transport/calls.ts";
 import type { PageResult } from "../../src/protocol/transport/requests.ts";
+import { openStore } from "../node/storage/stored.ts";
 import { appendOf, orLost, TestCluster } from "./cluster.ts";
 import { faults } from "./worker.ts";
 
@@ -73,8 +74,7 @@ describe("a node goes on from storage alone", () => {
     await cluster.create("a");
     const leader = await cluster.leader();
     const follower = leader === 1 ? 2 : 1;
-    const hardState = ({ storage }: DurableObjectState) =>
-      storage.sql.exec("SELECT current_term, voted_for FROM node").one();
+    const hardState = ({ storage }: DurableObjectState) => openStore(storage).stored.hardState;
     const before = await cluster.inside(follower, hardState);
     await evictDurableObject(cluster.stub(follower));
     expect(await cluster.inside(follower, hardState)).toEqual(before);

@@ -101,7 +101,7 @@ it("erases a node whose identity is unreadable", async () => {
   for (const id of [1, 2]) await setUp("damaged", id);
   const inside = <T>(body: (sql: SqlStorage) => T) =>
     runInDurableObject(env.TIMBERLINE_NODES.getByName("damaged/1"), (_, { storage }) => body(storage.sql));
-  await inside((sql) => void sql.exec("UPDATE node SET identity = '{'"));
+  await inside((sql) => void sql.exec("UPDATE node SET data = x'00'"));
   await requestAbort(env.TIMBERLINE_NODES, address("damaged", 1));
   expect(await purge("damaged")).toMatchObject({ shards: ["0"] });
   expect(

@@ -1,3 +1,4 @@
+import { env } from "cloudflare:workers";
 import { expect, it } from "vitest";
 import { endOfJob } from "../../src/core/handlers/results.ts";
 import { CONSUMER_PREFIX, noLimits } from "../../src/core/log/metadata.ts";
@@ -5,17 +6,19 @@ import { createCommand, keepAll, plainSettings } from "../../src/core/log/state.
 import { type Command, toSeq } from "../../src/core/log/types.ts";
 import { bootstrapIdentity } from "../../src/core/raft/configuration.ts";
 import { toIndex } from "../../src/core/raft/types.ts";
+import { MapReads } from "../../src/core/state-machine/reads.ts";
 import type { HandlerHost, Host } from "../../src/node/host.ts";
 import { Node } from "../../src/node/node.ts";
-import { Ballast } from "../../src/node/storage/database.ts";
-import { RUN_SPAN } from "../../src/node/storage/sparse-index.ts";
-import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
-import { type NodeOptions, optionsFrom } from "../../src/protocol/platform/node-options.ts";
+import { Storage } from "../../src/node/storage/storage.ts";
+import { EXTENT_ROWS } from "../../src/node/store/log-rows.ts";
+import { StoreMemory } from "../../src/node/store/memory.ts";
+import { optionsFrom } from "../../src/protocol/platform/node-options.ts";
 import type { Answer, Query, Request } from "../../src/protocol/transport/requests.ts";
 import { handler } from "../core/handlers/context.ts";
 import { range } from "../core/handlers/records.ts";
 import { noHandlers } from "../node/no-handlers.ts";
-import { appendTo, everything } from "../node/storage/fixture.ts";
+import { appendTo } from "../node/storage/fixture.ts";
+import { openStore, storedView } from "../node/storage/stored.ts";
 import { inObject } from "./bare.ts";
 
 /**
@@ -28,13 +31,12 @@ class Metered {
   handlers = noHandlers;
   hasArchive = true;
   readonly #disk: DurableObjectStorage;
-  readonly #options: NodeOptions;
+  readonly #options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
   readonly #waiting: (() => void)[] = [];
   #cursors: { readonly rowsRead: number }[] | null = null;
   #now = 1_000_000;
 
-  constructor(disk: DurableObjectStorage, options: Partial<NodeOptions> = {}) {
-    this.#options = { ...optionsFrom({ TIMBERLINE_PLAN: "paid" }), ...options };
+  constructor(disk: DurableObjectStorage) {
     this.#disk = disk;
     const exec = disk.sql.exec.bind(disk.sql);
     disk.sql.exec = (query, ...bindings) => {
@@ -59,15 +61,19 @@ class Metered {
       wakeAt: nothing,
       trace: null,
       handlers: this.handlers,
-      storage: new SqliteStorage(this.#disk),
-      ballast: new Ballast(this.#disk.sql, false),
+      storage: new Storage(this.#disk, new StoreMemory(), this.#options.store),
+      ballast: null,
       archive: this.hasArchive
         ? { put: nothing, get: nothing, remove: nothing, list: (_, done) => done([]) }
         : null,
       now: () => this.#now,
       random: () => 0.5,
       sync: (done) => this.#waiting.push(done),
-      after: () => nothing,
+      after: (ms, run) => {
+        // Only the pauses between the steps of a task end. Timeouts never do.
+        if (ms <= 10) this.later(run);
+        return nothing;
+      },
     };
     return new Node(host, this.#options);
   }
@@ -86,6 +92,19 @@ class Metered {
       this.node.alarm();
       this.#flush();
     } while (this.node.status()?.asleep !== true);
+  }
+
+  /** Moves all keys into pages. Those in memory would cost no read. */
+  checkpoint(): void {
+    this.rest();
+    const { storage, raft, now } = this.node.deps ?? expect.fail("no member");
+    storage.store.requestErasure();
+    while (storage.store.step(raft, now(), "nobody"));
+  }
+
+  /** The pages, with an empty cache. */
+  coldView(): MapReads {
+    return new MapReads(openStore(this.#disk).map ?? expect.fail("no map"));
   }
 
   /** The rows that `work` reads, until the node sleeps again. */
@@ -134,10 +153,9 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
     const logs = names.flatMap((log) => [createCommand(log, { settings }), appendTo(log)]);
     cluster.ask({ kind: "commands", commands: logs });
     cluster.ask({ kind: "commands", commands: Array.from({ length: 9_000 }, (_, at) => commit(at)) });
-    cluster.rest();
+    cluster.checkpoint();
     cluster.ask(append);
-    cluster.rest();
-    cluster.rest();
+    cluster.checkpoint();
     expect(cluster.node.status()?.commitIndex).toBeGreaterThan(9_400);
 
     for (const isEvicted of [false, true]) {
@@ -148,41 +166,78 @@ it("a leader with 200 logs of a limited tenant and 9,000 commits of positions re
         });
         expect.soft(rows, `${what}, evicted: ${isEvicted}`).toBeLessThanOrEqual(max);
       };
-      expectRows("status", 40, () => expect(cluster.node.measures?.storageObsoleteBytes).toBe(0));
-      expectRows("append", 170 + 2 * RUN_SPAN, () =>
+      // A new instance finds the end of its log among the headers of one extent.
+      expectRows("status", 40 + (isEvicted ? EXTENT_ROWS : 0), () =>
+        expect(cluster.node.measures).not.toBeNull(),
+      );
+      expectRows("append", 170, () =>
         expect(cluster.ask(append)).toMatchObject({ outcome: { kind: "appended" } }),
       );
       for (const query of queries) {
         const request = { kind: "query", query, consistency: "linearizable", minIndex: toIndex(0) } as const;
-        expectRows(query.kind, 170 + 2 * RUN_SPAN, () =>
+        expectRows(query.kind, 170, () =>
           expect(cluster.ask(request)).toMatchObject({ result: { kind: query.kind } }),
         );
       }
     }
   }));
 
-it("a lone append after an eviction reads neither the logs that are not due, nor their replaced states", () =>
+const tenantLogs = env.IS_NIGHTLY ? 100_000 : 5_000;
+
+it(
+  `the first append of a tenant with ${tenantLogs} logs reads few rows, also in a new term`,
+  { timeout: 600_000 },
+  () =>
+    inObject(({ storage }) => {
+      const cluster = new Metered(storage);
+      cluster.hasArchive = false;
+      for (let from = 0; from < tenantLogs; from += 2_500) {
+        const commands = range(from, from + 2_500).map((at) =>
+          appendTo(`acme/${at}`, { creates: "untyped" }),
+        );
+        cluster.ask({ kind: "commands", commands });
+        cluster.checkpoint();
+      }
+      const term = cluster.node.status()?.currentTerm ?? 0;
+      const limits = { ...limited.limits, logs: tenantLogs };
+      for (const elections of [0, 1]) {
+        // A node that restarts while it is awake begins a new term.
+        for (const _ of range(0, 2 * elections)) cluster.ask(append);
+        const rows = cluster.rowsOf(() => {
+          cluster.node = cluster.open();
+          cluster.rest();
+          expect(cluster.ask(append)).toMatchObject({ outcome: { kind: "appended" } });
+        });
+        expect(rows).toBeLessThanOrEqual(100 + tenantLogs / 250);
+        expect(cluster.node.status()?.currentTerm).toBe(term + elections);
+        const another = { ...limited, limits, kind: "command", command: createCommand("acme/more") } as const;
+        expect(cluster.ask(another)).toMatchObject({ reason: "logs-limit" });
+      }
+    }),
+);
+
+it("a lone append after an eviction does not read the logs that are not due", () =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage);
     cluster.hasArchive = false;
     const logs = range(0, 300).map((at) => `acme/${at}`);
     const ask = (commands: readonly Command[]) => cluster.ask({ kind: "commands", commands });
     const brief = { ...plainSettings, retention: { ...keepAll, ageMs: 1 } };
-    const batch = { count: 1, records: Uint8Array.of(1) };
+    const batch = { count: 1, records: new Uint8Array(16_000) };
     ask(logs.map((log) => createCommand(log, { settings: brief, batch })));
     ask(logs.map((log) => createCommand(log, { settings, existing: "set" })));
-    cluster.rest();
+    cluster.checkpoint();
     const rows = cluster.rowsOf(() => {
       cluster.node = cluster.open();
       ask([appendTo(name)]);
     });
-    expect(new SqliteStorage(storage).view(everything).incarnation(name)?.state.earliest).toBe(0);
+    expect(storedView(storage).incarnation(name)?.state.earliest).toBe(0);
     expect(rows).toBeLessThan(150);
   }));
 
 it("a list of metadata entries does not read those that were removed long ago", () =>
   inObject(({ storage }) => {
-    const cluster = new Metered(storage, { trailingEntries: 10 });
+    const cluster = new Metered(storage);
     const set = (key: string, value: Uint8Array | null): Command => ({
       kind: "metadata",
       name,
@@ -190,33 +245,35 @@ it("a list of metadata entries does not read those that were removed long ago", 
       value,
       expectedVersion: null,
     });
-    const keys = Array.from({ length: 1_000 }, (_, at) => `k${at}`);
+    const keys = Array.from({ length: 1_000 }, (_, at) => `k${at}`.padEnd(250, "-"));
     const removed = keys.flatMap((key) => [set(key, Uint8Array.of(1)), set(key, null)]);
     cluster.ask({
       kind: "commands",
       commands: [createCommand(name), ...removed, set("last", Uint8Array.of(1))],
     });
-    cluster.rest();
+    cluster.checkpoint();
     const query = { kind: "metadata-list", name, prefix: "", after: null, limit: 1 } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
+    cluster.node = cluster.open();
     const list = () => expect(cluster.ask(request)).toMatchObject({ result: { entries: [{ key: "last" }] } });
-    expect(cluster.rowsOf(list)).toBeLessThan(100);
+    expect(cluster.rowsOf(list)).toBeLessThan(7);
   }));
 
 it("a list of logs does not read the names of those that were deleted", () =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage);
-    const names = Array.from({ length: 500 }, (_, at) => `a/${at}`);
+    const names = Array.from({ length: 1_000 }, (_, at) => `a/${at}`.padEnd(250, "-"));
     const deleted = names.flatMap((log): Command[] => [createCommand(log), { kind: "delete", name: log }]);
     cluster.ask({ kind: "commands", commands: [...deleted, createCommand("b")] });
-    cluster.rest();
+    cluster.checkpoint();
     const query = { kind: "names", prefix: "", after: null, limit: 1 } as const;
     const request = { kind: "query", query, consistency: "local", minIndex: toIndex(0) } as const;
+    cluster.node = cluster.open();
     const list = () => expect(cluster.ask(request)).toMatchObject({ result: { names: ["b"] } });
-    expect(cluster.rowsOf(list)).toBeLessThan(100);
+    expect(cluster.rowsOf(list)).toBeLessThan(7);
   }));
 
-it("keys and changes are listed without reading the rows around them", () =>
+it("keys are listed without reading the rows around them", () =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage);
     const others = range(0, 300).map(
@@ -224,36 +281,33 @@ it("keys and changes are listed without reading the rows around them", () =>
         kind: "metadata",
         name,
         key: `${at % 3} ${at}`,
-        value: Uint8Array.of(1),
+        value: new Uint8Array(5_000),
         expectedVersion: null,
       }),
     );
     const commands = [createCommand(name), ...range(0, 300).map(() => appendTo(name)), ...others];
     cluster.ask({ kind: "commands", commands });
-    cluster.rest();
-    const reads = new SqliteStorage(storage);
-    const page = { limit: 3, upTo: everything };
-    const lists = [
-      () => reads.presentKeys({ ...page, log: toIndex(2), prefix: "1 ", after: "1 5" }),
-      () => reads.changes({ ...page, after: toIndex(200) }),
-    ];
-    for (const list of lists) expect(cluster.rowsOf(() => expect(list()).toHaveLength(3))).toBeLessThan(30);
+    cluster.checkpoint();
+    const view = cluster.coldView();
+    const listing = { log: toIndex(2), prefix: "1 ", after: "1 5", limit: 3 };
+    expect(cluster.rowsOf(() => expect(view.listMetadata(listing)).toHaveLength(3))).toBeLessThan(5);
   }));
 
-it.each([1, 10, 30, 100])("a page reads a few rows for each record, if %i logs take turns", (logs) =>
+it.each([1, 10, 30, 100])("a page reads a few rows, if %i logs take turns", (logs) =>
   inObject(({ storage }) => {
     const cluster = new Metered(storage);
     const commands = range(0, 50 * logs).map((at) =>
       appendTo(`log-${at % logs}`, {
         producer: { id: "p", epoch: 0, seq: Math.floor(at / logs) },
+        bytes: 100,
         creates: "untyped",
       }),
     );
     cluster.ask({ kind: "commands", commands });
-    cluster.rest();
+    cluster.checkpoint();
     const page = { log: toIndex(2), from: toSeq(0), until: toSeq(50), recordsMax: 40, bytesMax: 9_000 };
-    const read = () => new SqliteStorage(storage).batchEntries({ ...page, upTo: everything });
-    expect(cluster.rowsOf(() => expect(read()).toHaveLength(40))).toBeLessThan(7 * 40 + RUN_SPAN);
+    const view = cluster.coldView();
+    expect(cluster.rowsOf(() => expect(view.batches(page)).toHaveLength(40))).toBeLessThan(5);
   }),
 );
 
@@ -277,12 +331,12 @@ it("a new or waking leader with a handler reads about as many rows with 1,000 id
     const fill = (logs: readonly number[]) =>
       cluster.ask({
         kind: "commands",
-        commands: logs.map((at) => appendTo(`in/${at}`, { creates: "untyped" })),
+        commands: logs.map((at) => appendTo(`in/${at}`, { creates: "untyped", bytes: 8_000 })),
       });
 
     function rowsWith(logs: readonly number[]) {
       fill(logs);
-      cluster.rest();
+      cluster.checkpoint();
       calls = 0;
       const waking = cluster.rowsOf(() => {
         cluster.node = cluster.open();
@@ -297,7 +351,6 @@ it("a new or waking leader with a handler reads about as many rows with 1,000 id
       expect([calls, cluster.node.status()?.currentTerm]).toEqual([3, term + 1]);
       return { waking, elected };
     }
-    // This gives the busy log its runs in the sparse index, so both counts include the same scans.
     rowsWith([0]);
     const few = rowsWith(range(1, 100));
     const many = rowsWith(range(100, 1_000));

@@ -178,9 +178,12 @@ describe("a node", () => {
   it("that finds damage as it starts sends the clients elsewhere that have outlived its memory", async () => {
     const { cluster, follower } = await started();
     const client = await Client.follow(cluster, follower);
-    await cluster.inside(follower, ({ storage }) => void storage.sql.exec("UPDATE node SET step_sum = 1"));
+    await cluster.inside(
+      follower,
+      ({ storage }) => void storage.sql.exec("UPDATE checkpoint SET data = x'00'"),
+    );
     await evictDurableObject(cluster.stub(follower));
-    await expect.poll(async () => (await cluster.status(follower))?.damage).toContain("is damaged");
+    await expect.poll(async () => (await cluster.status(follower))?.damage).toContain("the checkpoint");
     await client.untilClosed();
   });
 

@@ -1,9 +1,10 @@
 /** The store with its default options on a Durable Object's SQLite, which counts rows as they are billed. */
 import { expect, it } from "vitest";
 import { ENTRY_BYTES_MAX } from "../../src/core/log/limits.ts";
-import type { Binding, Database } from "../../src/node/storage/database.ts";
+import { defaultStoreOptions } from "../../src/core/store-options.ts";
+import type { Binding, Database } from "../../src/node/store/database.ts";
 import { StoreMemory } from "../../src/node/store/memory.ts";
-import { defaultStoreOptions, Store } from "../../src/node/store/store.ts";
+import { Store } from "../../src/node/store/store.ts";
 import { bytesOf, change, checkpoint, entryOf, machine, put, settle, textOf } from "../node/store/changes.ts";
 import { inObject } from "./bare.ts";
 

@@ -1,10 +1,11 @@
 import { DurableObject } from "cloudflare:workers";
 import type { Persist } from "../../src/core/raft/ready.ts";
 import type { FanOutOptions } from "../../src/node/reading/fan-out.ts";
-import type { Storage } from "../../src/node/storage/contract.ts";
-import { SqliteStorage } from "../../src/node/storage/sqlite.ts";
+import { Storage } from "../../src/node/storage/storage.ts";
+import { StoreMemory } from "../../src/node/store/memory.ts";
 import type { NodeEnv } from "../../src/node/timberline-node.ts";
 import { TimberlineNode as Node } from "../../src/node/timberline-node.ts";
+import type { NodeOptions } from "../../src/protocol/platform/node-options.ts";
 import { TimberlineRunner as Runner } from "../../src/runner/timberline-runner.ts";
 import { strictCache, strictObject, strictWorker } from "../../src/tools/strict/strict.ts";
 import worker, { TimberlineCache as Cache } from "../../src/worker.ts";
@@ -21,7 +22,7 @@ export class BareObject extends DurableObject {}
 /** How many of the next writes of a `FragileNode` fail. */
 export const faults = { writes: 0 };
 
-class FailingStorage extends SqliteStorage {
+class FailingStorage extends Storage {
   override write(persist: Persist): void {
     super.write(persist);
     if (faults.writes === 0) return;
@@ -32,8 +33,8 @@ class FailingStorage extends SqliteStorage {
 
 /** A node whose disk fails when it is told to. */
 class Fragile extends Node {
-  protected override openStorage(): Storage {
-    return new FailingStorage(this.ctx.storage);
+  protected override openStorage({ store }: NodeOptions): Storage {
+    return new FailingStorage(this.ctx.storage, new StoreMemory(), store);
   }
 }
 

@@ -5,6 +5,9 @@
 
 export const CUSTOMERS = 1_000;
 
+/** The usual load, at which the shop is priced. */
+export const ORDERS_PER_SECOND = 10;
+
 /** Where the nodes and the producers are. */
 export const regions = ["wnam", "enam", "weur"] as const;
 
@@ -83,3 +86,7 @@ export function* arrivals(random: RandomSource, load: Load): Generator<Arrival> 
  * place 35 %, and the quieter half places 10 %.
  */
 const drawCustomer = (random: RandomSource): number => Math.floor((CUSTOMERS + 1) ** random()) - 1;
+
+/** A customer's share of all orders. */
+export const shareOf = (customer: number): number =>
+  Math.log((customer + 2) / (customer + 1)) / Math.log(CUSTOMERS + 1);

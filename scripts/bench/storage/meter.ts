@@ -1,6 +1,6 @@
-import type { Binding, Database, SqlCursor } from "../../../src/node/storage/database.ts";
+import type { Binding, Database, SqlCursor } from "../../../src/node/store/database.ts";
 
-type Cursor = SqlCursor<never> & { readonly rowsRead: number; readonly rowsWritten: number };
+type Cursor = SqlCursor<never> & { readonly rowsRead: number };
 
 /** What the benchmark uses of `DurableObjectStorage`. */
 export interface ObjectStorage extends Database {
@@ -11,7 +11,7 @@ export interface ObjectStorage extends Database {
 export class Meter {
   readonly database: Database;
   readonly #open: (readonly [query: string, cursor: Cursor])[] = [];
-  readonly #sums = { read: 0, logRows: 0, mapRows: 0, checkpoints: 0 };
+  readonly #sums = { read: 0, checkpoints: 0 };
 
   constructor(storage: Database) {
     const exec = (query: string, ...bindings: Binding[]) => {
@@ -41,9 +41,8 @@ export class Meter {
 
   /** The store reads each cursor to its end before its next statement. */
   #add(): void {
-    for (const [query, { rowsRead, rowsWritten }] of this.#open.splice(0)) {
+    for (const [query, { rowsRead }] of this.#open.splice(0)) {
       this.#sums.read += rowsRead;
-      this.#sums[query.includes(" wal") ? "logRows" : "mapRows"] += rowsWritten;
       if (query.startsWith("UPDATE checkpoint")) this.#sums.checkpoints += 0.5;
     }
   }

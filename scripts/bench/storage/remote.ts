@@ -1,4 +1,5 @@
 /** Starts a trial in a workerd process of its own, and calls it from outside. */
+
 import { fileURLToPath } from "node:url";
 import { request } from "undici";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
@@ -6,12 +7,14 @@ import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts"
 import { withDirectory } from "../directory.ts";
 import { connectInspector, inspectorTarget } from "../inspector.ts";
 import { storageDirectory } from "../machine.ts";
-import type { Variant } from "./shop.ts";
+import type { BillName, Figure } from "./figure.ts";
 import type { StoreTrial } from "./store-trial.ts";
 
 type Method<T> = Extract<T, (...parameters: never[]) => unknown>;
 
-export interface Remote<Trial> {
+type Trial = StoreTrial & { bill(name: BillName, isQuick: boolean): readonly Figure[] };
+
+export interface Remote {
   readonly runtime: Runtime;
   call<Name extends keyof Trial>(
     method: Name,
@@ -19,11 +22,7 @@ export interface Remote<Trial> {
   ): Promise<Awaited<ReturnType<Method<Trial[Name]>>>>;
 }
 
-/** A variant of the shop starts a `StoreTrial`, and the name of an engine starts an `EngineTrial`. */
-export async function withTrial<Trial, T>(
-  setup: Variant | "store" | "table",
-  use: (trial: Remote<Trial>) => Promise<T>,
-): Promise<T> {
+export async function withTrial<T>(use: (trial: Remote) => Promise<T>): Promise<T> {
   // Without the second flag, dead buffers still count for a while after a collection.
   process.env.MINIFLARE_WORKERD_V8_FLAGS = "--expose-gc --no-concurrent-array-buffer-sweeping";
   const script = await bundleWorker(fileURLToPath(new URL("../worker/storage.ts", import.meta.url)));
@@ -36,7 +35,7 @@ export async function withTrial<Trial, T>(
       body.on("error", () => {}).resume();
       return await use({
         runtime,
-        call: (method, ...parameters) => post(runtime.url, { setup, method, parameters }),
+        call: (method, ...parameters) => post(runtime.url, { method, parameters }),
       });
     } finally {
       await runtime.stop();
@@ -58,7 +57,7 @@ async function post<T>(url: string, call: object): Promise<T> {
 type HeapUsage = Record<"usedSize" | "embedderHeapUsedSize" | "backingStorageSize", number>;
 
 /** The most that the whole isolate holds during `work`, in bytes of heap and buffers. */
-export async function peakMemory(trial: Remote<StoreTrial>, work: () => Promise<unknown>): Promise<number> {
+export async function peakMemory(trial: Remote, work: () => Promise<unknown>): Promise<number> {
   const inspector = await connectInspector(await inspectorTarget(await trial.runtime.inspectorUrl()));
   try {
     await inspector.call("Debugger.enable");

@@ -1,96 +1,87 @@
-/** The measurements of the store alone. This runs in a Durable Object. */
-import { AFTER_KEYS } from "../../../src/node/store/keys.ts";
-import { defaultStoreOptions } from "../../../src/node/store/store.ts";
-import { invoicesLog, ordersLog, type RandomSource } from "../reference/workload.ts";
-import type { KeyWrite } from "./keys.ts";
+/** The measurements of one store alone, on keys that look like batches. This runs in a Durable Object. */
+
+import { decodeChanges, encodeChanges } from "../../../src/core/backup/changes.ts";
+import { deleteRange, type MapChange } from "../../../src/core/log/map-change.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
+import { createEntry } from "../../../src/core/raft/messages.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { type StateMachine, Store } from "../../../src/node/store/store.ts";
+import { Random } from "../../../test/simulation/world/random.ts";
 import { Meter, type ObjectStorage } from "./meter.ts";
-import { pastBatches, pastIds, pastOrders, pastProducers } from "./past.ts";
-import { customersByAge, invoiceOf, ORDERS_PER_SECOND, recordOf, Shop, type Variant } from "./shop.ts";
-import { StoreEngine } from "./store-engine.ts";
 
 const LOAD_BYTES = 200_000;
 const PROBE_EVERY_STEPS = 16;
 
+/** The logs that `run` appends to, and the batches that each keeps. That is the size of the shop. */
+const LOGS = 2_000;
+const KEPT = 400;
+const BATCH_BYTES = 90;
+
 /** Needs V8's flag `--expose-gc`. */
 declare const gc: () => void;
 
+const machine: StateMachine = {
+  apply: ({ data }) => decodeChanges(data),
+  continues: () => false,
+};
+
+const batchesOf = (log: number) => schema.batches(toIndex(log));
+
 export class StoreTrial {
   readonly #storage: ObjectStorage;
-  readonly #variant: Variant;
-  readonly #random: RandomSource;
   readonly #meter: Meter;
-  readonly #engine: StoreEngine;
-  readonly #shop: Shop;
+  readonly #random = new Random(1);
+  readonly #tails = new Map<number, number>();
+  #store: Store;
   #stepsMs: number[] = [];
   #isProbing = false;
 
-  constructor(storage: ObjectStorage, variant: Variant, random: RandomSource) {
+  constructor(storage: ObjectStorage) {
     this.#storage = storage;
-    this.#variant = variant;
-    this.#random = random;
     this.#meter = new Meter(storage);
-    this.#engine = new StoreEngine(this.#meter.database);
-    this.#shop = new Shop(this.#engine, variant, random);
-    if (variant.hasRandomIds)
-      this.#shop.eachSecond(() => this.#engine.expireIds(this.#shop.now, ORDERS_PER_SECOND));
+    Store.create(storage, new Uint8Array(8));
+    this.#store = this.#open();
   }
 
-  /** Creates the logs, and loads their past. */
   async age(): Promise<void> {
-    for (const _ of this.#shop.open()) await this.#step();
     await this.#load(this.#past());
   }
 
-  *#past(): Generator<KeyWrite> {
-    const { invoices, hasRandomIds } = this.#variant;
-    for (const customer of customersByAge(this.#variant)) {
-      const log = this.#engine.log(ordersLog(customer));
-      yield* pastOrders(log);
-      yield* hasRandomIds ? pastIds(log, customer, this.#random) : pastProducers(log);
-      yield* pastBatches(this.#engine.log(invoicesLog(log.name)), invoices, invoiceOf(log.tail.seq));
-    }
-  }
-
-  /** Runs the shop until this many checkpoints have ended. */
+  /** Appends and trims until this many checkpoints have ended. */
   async run(checkpoints: number) {
-    const [before, ordersBefore] = [this.#meter.sums, this.#shop.orders];
+    const end = Math.floor(this.#meter.sums.checkpoints) + checkpoints;
     this.#stepsMs = [];
-    while (this.#meter.sums.checkpoints < Math.floor(before.checkpoints) + checkpoints) {
-      this.#shop.cycle();
+    while (this.#meter.sums.checkpoints < end) {
+      this.#appendAndTrim();
       await this.#step();
     }
-    const [after, orders] = [this.#meter.sums, this.#shop.orders - ordersBefore];
-    return {
-      mapRows: (after.mapRows - before.mapRows) / orders,
-      logRows: (after.logRows - before.logRows) / orders,
-      stepsMs: this.#stepsMs,
-      bytes: this.#storage.sql.databaseSize,
-    };
+    return { stepsMs: this.#stepsMs, bytes: this.#storage.sql.databaseSize };
   }
 
-  /** Creates a log with this many bytes of keys and values, as fast as the store takes them. */
-  async fill(name: string, bytes: number, recordBytes: number): Promise<void> {
-    const filler = recordOf("x".repeat(recordBytes));
-    this.#engine.cycle(this.#shop.now, () => this.#shop.create(name));
-    const log = this.#engine.log(name);
-    const [batchBytes = 0] = Array.from(pastBatches(log, 1, filler), sizeOf);
-    await this.#load(pastBatches(log, Math.ceil(bytes / batchBytes), filler));
+  /** Fills a further log as fast as the store takes its batches, and returns its id. */
+  async fill(count: number, batchBytes: number): Promise<number> {
+    const log = LOGS + this.#tails.size;
+    await this.#load(this.#batches(log, count, batchBytes));
+    return log;
   }
 
   /** The next checkpoint removes the log's pages. */
-  delete(name: string): void {
-    this.#engine.cycle(this.#shop.now, () => this.#shop.delete(name));
+  delete(log: number): void {
+    this.#commit([deleteRange(batchesOf(log).all)]);
   }
 
   /** The most rows that a wake and its first cycle read. It tries each length of the log several times. */
   async coldStart(): Promise<number> {
     let most = 0;
     for (let wake = 0; wake < 5 * defaultStoreOptions.replayAsleepMax.rows; wake += 1) {
-      this.#engine.store.prepareSleep();
+      this.#store.prepareSleep();
       await this.#settle();
       const { read } = this.#meter.sums;
-      this.#engine.restart();
-      this.#shop.cycle();
+      this.#store = this.#open();
+      this.#appendAndTrim();
       most = Math.max(most, this.#meter.sums.read - read);
     }
     return most;
@@ -98,11 +89,11 @@ export class StoreTrial {
 
   /** Deletes a random half of all keys. Returns the database's size for each byte of the rest. */
   async deleteHalf(): Promise<number> {
-    const deletions: KeyWrite[] = [];
+    const deletions: MapChange[] = [];
     let liveBytes = 0;
-    for (const item of this.#engine.store.map.scan("", AFTER_KEYS)) {
-      if (this.#random() < 0.5) deletions.push([item[0], null]);
-      else liveBytes += sizeOf(item);
+    for (const [key, value] of this.#store.map.scan("", AFTER_KEYS)) {
+      if (this.#random.float() < 0.5) deletions.push({ kind: "delete", key });
+      else liveBytes += key.length + value.length;
     }
     await this.#load(deletions);
     return this.#storage.sql.databaseSize / liveBytes;
@@ -113,13 +104,43 @@ export class StoreTrial {
     this.#isProbing = isOn;
   }
 
-  async #load(writes: Iterable<KeyWrite>): Promise<void> {
-    for (const part of inParts(writes)) {
-      this.#engine.cycle(this.#shop.now, () => this.#engine.proposeKeys(part));
+  #open(): Store {
+    return new Store(this.#meter.database, machine, new StoreMemory());
+  }
+
+  *#past(): Generator<MapChange> {
+    for (let log = 0; log < LOGS; log += 1) yield* this.#batches(log, KEPT, BATCH_BYTES);
+  }
+
+  *#batches(log: number, count: number, bytes: number): Generator<MapChange> {
+    const tail = this.#tails.get(log) ?? 0;
+    const value = new Uint8Array(bytes);
+    this.#tails.set(log, tail + count);
+    for (let end = tail + 1; end <= tail + count; end += 1)
+      yield { kind: "put", key: batchesOf(log).at(end).range.from, value };
+  }
+
+  #appendAndTrim(): void {
+    const log = Math.floor(this.#random.float() * LOGS);
+    const [oldest = 0] = batchesOf(log).ids(this.#store.map);
+    this.#commit([...this.#batches(log, 1, BATCH_BYTES), deleteRange(batchesOf(log).upTo(oldest))]);
+  }
+
+  #commit(changes: readonly MapChange[]): void {
+    const index = toIndex(this.#store.log.lastIndex + 1);
+    this.#store.write({
+      entries: [createEntry(index, 1, "command", encodeChanges(changes))],
+    });
+    this.#store.commit(index);
+  }
+
+  async #load(changes: Iterable<MapChange>): Promise<void> {
+    for (const part of inParts(changes)) {
+      this.#commit(part);
       // Steps wait for as long as the store allows, which takes the most memory.
-      while (this.#engine.store.lacksMemory) await this.#step();
+      while (this.#store.lacksMemory) await this.#step();
     }
-    this.#engine.store.requestCheckpoint();
+    this.#store.requestCheckpoint();
     await this.#settle();
   }
 
@@ -132,7 +153,7 @@ export class StoreTrial {
     await this.#storage.sync();
     const { checkpoints } = this.#meter.sums;
     const began = performance.now();
-    if (!this.#engine.step()) return false;
+    if (!this.#store.step()) return false;
     await this.#storage.sync();
     const steps = this.#stepsMs.push(performance.now() - began);
     if (this.#isProbing && (steps % PROBE_EVERY_STEPS === 0 || this.#meter.sums.checkpoints > checkpoints)) {
@@ -144,14 +165,15 @@ export class StoreTrial {
   }
 }
 
-const sizeOf = ([key, value]: KeyWrite): number => key.length + (value?.length ?? 0);
+const sizeOf = (change: MapChange): number =>
+  ("key" in change ? change.key.length : 0) + ("value" in change ? change.value.length : 0);
 
-function* inParts(writes: Iterable<KeyWrite>): Generator<readonly KeyWrite[]> {
-  let part: KeyWrite[] = [];
+function* inParts(changes: Iterable<MapChange>): Generator<readonly MapChange[]> {
+  let part: MapChange[] = [];
   let bytes = 0;
-  for (const write of writes) {
-    part.push(write);
-    bytes += sizeOf(write);
+  for (const change of changes) {
+    part.push(change);
+    bytes += sizeOf(change);
     if (bytes < LOAD_BYTES) continue;
     yield part;
     part = [];

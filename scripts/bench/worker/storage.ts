@@ -1,39 +1,29 @@
 /** One object for `npm run bench -- --storage`. Each POST calls a method of its trial. */
 import { DurableObject } from "cloudflare:workers";
-import { uniformFloat64 } from "pure-rand/distribution/uniformFloat64";
-import { xoroshiro128plus } from "pure-rand/generator/xoroshiro128plus";
-import { EngineTrial } from "../storage/engine-trial.ts";
-import type { Variant } from "../storage/shop.ts";
-import { StoreEngine } from "../storage/store-engine.ts";
+import { goals } from "../../../test/workerd/bills/goals.ts";
+import type { BillName } from "../storage/figure.ts";
 import { StoreTrial } from "../storage/store-trial.ts";
-import { TableEngine } from "../storage/table-engine.ts";
 
-const engines = { store: StoreEngine, table: TableEngine };
-
-interface Call {
-  readonly setup: Variant | keyof typeof engines;
-  readonly method: string;
-  readonly parameters: readonly unknown[];
-}
+type Call =
+  | { readonly method: "bill"; readonly parameters: readonly [BillName, boolean] }
+  | { readonly method: keyof StoreTrial; readonly parameters: readonly unknown[] };
 
 export class Trials extends DurableObject {
-  #trial: StoreTrial | EngineTrial | null = null;
+  #trial: StoreTrial | null = null;
 
   override async fetch(request: Request): Promise<Response> {
     if (request.method === "GET") return endlessResponse();
-    const { setup, method, parameters } = await request.json<Call>();
-    this.#trial ??= this.#begin(setup);
-    return Response.json(
-      (await Reflect.apply(Reflect.get(this.#trial, method), this.#trial, parameters)) ?? null,
-    );
+    return Response.json((await this.#run(await request.json<Call>())) ?? null);
   }
 
-  #begin(setup: Call["setup"]): StoreTrial | EngineTrial {
+  #run({ method, parameters }: Call): unknown {
     const { storage } = this.ctx;
-    const generator = xoroshiro128plus(1);
-    const random = (): number => uniformFloat64(generator);
-    if (typeof setup === "object") return new StoreTrial(storage, setup, random);
-    return new EngineTrial(storage, new engines[setup](storage), random);
+    if (method === "bill") {
+      const [name, isQuick] = parameters;
+      return goals[name]({ newDisk: () => storage.deleteAll().then(() => storage), isQuick });
+    }
+    this.#trial ??= new StoreTrial(storage);
+    return Reflect.apply(this.#trial[method], this.#trial, parameters);
   }
 }
 

@@ -3,8 +3,26 @@
  * is a backup that is read from the surviving nodes when a shard has lost its majority (decision 16).
  */
 
+import type { CallResult } from "../handlers/app-state.ts";
+import type { Letter } from "../handlers/letters.ts";
+import type { Control, Cursor, HandlerProgress, Timer } from "../handlers/state.ts";
 import { type LogId, type LogState, type ProducerTuple, type Seq, toSeq } from "../log/types.ts";
-import type { FoundHandler } from "./handlers.ts";
+import type { Incarnation } from "../log/view.ts";
+
+/** All that one handler has in one log, as of the backup's end. */
+export interface FoundHandler {
+  readonly name: string;
+  readonly control: Control;
+  readonly passes: Pick<HandlerProgress, "scans" | "replay">;
+  /** The log as its shard had it, before a restore adapts its state. */
+  readonly incarnation: Incarnation;
+  readonly cursor: Cursor;
+  /** The encoded `AppState`. A restore brings back these bytes. */
+  readonly appState: Uint8Array | null;
+  readonly results: readonly CallResult[];
+  readonly letters: readonly Letter[];
+  readonly timers: readonly Timer[];
+}
 
 /** A log as it is found in a backup. */
 export interface FoundLog {
@@ -29,12 +47,10 @@ export interface FoundLog {
   readonly hasState: boolean;
   /** Set if a salvage lacks rows, so that a state may not match its position. */
   readonly isSuspect?: true;
-  /** The index of the row that holds the log's snapshot, if it has one. */
-  readonly snapshotRow: number | null;
-  /** The records that come from its archive, in order. */
-  readonly archived: readonly RecordRange[];
+  /** The version of the log's snapshot, if it has one. */
+  readonly snapshotVersion: number | null;
   /** The backup has every record from this position to the log's tail. */
-  readonly denseFrom: number;
+  readonly denseFrom: Seq;
   /**
    * Set if a salvage lacks records that the log had. Then `state.earliest` is the first record after them.
    */
@@ -48,36 +64,29 @@ export interface RecordRange {
 }
 
 /**
- * Trims each log of a salvage to the records after its last gap. A damaged row or a missing segment leaves a
+ * Trims the logs of a salvaged shard to the records after their last gaps. Damage or a lost segment leaves a
  * gap, but sequence numbers must be dense. Keeping the newest records, and not the oldest, lets producers and
  * readers continue where they were.
  */
-export function withoutGaps(logs: readonly FoundLog[]): readonly FoundLog[] {
-  const byShard = Map.groupBy(logs, ({ shard }) => shard);
-  return [...byShard.values()].flatMap(inShard);
-}
-
-function inShard(found: readonly FoundLog[]): readonly FoundLog[] {
+export function withoutGaps(found: readonly FoundLog[]): readonly FoundLog[] {
   const logs = new Map(found.map((log) => [log.id, log]));
-  // A fork shows how far its source went, even if the source's last rows are missing.
+  // A fork shows how far its source went, even if the source's last entries are missing.
   for (const { log: id, until } of found.flatMap(({ state }) => state.fork?.lineage ?? [])) {
     const source = logs.get(id);
     if (source !== undefined && source.tail < until)
       logs.set(id, { ...source, tail: until, denseFrom: until });
   }
   const gapEnd = (log: FoundLog | undefined): number => {
-    // If the salvage lacks an ancestor, all records that the fork inherits from it are missing.
+    // If the salvage lacks a source, all records that its fork inherits are missing.
     if (log === undefined) return Number.POSITIVE_INFINITY;
-    return log.denseFrom > log.state.start ? log.denseFrom : 0;
+    const { start, fork } = log.state;
+    if (log.denseFrom > start) return log.denseFrom;
+    return fork === null ? 0 : Math.min(start, gapEnd(logs.get(fork.source)));
   };
   return Array.from(logs.values(), (log) => {
-    const { state } = log;
-    const inherited = (state.fork?.lineage ?? []).map(({ log: id, until }) =>
-      Math.min(gapEnd(logs.get(id)), until),
-    );
-    const earliest = toSeq(Math.max(gapEnd(log), ...inherited));
-    return log.deleted || earliest <= state.earliest
+    const earliest = toSeq(gapEnd(log));
+    return log.deleted || earliest <= log.state.earliest
       ? log
-      : { ...log, state: { ...state, earliest }, hasGap: true };
+      : { ...log, state: { ...log.state, earliest }, hasGap: true };
   });
 }

@@ -2,114 +2,81 @@
  * Finds what a backup has stored about handlers. `handler-steps.ts` turns that into the steps of a restore.
  * An unknown key is an error, because skipping it would lose data without a word.
  */
-import { appKeys, type CallResult } from "../handlers/app-state.ts";
-import type { Letter } from "../handlers/letters.ts";
+
+import { handlerKeys, parseLogKey, SOURCE_PREFIX, sourceKeys } from "../handlers/keys.ts";
 import { handles } from "../handlers/plan.ts";
-import {
-  blankCursor,
-  type Control,
-  type Cursor,
-  decodeValue,
-  type HandlerProgress,
-  keys,
-  type StoredCursor,
-  type Timer,
-} from "../handlers/state.ts";
+import { joinCursor } from "../handlers/position.ts";
+import type { Control } from "../handlers/state.ts";
+import type { MetadataFamily } from "../handlers/typed-metadata.ts";
+import { HANDLERS_LOG } from "../log/limits.ts";
 import type { Slots } from "../log/slot.ts";
 import type { Incarnation } from "../log/view.ts";
+import { schema } from "../state-machine/schema.ts";
+import type { FoundHandler } from "./found-logs.ts";
+import type { FoundShard } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
 
-/** The newest value of each key in a log's metadata. */
-export type FoundMetadata = ReadonlyMap<string, Uint8Array>;
-
-/** What one shard has stored. After a split, that includes stale copies for the logs of the other half. */
+/** The handlers of one shard, by name. */
 export interface FoundHandlers {
   readonly slots: Slots;
-  readonly controls: Map<string, Control>;
-  readonly progress: Map<string, HandlerProgress>;
-  /** Keyed by a handler's name, a space, and a log's name. */
-  readonly ofLogs: Map<string, OfLog>;
+  readonly controls: ReadonlyMap<string, Control>;
 }
-
-interface OfLog {
-  /** Null if the watermarks imply the cursor. */
-  cursor: Cursor | null;
-  readonly letters: (readonly Letter[])[];
-  readonly timers: Timer[];
-}
-
-/** All that one handler has in one log, as of the backup's end. */
-export interface FoundHandler extends Readonly<OfLog> {
-  readonly name: string;
-  readonly control: Control;
-  readonly passes: Pick<HandlerProgress, "watermarks" | "replay">;
-  /** The log as its shard had it, before a restore adapts its state. */
-  readonly incarnation: Incarnation;
-  /** The encoded `AppState`. A restore brings back these bytes. */
-  readonly appState: Uint8Array | null;
-  readonly results: readonly (readonly CallResult[])[];
-}
-
-const nothing = (): OfLog => ({ cursor: null, letters: [], timers: [] });
 
 const unknownKey = (key: string): BackupError =>
   new BackupError("newer", `The backup has "${key}" from a newer version of Timberline. Upgrade to read it.`);
 
-/** Groups the metadata of a shard's `HANDLERS_LOG`: see `keys`. Throws `BackupError`. */
-export function handlersIn(metadata: FoundMetadata, slots: Slots): FoundHandlers {
-  const found: FoundHandlers = { slots, controls: new Map(), progress: new Map(), ofLogs: new Map() };
-  const of = (handler: string, log: string): OfLog => {
-    const ofLog = found.ofLogs.get(`${handler} ${log}`) ?? nothing();
-    found.ofLogs.set(`${handler} ${log}`, ofLog);
-    return ofLog;
-  };
-  for (const [key, value] of metadata) {
-    const [kind, handler = "", log = ""] = key.split(" ");
-    if (kind === "control") found.controls.set(handler, decodeValue(value));
-    else if (kind === "progress") found.progress.set(handler, decodeValue(value));
-    else if (kind === "cursor") of(handler, log).cursor = decodeValue<StoredCursor>(value).cursor;
-    else if (kind === "letters") of(handler, log).letters.push(decodeValue(value));
-    else if (kind === "timer") of(handler, log).timers.push(decodeValue(value));
-    else if (key !== keys.due && key !== keys.version && key !== keys.fences) throw unknownKey(key);
+/** Throws `BackupError`. */
+export function handlersIn(shard: FoundShard, slots: Slots): FoundHandlers {
+  const { due, version, fences, progress } = handlerKeys;
+  const isKnown = (key: string): boolean =>
+    parseLogKey(key) !== null ||
+    key.startsWith(progress("").key) ||
+    [due(), version(), fences()].some((one) => one.key === key);
+  const controls = new Map<string, Control>();
+  for (const { key, value } of shard.metadata(HANDLERS_LOG)) {
+    const name = handlerKeys.controls().idOf(key);
+    if (name !== null) controls.set(name, handlerKeys.controls().at(name).decode(value));
+    else if (!isKnown(key)) throw unknownKey(key);
   }
-  for (const [handler, { isDeleted }] of found.controls) if (isDeleted) found.controls.delete(handler);
-  for (const [handler, { cursors }] of found.progress)
-    for (const [log, fields] of cursors) of(handler, log).cursor = { ...blankCursor, ...fields };
-  return found;
+  return { slots, controls: new Map([...controls].filter(([, { isDeleted }]) => !isDeleted)) };
 }
 
-/** The handlers that have anything to do with a log. `metadata` is that log's own. Throws `BackupError`. */
-export function handlersOf(
-  incarnation: Incarnation,
-  metadata: FoundMetadata,
-  { controls, progress, ofLogs }: FoundHandlers,
-): readonly FoundHandler[] {
-  const own = [...metadata].filter(([key]) => key.startsWith(appKeys.prefix));
-  for (const [key] of own) if (!/^\S+ (state|results \d+)$/.test(key)) throw unknownKey(key);
-  return [...controls].flatMap(([name, control]) => {
-    const passes = progress.get(name) ?? { watermarks: [], replay: null };
-    const ofLog = ofLogs.get(`${name} ${incarnation.name}`);
-    const appState = metadata.get(appKeys.state(name)) ?? null;
-    const isHandled = passes.watermarks.some((one) => handles(one, incarnation.name));
-    if (ofLog === undefined && appState === null && !isHandled) return [];
-    const pages = own.filter(([key]) => key.startsWith(appKeys.results(name)));
-    return {
-      ...(ofLog ?? nothing()),
-      name,
-      control,
-      passes,
-      incarnation,
-      appState,
-      results: pages.map(([, value]) => decodeValue<CallResult[]>(value)),
-    };
-  });
-}
-
-/** Whether a log has a state. If a salvage lacks a handler's control, only the log's own keys show that. */
-export function hasStateIn(metadata: FoundMetadata, handlers: readonly FoundHandler[]): boolean {
+/** The handlers that have anything to do with a log, and whether it has a state. Throws `BackupError`. */
+export function handlersOf(log: Incarnation, shard: FoundShard, { controls }: FoundHandlers) {
+  const own = shard.metadata(log.name, SOURCE_PREFIX);
+  for (const { key } of own) if (!/^\S+ (state|result \d+)$/.test(key)) throw unknownKey(key);
+  const handlers = [...controls].flatMap(([name, control]) => handlerOf(log, shard, name, control) ?? []);
+  // If a salvage lacks a handler's control, only the log's own keys show its state.
   const isOrphan = (key: string): boolean =>
-    key.endsWith(" state") && !handlers.some(({ name }) => key === appKeys.state(name));
-  return handlers.some(({ control }) => control.hasState) || [...metadata.keys()].some(isOrphan);
+    key.endsWith(" state") && !handlers.some(({ name }) => key === sourceKeys.state(name, log.name).key);
+  const hasState = handlers.some(({ control }) => control.hasState) || own.some(({ key }) => isOrphan(key));
+  return { handlers, hasState };
+}
+
+function handlerOf(
+  incarnation: Incarnation,
+  shard: FoundShard,
+  name: string,
+  control: Control,
+): FoundHandler | null {
+  const { id, name: log, deleted } = incarnation;
+  const { view } = shard;
+  const valuesIn = <Value>(family: MetadataFamily<Value>, prefix: string): readonly Value[] => {
+    const first = family.at(prefix);
+    return shard.metadata(first.log, first.key).map(({ value }) => first.decode(value));
+  };
+  const passes = handlerKeys.progress(name).get(view)?.value ?? { scans: [], replay: null };
+  const stored = schema.cursors(id).at(name).get(view.map);
+  const pending = handlerKeys.pending(name).at(log).get(view)?.value ?? null;
+  const appState = view.metadata(id, sourceKeys.state(name, log).key)?.value ?? null;
+  const results = valuesIn(sourceKeys.results(name, log), "");
+  const letters = valuesIn(handlerKeys.letters(name), `${log} `);
+  const timers = valuesIn(handlerKeys.timers(name), `${log} `);
+  const isHandled = !deleted && passes.scans.some((one) => handles(one, log));
+  if (!isHandled && (stored ?? pending ?? appState) === null && letters.length + timers.length === 0)
+    return null;
+  const cursor = joinCursor(id, stored, pending);
+  return { name, control, passes, incarnation, cursor, appState, results, letters, timers };
 }
 
 /**

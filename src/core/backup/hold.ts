@@ -5,12 +5,16 @@
  * so new leaders and new shards have it too. It only ends when that entry is removed. So if its version is
  * unchanged at the release, it was never interrupted, whatever the clocks did.
  */
-import { type Delay, encodeValue } from "../handlers/state.ts";
+
+import { toDelay } from "../handlers/keys.ts";
+import type { Delay } from "../handlers/state.ts";
+import { encodeValue, MetadataKey } from "../handlers/typed-metadata.ts";
 import { BACKUPS_LOG } from "../log/limits.ts";
 import type { MetadataCommand } from "../log/types.ts";
 
 /** The key in `BACKUPS_LOG`. Its value is the `Delay` after which the leader may remove it. */
 export const HOLD_KEY = "hold";
+export const holdKey = new MetadataKey(BACKUPS_LOG, HOLD_KEY, toDelay);
 
 export const HOLD_MS_MAX = 120_000;
 

@@ -7,25 +7,18 @@
  * - Timers and outboxes come after all logs have begun. An output would otherwise create its target.
  * - Logs are finished last, because finishing a source may trim records that its forks need.
  */
-import { batchOf } from "../log/entry-codec.ts";
+
 import { FORGOTTEN_LOG, PRODUCER_MEMORY_MS } from "../log/limits.ts";
 import { decodeAppSnapshot } from "../log/metadata.ts";
 import { sliceBatch } from "../log/records.ts";
 import { isIncomplete, keepAll } from "../log/state.ts";
 import { settingsOf } from "../log/state-codec.ts";
-import {
-  type Batch,
-  type LogEntry,
-  type ProducerTuple,
-  type RestoreCommand,
-  type RestoreStep,
-  type Seq,
-  toSeq,
-} from "../log/types.ts";
+import { type LogId, type RestoreCommand, type RestoreStep, type Seq, toSeq } from "../log/types.ts";
 import { logKey, type RestoreSource, type RestoreTarget, type Selection } from "./contents.ts";
+import { type FoundBatch, type Item, itemsOf } from "./found-shard.ts";
 import { BackupError } from "./frames.ts";
 import { type Extent, HandlerPositions, handlerSteps } from "./handler-steps.ts";
-import { type LogRow, logRowsOf, type Section } from "./sections.ts";
+import type { Section } from "./sections.ts";
 
 export interface BackupReplayOptions {
   /** The name of the backup file. */
@@ -38,133 +31,156 @@ export interface BackupReplayOptions {
   readonly tails: ReadonlyMap<string, number>;
 }
 
+/** The most trimmed batches that one pass keeps in memory, to sort them. */
+const SORTED_MAX = 500_000;
+
 /**
  * Yields the steps that restore the selected logs. Each call of `read` must start at the backup's beginning.
  *
- * Several passes may be needed. Suppose that a log has 200 records when its first 100 are archived. The
- * segment's entry is the newest, so the file has records 100 to 199 before records 0 to 99. Instead of
- * buffering the rows that come too early, the restore leaves them for the next pass.
+ * Several passes may be needed. Suppose that a log has 200 records, and its first 100 are archived. The scan
+ * meets segments last, so the file has records 100 to 199 before records 0 to 99. Instead of buffering the
+ * batches that come too early, the restore leaves them for the next pass.
  */
 export async function* stepsOf(
   read: () => AsyncIterable<Section>,
   selection: Selection,
   options: BackupReplayOptions,
+  sortedMax = SORTED_MAX,
 ): AsyncGenerator<RestoreCommand> {
-  const replay = new Replay(selection, options);
-  do {
-    const { taken } = replay;
-    replay.leftOut.clear();
-    yield* pass(read(), (shard, row) => replay.row(shard, row));
-    if (replay.leftOut.size > 0 && replay.taken === taken)
-      throw new BackupError("damaged", "Some records are missing from the backup.");
-  } while (replay.leftOut.size > 0);
-  for (const target of selection.targets) yield* replay.reach(target);
+  const replay = new Replay(read, selection, options);
+  while (!replay.hasAllRecords) {
+    const { moves } = replay;
+    yield* replay.trimmed(sortedMax);
+    if (!replay.hasAllRecords) yield* replay.records();
+    if (replay.moves === moves) throw new BackupError("damaged", "Some records are missing from the backup.");
+  }
   // Any earlier, and a fork that has reused a forgotten name would get no alias. Any later, and a handler's
   // output could bring a deleted log back.
   for (const value of selection.forgotten ?? [])
     yield { kind: "restore", name: FORGOTTEN_LOG, from: options.from, step: { kind: "forgotten", value } };
-  if (selection.targets.some(({ log }) => log.snapshotRow !== null))
-    yield* pass(read(), (shard, row) => replay.snapshot(shard, row));
+  if (selection.targets.some(({ log }) => log.snapshotVersion !== null)) yield* replay.snapshots();
   for (const target of selection.targets) yield* replay.finish(target, selection.extent);
 }
 
-/** Reads a backup once, and yields the steps for each of its rows. */
-async function* pass(
-  sections: AsyncIterable<Section>,
-  stepsFor: (shard: string, row: LogRow) => Iterable<RestoreCommand>,
-): AsyncGenerator<RestoreCommand> {
-  let shard = "";
-  for await (const section of sections) {
-    if (section.kind === "head") shard = section.shard;
-    for (const row of logRowsOf(section)) yield* stepsFor(shard, row);
-  }
-}
-
 class Replay {
-  readonly #sources: Selection["sources"];
+  readonly #read: () => AsyncIterable<Section>;
+  readonly #selection: Selection;
   readonly #options: BackupReplayOptions;
   /** The current tail of each log whose restore has begun. */
   readonly #tails = new Map<RestoreTarget, Seq>();
   readonly #positions = new Map<RestoreTarget, HandlerPositions>();
-  /** How many batches were added to their logs. */
-  taken = 0;
-  /** For each log: the start of the first row that was left out in this pass over the backup. */
-  readonly leftOut = new Map<RestoreTarget, Seq>();
+  /** How often a log has begun or grown. */
+  moves = 0;
 
-  constructor({ sources, targets }: Selection, options: BackupReplayOptions) {
-    for (const target of targets)
+  constructor(read: () => AsyncIterable<Section>, selection: Selection, options: BackupReplayOptions) {
+    for (const target of selection.targets)
       if (target.log.handlers.length > 0) this.#positions.set(target, new HandlerPositions(target.log));
-    this.#sources = sources;
+    this.#read = read;
+    this.#selection = selection;
     this.#options = options;
   }
 
-  *row(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const source = this.#sources.get(logKey(shard, log));
-    if (source === undefined) return;
-    if (!source.isInherited) this.#positions.get(source.target)?.add({ index, log, entry });
-    const batch = batchFrom(source, entry);
-    if (batch === null) return;
-    const { start, count, records } = batch;
-    const { target } = source;
-    const { timestamp: now } = target.log;
-    const end = toSeq(start + count);
-    const inArchive = isArchived(target, start, end);
-    // The nodes had already forgotten the producer of such an old batch, so it may have started over at 0.
-    // Restoring its old number would make its newer batches look out of order.
-    const isOld = end <= target.state.earliest && entry.timestamp < now - PRODUCER_MEMORY_MS;
-    // A fork doesn't inherit the producers of its source, so its copy doesn't get them either.
-    const isForgotten = source.isInherited || isOld;
-    const producer = isForgotten ? null : producerOf(entry);
-    // A batch without records matters only for its producer. The archive may have the same batch with its
-    // records.
-    const isRedundant = records.length === 0 && (producer === null || inArchive);
-    if (end <= this.#tailOf(target) || isRedundant) return;
-    if (!this.#mayReach(target, start)) {
-      this.leftOut.set(target, toSeq(Math.min(start, this.leftOut.get(target) ?? start)));
-      return;
-    }
-    yield* this.#begin(target, entry.timestamp);
-    yield* this.#skip(target, start);
-    this.#tails.set(target, end);
-    this.taken += 1;
-    // An earlier run of this restore has already stored the batch.
-    if (end <= (this.#options.tails.get(target.name) ?? 0)) return;
-    yield this.#step(target, { kind: "batch", start, count, records, producer, timestamp: entry.timestamp });
+  get hasAllRecords(): boolean {
+    return this.#selection.targets.every((target) => this.#tails.get(target) === target.log.tail);
   }
 
-  /** The step for a row, if that row holds the snapshot of a log to restore. */
-  *snapshot(shard: string, { index, log, entry }: LogRow): Generator<RestoreCommand> {
-    const target = this.#sources.get(logKey(shard, log))?.target;
-    if (target?.log.snapshotRow !== index || target.log.deleted) return;
-    if (entry.kind === "metadata" && entry.value !== null)
-      yield this.#step(target, { kind: "snapshot", ...decodeAppSnapshot(entry.value) });
+  /** Begins the logs that are empty or trimmed, and takes them to their first records. */
+  async *trimmed(sortedMax: number): AsyncGenerator<RestoreCommand> {
+    const trimmed = new Set<RestoreTarget>();
+    for (const target of this.#selection.targets) {
+      if (!this.#mayBegin(target)) continue;
+      if (isTrimmed(target)) trimmed.add(target);
+      if (isTrimmed(target) || target.log.tail === target.state.start) yield this.#begin(target);
+    }
+    for (let hasMore = trimmed.size > 0; hasMore; ) {
+      const batches = await this.#nextTrimmed(trimmed, sortedMax);
+      for (const [target, batch] of batches) yield* this.#append(target, batch);
+      hasMore = batches.length === sortedMax;
+    }
+    for (const target of trimmed) yield* this.#skip(target, target.log.denseFrom);
+  }
+
+  /**
+   * The next batches that are only known by their producers. The map sorts them by producer, but a log needs
+   * them by position. With a random id for each append, there can be millions.
+   */
+  async #nextTrimmed(targets: ReadonlySet<RestoreTarget>, limit: number) {
+    let found: (readonly [RestoreTarget, FoundBatch])[] = [];
+    const first = () => found.sort(([, a], [, b]) => a.start - b.start).slice(0, limit);
+    for await (const [source, item] of this.#pass("producer")) {
+      const { target } = source;
+      const { start, count } = item.batch;
+      const isAhead = count > 0 && start >= this.#tailOf(target) && start + count <= target.log.denseFrom;
+      if (targets.has(target) && isAhead && keepsProducer(source, item.batch))
+        found.push([target, item.batch]);
+      if (found.length === 2 * limit) found = first();
+    }
+    return first();
+  }
+
+  /** Takes each batch that continues its log. */
+  async *records(): AsyncGenerator<RestoreCommand> {
+    for await (const [source, item] of this.#pass("batch")) {
+      const { target } = source;
+      const batch = batchFrom(source, item.batch);
+      if (batch?.start !== this.#tailOf(target) || batch.start >= target.log.tail) continue;
+      if (!isTrimmed(target) && this.#mayBegin(target)) yield this.#begin(target, batch.timestamp);
+      if (this.#tails.has(target)) yield* this.#append(target, batch);
+    }
+  }
+
+  async *snapshots(): AsyncGenerator<RestoreCommand> {
+    for await (const [{ target }, { entry }] of this.#pass("snapshot")) {
+      if (entry.version !== target.log.snapshotVersion) continue;
+      const snapshot = decodeAppSnapshot(entry.value);
+      // If a salvage lacks the log's tail, the log may end before its snapshot.
+      if (snapshot.before <= target.log.tail) yield this.#step(target, { kind: "snapshot", ...snapshot });
+    }
+  }
+
+  /** Reads the backup once, and yields the selected logs' items of one kind. */
+  async *#pass<Kind extends Exclude<Item["kind"], "other">>(kind: Kind) {
+    const isWanted = (item: Item): item is Item & { kind: Kind; log: LogId } => item.kind === kind;
+    let shard = "";
+    for await (const section of this.#read()) {
+      if (section.kind === "head") shard = section.shard;
+      for (const item of itemsOf(section).filter(isWanted)) {
+        const source = this.#selection.sources.get(logKey(shard, item.log));
+        if (source !== undefined) yield [source, item] as const;
+      }
+    }
+  }
+
+  *#append(target: RestoreTarget, batch: FoundBatch): Generator<RestoreCommand> {
+    const end = toSeq(batch.start + batch.count);
+    if (end <= this.#tailOf(target)) return;
+    yield* this.#skip(target, batch.start);
+    this.#move(target, end);
+    this.#positions.get(target)?.add(batch);
+    // An earlier run of this restore may have stored the batch.
+    if (end > (this.#options.tails.get(target.name) ?? 0))
+      yield this.#step(target, { kind: "batch", ...batch });
   }
 
   #tailOf(target: RestoreTarget): Seq {
     return this.#tails.get(target) ?? target.state.start;
   }
 
-  /**
-   * Whether a log can advance to `to` without skipping records that are still to come, from the archive or in
-   * a later pass. A fork that hasn't begun yet also needs its source to reach the branch point.
-   */
-  #mayReach(target: RestoreTarget, to: Seq): boolean {
-    const { state } = target;
-    const tail = this.#tailOf(target);
-    const isGap = to <= (this.leftOut.get(target) ?? to) && !isArchived(target, tail, to);
-    const source = this.#tails.has(target) ? undefined : this.#sourceOf(target);
-    return (to <= tail || isGap) && (source === undefined || this.#mayReach(source, state.start));
+  #move(target: RestoreTarget, tail: Seq): void {
+    this.#tails.set(target, tail);
+    this.moves += 1;
+  }
+
+  /** False once a log has begun. A fork needs its source to reach the branch point. */
+  #mayBegin(target: RestoreTarget): boolean {
+    if (this.#tails.has(target)) return false;
+    const source = this.#sourceOf(target);
+    return source === undefined || (this.#tails.get(source) ?? -1) >= target.state.start;
   }
 
   /** The log that a fork shares records with. Undefined if it isn't restored as a fork. */
-  #sourceOf({ log, state }: RestoreTarget): RestoreTarget | undefined {
-    return state.fork === null ? undefined : this.#sources.get(logKey(log.shard, state.fork.source))?.target;
-  }
-
-  /** Advances a log to its final tail, even if its last records were trimmed. */
-  *reach(target: RestoreTarget): Generator<RestoreCommand> {
-    yield* this.#begin(target, target.state.createdAt);
-    yield* this.#skip(target, target.log.tail);
+  #sourceOf({ log, state: { fork } }: RestoreTarget): RestoreTarget | undefined {
+    return fork === null ? undefined : this.#selection.sources.get(logKey(log.shard, fork.source))?.target;
   }
 
   *finish(target: RestoreTarget, extent: Extent): Generator<RestoreCommand> {
@@ -188,25 +204,27 @@ class Replay {
    * Begins a log whose first batch has the timestamp `firstAt`. A copy of a fork has records that are older
    * than the fork itself, so its creation is backdated to let them keep their timestamps.
    */
-  *#begin(target: RestoreTarget, firstAt: number): Generator<RestoreCommand> {
-    if (this.#tails.has(target)) return;
+  #begin(target: RestoreTarget, firstAt = Number.POSITIVE_INFINITY): RestoreCommand {
     const { start, beyond, contentType, fork, archive } = target.state;
     const createdAt = Math.min(target.state.createdAt, firstAt);
     const source = this.#sourceOf(target);
-    if (source !== undefined) {
-      // The source had these records, even if they have been trimmed since.
-      yield* this.#begin(source, source.state.createdAt);
-      yield* this.#skip(source, start);
-    }
-    this.#tails.set(target, start);
+    this.#move(target, start);
     const { anchor = start, subOffset = 0 } = fork ?? {};
     const forked = source === undefined ? null : { sourceName: source.name, anchor, subOffset };
-    yield this.#step(target, { kind: "begin", start, beyond, createdAt, fork: forked, contentType, archive });
+    return this.#step(target, {
+      kind: "begin",
+      start,
+      beyond,
+      createdAt,
+      fork: forked,
+      contentType,
+      archive,
+    });
   }
 
   *#skip(target: RestoreTarget, to: Seq): Generator<RestoreCommand> {
-    if (to <= (this.#tails.get(target) ?? 0)) return;
-    this.#tails.set(target, to);
+    if (to <= this.#tailOf(target)) return;
+    this.#move(target, to);
     yield this.#step(target, { kind: "skip", to });
   }
 
@@ -215,24 +233,25 @@ class Replay {
   }
 }
 
-/** Whether any of these records comes from the archive. */
-const isArchived = ({ archived }: RestoreTarget, start: Seq, end: Seq): boolean =>
-  archived.some(({ from, until }) => from < end && until > start);
+/** Whether the backup lacks a log's first records. */
+const isTrimmed = ({ log }: RestoreTarget): boolean => log.denseFrom > log.state.start;
 
-const producerOf = (entry: LogEntry): ProducerTuple | null => ("producer" in entry ? entry.producer : null);
+function keepsProducer({ target, isInherited }: RestoreSource, batch: FoundBatch): boolean {
+  const { log, state } = target;
+  // The nodes had already forgotten the producer of such an old batch, so it may have started over at 0.
+  // Restoring its old number would make its newer batches look out of order.
+  const isOld =
+    batch.start + batch.count <= state.earliest && batch.timestamp < log.timestamp - PRODUCER_MEMORY_MS;
+  // A fork doesn't inherit the producers of its source, so its copy doesn't get them either.
+  return !isOld && !isInherited && !log.deleted;
+}
 
-/** The records of an entry that a log gets from this source, or null if there are none. */
-function batchFrom(
-  { from, until }: RestoreSource,
-  entry: LogEntry,
-): (Batch & { readonly start: Seq }) | null {
-  const batch = batchOf(entry);
-  if (batch === null) return null;
-  const { start } = entry;
-  const first = Math.max(from, start);
-  const end = Math.min(until, start + batch.count);
+/** The part of a batch that a log gets from this source, or null if there is none. */
+function batchFrom(source: RestoreSource, batch: FoundBatch): FoundBatch | null {
+  const { start, count, records, timestamp } = batch;
+  const first = toSeq(Math.max(source.from, start));
+  const end = Math.min(source.until, start + count);
   if (first >= end) return null;
-  if (end - first === batch.count || batch.records.length === 0)
-    return { ...batch, start: toSeq(first), count: end - first };
-  return { start: toSeq(first), ...sliceBatch(batch.records, first - start, end - start) };
+  const part = end - first === count ? { count, records } : sliceBatch(records, first - start, end - start);
+  return { start: first, ...part, timestamp, producer: keepsProducer(source, batch) ? batch.producer : null };
 }

@@ -1,40 +1,43 @@
 /**
  * The format of a backup file (decisions 16, 23 and 47).
  *
- * A backup lists its shards in slot order. Each shard has a head, then its rows in index order with archived
- * rows in between, and then an end. The end names the shard's slots, because the shard may split while it is
- * being read. Only logs in that range count, since a split leaves rows of the other half in both shards.
+ * A backup lists its shards in slot order. Each shard has a head, then its changes (`changes.ts`) with
+ * archived batches in between, and then an end. The end names the shard's slots, because the shard may split
+ * while it is being read. Only logs in that range count, since a split leaves keys of the other half in both.
  *
- * Several shards are read in *rounds*, each of which continues the previous one. A seal after the last round
- * says that its shards fit together. A single shard and a salvage have one round, and no seal.
+ * The shards are read in *rounds*, each of which continues the previous one. A seal after the last round says
+ * that its shards fit together. A single shard and a salvage need no seal.
  *
- * Each section of rows must start where the previous one ended, and the shards must cover all slots. So a
- * reader notices missing rows, and never mistakes part of a cluster for the whole.
+ * Each section of changes must start where the previous one ended, and the shards must cover all slots. So a
+ * reader notices missing changes, and never mistakes part of a cluster for the whole.
  */
-import { decodeLogEntry } from "../log/entry-codec.ts";
+import { batchCodec } from "../log/entry-codec.ts";
+import type { KeyRange } from "../log/map-change.ts";
 import {
   CodecError,
+  listOf,
+  nullable,
   pack,
-  packEntry,
-  toList,
+  toBoolean,
+  toBytes,
   toNatural,
   toRaftIndex,
   toText,
+  tuple,
   unpack,
-  unpackEntry,
 } from "../log/packed.ts";
 import { clusterNameOf, SLOTS, type Slots, shardNameAt } from "../log/slot.ts";
-import type { LogEntry, LogId } from "../log/types.ts";
-import { isIntact } from "../raft/messages.ts";
-import { type Entry, type Index, toIndex } from "../raft/types.ts";
+import type { LoggedBatch, LogId } from "../log/types.ts";
+import type { Index } from "../raft/types.ts";
+import { type Changes, type CopyPosition, copyStart, isCopyStart } from "./changes.ts";
 import { BackupError, frame, framesOf } from "./frames.ts";
 
-/** The version of the file format. Raise it for any change that an older reader can't handle. */
-const BACKUP_VERSION = 1;
+/** The version of the file format. It includes the keys and values of `schema.ts`. */
+const BACKUP_VERSION = 2;
 const MAGIC = "timberline-backup";
 
 /** The payload of one frame. Raft indexes, and therefore log ids, are only unique within a shard. */
-export type Section = Head | Rows | Archived | Loss | End | { readonly kind: "seal" };
+export type Section = Head | Changes | Archived | Loss | End | { readonly kind: "seal" };
 
 export interface Head {
   readonly kind: "head";
@@ -50,7 +53,7 @@ export interface Head {
 }
 
 /**
- * Where a salvaged shard's rows came from: from a shard that still had a leader, from no node at all, or from
+ * Where a salvaged shard came from: from a shard that still had a leader, from no node at all, or from
  * one surviving node whose log ended in `lastTerm`.
  */
 export type SalvagedFrom = "leader" | "nobody" | { readonly node: number; readonly lastTerm: number };
@@ -64,48 +67,61 @@ export const isSameSource = (head: Head, earlier: Head): boolean =>
   head.since === earlier.since &&
   String(fieldsOfSource(head)) === String(fieldsOfSource(earlier));
 
-/** All live rows in (after, upTo], and maybe some rows that later rows replace. */
-interface Rows {
-  readonly kind: "rows";
-  readonly after: Index;
-  readonly upTo: Index;
-  readonly entries: readonly Entry[];
-}
-
-/** Batches of one log that are in its archive. The row of their segment comes after them. */
+/** Batches of one log that are in its archive. The changes that add their segment come after them. */
 interface Archived {
   readonly kind: "archived";
-  readonly entries: readonly Entry[];
+  readonly log: LogId;
+  readonly batches: readonly LoggedBatch[];
 }
 
-const lossCauses = ["damaged-row", "partial-snapshot", "lost-split", "silent-node"] as const;
+const lossCauses = ["damaged-page", "damaged-log", "partial-snapshot", "lost-split", "silent-node"] as const;
 
 /**
- * Something that a salvage could not read. The meaning of `at` depends on the cause:
- * - `damaged-row`: the row's index. `log` names its log, if that is known.
- * - `partial-snapshot`: the index after which the rest of a Raft snapshot is missing.
- * - `lost-split`: the first slot of the lost new shard.
- * - `silent-node`: the id of the node that didn't answer.
+ * Something that a salvage could not read:
+ * - `damaged-page`: the range `keys`.
+ * - `damaged-log`: some entries from the index `at` on.
+ * - `partial-snapshot`: the rest of a copy that the survivor was receiving.
+ * - `lost-split`: the new shard whose first slot is `at`.
+ * - `silent-node`: the node whose id is `at`.
  */
 export interface Loss {
   readonly kind: "loss";
   readonly cause: (typeof lossCauses)[number];
   readonly at: number;
-  readonly log: string | null;
+  readonly keys: KeyRange | null;
 }
 
-/**
- * The end of a shard. Its rows are the shard as of `index`. `at` is the time of that state, in ms since the
- * epoch.
- */
+/** The end of a shard's turn in a round. `at` is the time, in ms since the epoch. */
 export interface End {
   readonly kind: "end";
   readonly index: Index;
   readonly at: number;
   readonly slots: Slots;
+  /** Whether the changes add up to the whole shard, with all that was committed when the turn began. */
+  readonly isCurrent: boolean;
 }
 
-/** The head and the end of a shard that a backup contains in full. */
+const positionCodec = tuple<CopyPosition>({ index: toRaftIndex, key: nullable(toText) });
+
+const codecs = {
+  changes: tuple<Changes>({ kind: () => "changes", from: positionCodec, to: positionCodec, data: toBytes }),
+  archived: tuple<Archived>({ kind: () => "archived", log: toRaftIndex, batches: listOf(batchCodec) }),
+  loss: tuple<Loss>({
+    kind: () => "loss",
+    cause: toCause,
+    at: toNatural,
+    keys: nullable(tuple<KeyRange>({ from: toText, until: toText })),
+  }),
+  end: tuple<End>({
+    kind: () => "end",
+    index: toRaftIndex,
+    at: toNatural,
+    slots: tuple<Slots>({ from: toNatural, until: toNatural }),
+    isCurrent: toBoolean,
+  }),
+};
+
+/** The head and the end of a shard in one round. */
 export interface WholeShard {
   readonly head: Head;
   readonly end: End;
@@ -123,14 +139,14 @@ function fieldsOf(section: Section): readonly unknown[] {
   switch (section.kind) {
     case "head":
       return [MAGIC, BACKUP_VERSION, section.shard, section.since, ...fieldsOfSource(section)];
-    case "rows":
-      return ["rows", section.after, section.upTo, section.entries.map(packEntry)];
+    case "changes":
+      return codecs.changes.write(section);
     case "archived":
-      return ["archived", section.entries.map(packEntry)];
+      return codecs.archived.write(section);
     case "loss":
-      return ["loss", section.cause, section.at, section.log];
+      return codecs.loss.write(section);
     case "end":
-      return ["end", section.index, section.at, section.slots.from, section.slots.until];
+      return codecs.end.write(section);
     case "seal":
       return ["seal"];
   }
@@ -144,8 +160,8 @@ export class BackupPosition {
   rounds = 0;
   /** The head of the current shard, or null if a head must come next. */
   head: Head | null = null;
-  /** Where the current shard's rows end so far, or null if it has none yet. */
-  upTo: Index | null = null;
+  /** How far each shard has got, by its first slot. */
+  readonly #copied = new Map<number, CopyPosition>();
   /** The shards of the previous round. */
   #earlier: readonly WholeShard[] = [];
 
@@ -154,17 +170,16 @@ export class BackupPosition {
     return this.shards.at(-1)?.end.slots.until ?? 0;
   }
 
-  /** The backup has all rows of the current shard up to this index. */
-  get after(): Index {
-    return this.upTo ?? this.#earlierShard?.end.index ?? toIndex(0);
+  /** How far the current shard has got. One that has split off since the last round is at its start. */
+  get copied(): CopyPosition {
+    return this.#copied.get(this.slot) ?? copyStart;
   }
 
-  /**
-   * The current shard in the previous round. A shard that has split off since is not there, and begins with
-   * its first row.
-   */
-  get #earlierShard(): WholeShard | undefined {
-    return this.#earlier.find(({ end }) => end.slots.from === this.slot);
+  /** Whether a round has just ended, and each shard was current in it. */
+  get isCurrent(): boolean {
+    if (this.isWhole) return true;
+    const hasEnded = this.rounds > 0 && this.head === null && this.shards.length === 0;
+    return hasEnded && this.#earlier.every(({ end }) => end.isCurrent);
   }
 
   get isEmpty(): boolean {
@@ -177,15 +192,21 @@ export class BackupPosition {
 
   /** Whether a section can come next. */
   isNext(section: Section): boolean {
-    if (section.kind === "seal") return this.rounds > 0 && this.head === null && this.shards.length === 0;
+    if (section.kind === "seal") return this.isCurrent && !this.isWhole;
     if (this.head === null) return section.kind === "head" && !this.isWhole && this.#isNextShard(section);
-    if (section.kind !== "rows" && section.kind !== "end") return section.kind !== "head";
-    if (section.kind === "end" && section.slots.from !== this.slot) return false;
-    return this.after === (section.kind === "rows" ? section.after : section.index);
+    if (section.kind === "end") return this.#isNextEnd(section);
+    if (section.kind !== "changes") return section.kind !== "head";
+    const { from } = section;
+    return isCopyStart(from) || (from.index === this.copied.index && from.key === this.copied.key);
+  }
+
+  #isNextEnd({ index, slots: { from, until }, isCurrent }: End): boolean {
+    const hasAll = index === this.copied.index && (!isCurrent || this.copied.key === null);
+    return hasAll && from === this.slot && from < until && until <= SLOTS;
   }
 
   #isNextShard(head: Head): boolean {
-    const earlier = this.#earlierShard;
+    const earlier = this.#earlier.find(({ end }) => end.slots.from === this.slot);
     if (earlier !== undefined) return isSameSource(head, earlier.head);
     const { shard } = this.shards[0]?.head ?? head;
     return head.shard === shardNameAt(clusterNameOf(shard), this.slot);
@@ -194,18 +215,18 @@ export class BackupPosition {
   /** Advances past a section. */
   pass(section: Section): void {
     if (section.kind === "head") this.head = section;
-    if (section.kind === "rows") this.upTo = section.upTo;
+    if (section.kind === "changes") this.#copied.set(this.slot, section.to);
     if (section.kind === "seal") this.shards = this.#earlier;
     if (section.kind !== "end" || this.head === null) return;
     this.shards = [...this.shards, { head: this.head, end: section }];
     this.head = null;
-    this.upTo = null;
     if (this.slot === SLOTS) this.#endRound();
   }
 
   #endRound(): void {
     this.rounds += 1;
-    if (this.shards.length === 1 || this.shards[0]?.head.salvagedFrom !== undefined) return;
+    const needsSeal = this.shards.length > 1 && this.shards[0]?.head.salvagedFrom === undefined;
+    if (!needsSeal && this.shards.every(({ end }) => end.isCurrent)) return;
     this.#earlier = this.shards;
     this.shards = [];
   }
@@ -238,14 +259,11 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
     switch (kind) {
       case MAGIC:
         return toHead(fields);
-      case "rows":
-        return toRows(fields);
+      case "changes":
       case "archived":
-        return { kind, entries: toList(fields[0]).map(toIntact) };
       case "loss":
-        return toLoss(fields);
       case "end":
-        return toEnd(fields);
+        return codecs[kind].read([kind, ...fields]);
       case "seal":
         return { kind };
       default:
@@ -261,63 +279,15 @@ export function decodeSection(payload: Uint8Array, isFirst: boolean): Section {
 function toHead([version, shard, since, from, lastTerm]: readonly unknown[]): Head {
   if (toNatural(version) > BACKUP_VERSION)
     throw new BackupError("newer", "It was written by a newer version of Timberline. Upgrade to read it.");
+  if (version !== BACKUP_VERSION) throw new CodecError("this format was never released");
   const head = { kind: "head", shard: toText(shard), since: toNatural(since) } as const;
   if (from === undefined) return head;
   if (from === "leader" || from === "nobody") return { ...head, salvagedFrom: from };
   return { ...head, salvagedFrom: { node: toNatural(from), lastTerm: toNatural(lastTerm) } };
 }
 
-function toLoss([named, at, log]: readonly unknown[]): Loss {
-  const cause = lossCauses.find((one) => one === named);
+function toCause(field: unknown): Loss["cause"] {
+  const cause = lossCauses.find((one) => one === field);
   if (cause === undefined) throw new CodecError("a loss has no known cause");
-  return { kind: "loss", cause, at: toNatural(at), log: log === null ? null : toText(log) };
-}
-
-function toRows([after, upTo, rows]: readonly unknown[]): Rows {
-  const entries = toList(rows).map(toIntact);
-  let last = toNatural(after);
-  for (const entry of entries) {
-    if (entry.index <= last) throw new CodecError(`row ${entry.index} is out of order`);
-    last = entry.index;
-  }
-  if (last > toNatural(upTo)) throw new CodecError("a section has more rows than it says");
-  return { kind: "rows", after: toRaftIndex(after), upTo: toRaftIndex(upTo), entries };
-}
-
-function toIntact(row: unknown): Entry {
-  const entry = unpackEntry(row);
-  if (!isIntact(entry)) throw new CodecError(`row ${entry.index} is damaged`);
-  return entry;
-}
-
-function toEnd([index, at, fromSlot, untilSlot]: readonly unknown[]): End {
-  const slots = { from: toNatural(fromSlot), until: toNatural(untilSlot) };
-  if (slots.from >= slots.until || slots.until > SLOTS) throw new CodecError("the slots are not a range");
-  return { kind: "end", index: toRaftIndex(index), at: toNatural(at), slots };
-}
-
-/** A row that belongs to a log. */
-export interface LogRow {
-  readonly index: Index;
-  readonly log: LogId;
-  readonly entry: LogEntry;
-}
-
-/** The rows of a section that belong to logs. Throws `BackupError`. */
-export function logRowsOf(section: Section): readonly LogRow[] {
-  if (section.kind !== "rows" && section.kind !== "archived") return [];
-  return section.entries.filter(({ kind }) => kind === "command").map(toLogRow);
-}
-
-/** Decodes a row of the kind `command`. Throws `BackupError`. */
-function toLogRow({ index, data }: Entry): LogRow {
-  try {
-    const entry = decodeLogEntry(data);
-    return { index, log: entry.kind === "create" ? index : entry.log, entry };
-  } catch (cause) {
-    if (!(cause instanceof CodecError)) throw cause;
-    throw new BackupError("newer", "It has entries from a newer version of Timberline. Upgrade to read it.", {
-      cause,
-    });
-  }
+  return cause;
 }

@@ -1,8 +1,8 @@
 /**
  * Finds the states in a salvage that may not match their handler's position. A state and its position are
- * committed together, but they are different rows. If only the state's row is lost, the handler goes on from
- * an older state. If only the position's row is lost, it applies records twice. A state can't be computed
- * again, so an operator has to check it.
+ * committed together, but they are different keys. If only the state is lost, the handler goes on from an
+ * older state, or from none. If only the position is lost, it applies records twice. A state can't be
+ * computed again, so an operator has to check it.
  */
 import type { Control } from "../handlers/state.ts";
 import { HANDLERS_LOG } from "../log/limits.ts";
@@ -10,23 +10,26 @@ import { slotOfLog } from "../log/slot.ts";
 import type { FoundLog } from "./found-logs.ts";
 import type { Loss } from "./sections.ts";
 
-/** The log with `isSuspect` set, if it has a state that one of the losses may affect. */
-export function withSuspicion(
-  log: FoundLog,
-  losses: readonly (Loss & { readonly shard: string })[],
-): FoundLog {
-  const isAffected = losses.some((loss) => loss.shard === log.shard && affects(loss, log));
+export interface FoundLoss extends Pick<Loss, "cause" | "at"> {
+  readonly shard: string;
+  /** The logs that may have had keys in a damaged page, if their names are still known. */
+  readonly logs: readonly string[];
+}
+
+/** The log with `isSuspect` set, if it has a state that one of its shard's losses may affect. */
+export function withSuspicion(log: FoundLog, losses: readonly FoundLoss[]): FoundLog {
+  const isAffected = losses.some((loss) => affects(loss, log));
   return isAffected && log.hasState && !log.deleted ? { ...log, isSuspect: true } : log;
 }
 
-function affects({ cause, at, log: damaged }: Loss, log: FoundLog): boolean {
+function affects({ cause, at, logs }: FoundLoss, log: FoundLog): boolean {
   switch (cause) {
-    case "damaged-row":
-      // A hidden log no longer has the name that the loss gives.
-      return log.isHidden || [null, HANDLERS_LOG, log.name].includes(damaged);
+    case "damaged-page":
+      return logs.includes(log.name) || logs.includes(HANDLERS_LOG);
+    case "damaged-log":
     case "partial-snapshot":
       return true;
-    // The old shard has these states as of the split, but its watermark has moved on since.
+    // The old shard has these states as of the split, but their callers may have seen later ones.
     case "lost-split":
       return slotOfLog(log) >= at;
     case "silent-node":

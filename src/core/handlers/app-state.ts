@@ -1,11 +1,9 @@
 /**
  * The application's state in one log, and the results of its calls (decision 44).
  *
- * Both are metadata of that log itself. So they move with it in a split, and end with it. Recent results
- * share the entry of a small state, which saves a call one write. Older ones are in pages that expire.
+ * Both are metadata of that log itself. So they move with it in a split, and end with it.
  */
 import { decodeRecords } from "../log/records.ts";
-import { sortable } from "./state.ts";
 
 /** The largest state and the largest result, in bytes of JSON. */
 export const STATE_BYTES_MAX = 131_072;
@@ -33,32 +31,18 @@ export interface StoredState {
 export const stateBytes = (state: StoredState | null): number =>
   state?.fields.reduce((sum, field) => sum + field.length, state.json.length) ?? 0;
 
-/** The value of `appKeys.state`. */
+/** A log has none until the handler has applied a record. */
 export interface AppState {
-  /** Null until the handler has applied a record. */
-  readonly state: StoredState | null;
+  readonly state: StoredState;
   /** How often the state has changed. */
   readonly revision: number;
-  /** The newest results, in order. All results in pages come before them. */
-  readonly results: readonly CallResult[];
 }
-
-export const noAppState: AppState = { state: null, revision: 0, results: [] };
 
 /** What the function returned as JSON (null for `undefined`), or why the handler gave up on the call. */
 export type CallResult = { readonly seq: number; readonly at: number } & (
   | { readonly json: string | null }
   | { readonly error: string }
 );
-
-/** The keys in the metadata of a source log. */
-export const appKeys = {
-  prefix: "h:",
-  state: (handler: string) => `h:${handler} state`,
-  /** A list of `CallResult`, by the last record that it covers. Without `last`, the prefix of all pages. */
-  results: (handler: string, last?: number) =>
-    `h:${handler} results ${last === undefined ? "" : sortable(last)}`,
-} as const;
 
 /** Whether the only record of a batch is a call to this handler. */
 export const isCallTo = (handler: string, record: Uint8Array): boolean =>
@@ -67,9 +51,8 @@ export const isCallTo = (handler: string, record: Uint8Array): boolean =>
   );
 
 /**
- * The results that must still be kept. A failure stays as long as its record does. Its caller was told that
- * the command had no effect, so a replay must skip it even a year later.
+ * A failure stays as long as its record does. Its caller was told that the command had no effect, so a
+ * replay must skip it even a year later.
  */
-export function unexpired(results: readonly CallResult[], earliest: number, now: number): CallResult[] {
-  return results.filter((one) => now < one.at + RESULT_MEMORY_MS || ("error" in one && one.seq >= earliest));
-}
+export const mustKeep = (result: CallResult, earliest: number, now: number): boolean =>
+  now < result.at + RESULT_MEMORY_MS || ("error" in result && result.seq >= earliest);

@@ -13,7 +13,7 @@ export const queues = {
 /** A wait that only an operator can end. */
 export const PARKED: Delay = { until: Number.MAX_SAFE_INTEGER, ms: Number.MAX_SAFE_INTEGER };
 
-/** The key of a timer or of a page of results. */
+/** The key of a timer or of a result. */
 export const dueKey = (queue: "timers" | "results", at: number): string => queues[queue] + sortable(at);
 
 /** The time in a key from `dueKey`. */

@@ -4,16 +4,12 @@
  * each output says how much of its shard's Raft log the sender had seen, and a target refuses those from
  * before the last erasure. The source sends an output again if it still has it.
  */
-import { HANDLERS_LOG } from "../log/limits.ts";
+
 import type { ShardIndex } from "../log/types.ts";
 import type { LogView } from "../log/view.ts";
-import { decodeValue, keys } from "./state.ts";
+import { handlerKeys } from "./keys.ts";
 
-function storedFences(view: LogView): readonly ShardIndex[] {
-  const log = view.incarnation(HANDLERS_LOG);
-  const stored = log && view.metadata(log.id, keys.fences);
-  return stored === null ? [] : decodeValue(stored.value);
-}
+const storedFences = (view: LogView): readonly ShardIndex[] => handlerKeys.fences().get(view)?.value ?? [];
 
 /** A shard that has split off since the erasure needs no fence, because it never had the erased outputs. */
 export const isFenced = (sender: ShardIndex, view: LogView): boolean =>

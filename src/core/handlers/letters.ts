@@ -1,7 +1,4 @@
-/**
- * Dead letters and their ids. The letters of neighboring records share a page, which is one metadata entry.
- * With an entry for each, one append of 1,000 invalid records would write 10,000 rows.
- */
+/** Dead letters and their ids. */
 import { type Output, sortable, type Timer } from "./state.ts";
 
 /**
@@ -12,8 +9,8 @@ export interface Letter {
   readonly log: string;
   readonly seq: number;
   /**
-   * Keeps pages small. For records it is the log's creation time, because a fork that reuses a deleted log's
-   * name can repeat its positions any number of times. An output can be large, and gets a unique origin.
+   * Tells apart the letters of one position. For a record it is the log's creation time, because a fork that
+   * reuses a deleted log's name can repeat its positions. Each output gets a unique one.
    */
   readonly origin: string;
   /** More than 1 only for records that were trimmed or have expired. */
@@ -31,21 +28,16 @@ export interface Letter {
   readonly emits: boolean;
 }
 
-/** How many consecutive records share a page. */
-const PAGE_RECORDS = 32;
-
 /** A dead letter includes a copy of its record up to this size. */
 export const LETTER_COPY_BYTES_MAX = 8_192;
 
-/** The prefix of the pages of a log, or of those that may have a letter for the record `seq`. */
+/** The prefix of the ids of a log's letters, or of those for the record `seq`. */
 export const letterPrefix = (log: string, seq?: number): string =>
-  seq === undefined ? `${log} ` : `${log} ${sortable(seq - (seq % PAGE_RECORDS))} `;
+  seq === undefined ? `${log} ` : `${log} ${sortable(seq)} `;
 
 /** An id includes the timestamp, because a position can be used again after an older backup is restored. */
 export const letterId = ({ log, seq, origin, timestamp }: Letter): string =>
-  `${letterPrefix(log, seq)}${origin} ${sortable(seq)}.${timestamp ?? 0}`;
-
-export const pageOf = (id: string): string => id.slice(0, id.lastIndexOf(" "));
+  `${letterPrefix(log, seq)}${origin} ${timestamp ?? 0}`;
 
 export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
 
@@ -53,18 +45,6 @@ export const logOfLetter = (id: string): string => id.slice(0, id.indexOf(" "));
 export type LetterChange = readonly [id: string, letter: Letter | null];
 
 export const opening = (letter: Letter): LetterChange => [letterId(letter), letter];
-
-/** A page after some changes, in the order of its ids. */
-export function changedPage(page: readonly Letter[], changes: readonly LetterChange[]): readonly Letter[] {
-  const letters = new Map(page.map((letter) => [letterId(letter), letter]));
-  for (const [id, letter] of changes) {
-    if (letter === null) letters.delete(id);
-    // Suppose that a record becomes a dead letter, and fails again in a replay that does not emit. Its
-    // outputs were never stored, so the new letter must keep `emits`.
-    else letters.set(id, { ...letter, emits: letter.emits || letters.get(id)?.emits === true });
-  }
-  return [...letters].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, letter]) => letter);
-}
 
 const withoutRecord = { count: 1, timestamp: null, record: null, output: null, attempts: 0, emits: false };
 

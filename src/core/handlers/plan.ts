@@ -1,6 +1,6 @@
 /**
- * Decides what a handler does next in one log. These rules are pure, and `node/handlers/turn.ts` carries them
- * out.
+ * Decides what a handler does next in one log. These rules are pure, and `node/handlers/turns/turn.ts`
+ * carries them out.
  *
  * A handler only gets committed records, and gets them in order. If records that it should have handled were
  * trimmed, the plan reports a gap instead of skipping them silently.

@@ -1,9 +1,5 @@
-/**
- * Where a handler is in one log: at its first record, at the watermark, or where a replay has moved it.
- *
- * Invariant (decision 43): a log without a stored cursor is exactly where `impliedCursor` says. The watermark
- * only passes unhandled records, and those are only trimmed or archived, once their log has a cursor.
- */
+/** Where a handler is in one log: at its cursor, at its first record, or where a replay has moved it. */
+
 import { isIncomplete } from "../log/state.ts";
 import type { Incarnation } from "../log/view.ts";
 import { handles } from "./plan.ts";
@@ -12,6 +8,8 @@ import {
   type Control,
   type Cursor,
   type HandlerProgress,
+  type LogCursor,
+  type Pending,
   type Replay,
   type Scan,
 } from "./state.ts";
@@ -24,26 +22,19 @@ export interface HandlerSource {
   readonly tail: number;
   /** The first record of this time or later, or the tail. In the archive, it only finds a segment's start. */
   readonly seek: (timestamp: number) => number;
-  /** The end of the last batch up to a Raft index that still has its row, or 0. */
-  readonly endAt: (index: number) => number;
 }
 
-type Passes = Pick<HandlerProgress, "watermarks" | "replay">;
+type Passes = Pick<HandlerProgress, "scans" | "replay">;
 
 /** Whether a handler can get records from this incarnation. */
 export const isReadable = (log: Incarnation): boolean => !log.deleted && !isIncomplete(log);
 
 const hasScanned = ({ after }: Scan, name: string): boolean => after === null || name <= after;
 
-/** The cursor of a log that has none stored. */
-export function impliedCursor(source: HandlerSource, { watermarks }: Passes): Cursor {
-  const { id, name, state } = source.incarnation;
-  if (!isReadable(source.incarnation)) return blankCursor;
-  const covering = watermarks.filter((one) => handles(one, name) && hasScanned(one, name));
-  if (covering.length === 0) return firstCursor(source);
-  const index = Math.max(...covering.map((one) => one.index));
-  const end = index < id ? 0 : source.endAt(index);
-  return { ...blankCursor, log: id, position: Math.max(state.start, state.earliest, state.archived, end) };
+/** Joins what is stored for the incarnation `log` and for its name. */
+export function joinCursor(log: number, stored: LogCursor | null, pending: Pending | null): Cursor {
+  const { outbox, redrives } = pending ?? blankCursor;
+  return stored === null ? { ...blankCursor, outbox, redrives } : { ...stored, log, outbox, redrives };
 }
 
 /**
@@ -52,12 +43,13 @@ export function impliedCursor(source: HandlerSource, { watermarks }: Passes): Cu
  * exists, so such a handler doesn't report what was lost before it was created. A state would lack those
  * records, so a handler with state always meets the gap: see `afterGap`.
  */
-function firstCursor(source: HandlerSource): Cursor {
-  const { id, state } = source.incarnation;
+function firstPosition(source: HandlerSource, { scans }: Passes): Pick<Cursor, "position" | "notBefore"> {
+  const { name, state } = source.incarnation;
   const { from, createdAt, hasState } = source.control;
-  const isOwedWhole = state.createdAt >= (from || (hasState ? 0 : createdAt));
-  const start = isOwedWhole ? { position: state.start } : startOf({ timestamp: from }, source);
-  return { ...blankCursor, log: id, ...start };
+  // A pass gives a cursor to each log that it finds. So this one is newer, whatever a slow clock says.
+  const isNew = state.restored === null && scans.some((one) => handles(one, name) && hasScanned(one, name));
+  const isOwedWhole = isNew || state.createdAt >= (from || (hasState ? 0 : createdAt));
+  return isOwedWhole ? { position: state.start, notBefore: 0 } : startOf({ timestamp: from }, source);
 }
 
 /** Where `from` is. In a fork, a handler only gets the fork's own records, not the inherited ones. */
@@ -73,21 +65,15 @@ function startOf(from: Replay["from"], source: HandlerSource): Pick<Cursor, "pos
 export const withoutLog = ({ outbox, redrives }: Cursor): Cursor => ({ ...blankCursor, outbox, redrives });
 
 /** Whether a replay of all logs has still to scan this one. */
-export const awaitsReplay = ({ replay }: Passes, name: string): boolean =>
+const awaitsReplay = ({ replay }: Passes, name: string): boolean =>
   replay !== null && !hasScanned(replay, name) && handles(replay, name);
 
 /** A log's cursor, for its current incarnation and with any pending replay. Returns `stored` if it can. */
-export function currentCursor(stored: Cursor | null, source: HandlerSource, passes: Passes): Cursor {
-  const { id, name, state } = source.incarnation;
-  let cursor = stored ?? impliedCursor(source, passes);
-  if (!isReadable(source.incarnation)) return cursor;
-  if (cursor.log !== id) {
-    // The watermark says nothing here. It may have passed this log's records because its name had a cursor.
-    const { position, notBefore } = state.restored
-      ? firstCursor(source)
-      : { ...blankCursor, position: state.start };
-    cursor = { ...withoutLog(cursor), log: id, position, notBefore };
-  }
+export function currentCursor(stored: Cursor, source: HandlerSource, passes: Passes): Cursor {
+  const { id, name } = source.incarnation;
+  if (!isReadable(source.incarnation)) return stored;
+  const cursor =
+    stored.log === id ? stored : { ...withoutLog(stored), log: id, ...firstPosition(source, passes) };
   if (source.control.hasState) return withoutReplay(cursor);
   const { replay } = passes;
   if (replay === null || cursor.replayedAt >= replay.at || !awaitsReplay(passes, name)) return cursor;

@@ -2,8 +2,8 @@
  * How a leader restores the state of handlers from a backup.
  *
  * The controls are written first, with every handler paused, so that none runs on a half-restored cluster.
- * Each log then gets the rest before it is complete (`node/handlers/restore.ts`). Finally the controls are
- * written again, which resumes the handlers that were running.
+ * Each log then gets the rest before it is complete (`node/handlers/requests/restore.ts`). Finally the
+ * controls are written again, which resumes the handlers that were running.
  */
 import type { Control } from "./state.ts";
 

@@ -2,7 +2,7 @@
  * Turns the result of a job into its effects: the next cursor, outputs, state and dead letters.
  *
  * A handler may run more than once for a record, but only one run's effects are kept. The leader commits them
- * in one transaction (`node/handlers/commit.ts`).
+ * in one transaction (`node/handlers/turns/commit.ts`).
  */
 
 import { sliceBatch } from "../log/records.ts";

@@ -1,12 +1,11 @@
 /**
  * What a shard stores about its handlers (decisions 36 and 43). Each handler has one `Control` and one
- * `HandlerProgress`. A log only has a stored `Cursor` while the watermark does not imply its position.
+ * `HandlerProgress`, and a `Cursor` in each log. `keys.ts` says where they are.
  *
- * All of this is metadata of `HANDLERS_LOG`, as are dead letters and timers, so it can outlive the logs that
- * it describes. The application's own state is in `app-state.ts`. Times are in ms since the epoch. A *stamp*
- * is an increasing number that orders the changes that operators make.
+ * Times are in ms since the epoch. A *stamp* is an increasing number that orders the changes that operators
+ * make.
  */
-import { pack, unpack } from "../log/packed.ts";
+
 import type { Batch, LogId } from "../log/types.ts";
 
 /** The form of a handler's name. */
@@ -36,19 +35,17 @@ export interface Control {
    * Set by the first step of a deletion. Suppose that it stops there, and the handler is deployed again.
    * Some logs would keep their position without their state. So the leader first completes the deletion.
    */
-  readonly isDeleted?: true;
+  readonly isDeleted?: boolean;
 }
 
-/** How far a handler has come in all logs of a shard. It refers to Raft indexes, so it is never restored. */
+/** A handler's passes over the logs of one shard, and its totals there. It is never restored. */
 export interface HandlerProgress {
   /** A random part of producer ids. Epochs are Raft indexes, and start over in a restored cluster. */
   readonly nonce: string;
-  /** One for each pattern that the handler has had. Only the last one moves. */
-  readonly watermarks: readonly Watermark[];
+  /** A pass for each pattern that the handler has had. The last one has the pattern that is in force. */
+  readonly scans: readonly Scan[];
   /** The last replay that an operator asked for. */
   readonly replay: (Replay & Scan) | null;
-  /** Short-lived cursors, by log. Any other cursor has a key of its own, and no log has both. */
-  readonly cursors: readonly (readonly [log: string, cursor: Partial<Cursor>])[];
   readonly counts: KeyCounts;
   /**
    * Where the newest failed call is, for operators. Its error stays in its log's results, so that an erasure
@@ -66,19 +63,11 @@ export interface Scan {
   readonly after: string | null;
 }
 
-/**
- * In each scanned log without a stored cursor, the handler has handled exactly the records that were appended
- * up to the Raft index `index`, and those that are trimmed or archived.
- */
-export interface Watermark extends Scan {
-  readonly index: number;
-}
-
 /** Totals over a handler's keys, so that a status does not have to read them. */
 export interface KeyCounts {
   readonly letters: number;
   readonly timers: number;
-  /** The cursors with a key of their own that have work. The next three numbers are parts of this one. */
+  /** The logs that are `Pending`. The next three numbers are parts of this one. */
   readonly waiting: number;
   readonly failing: number;
   readonly stopped: number;
@@ -103,12 +92,8 @@ export interface Replay {
   readonly emits: boolean;
 }
 
-/**
- * A handler's progress in one log. All incarnations of a name share a cursor, so they are handled in order.
- */
-export interface Cursor {
-  /** The incarnation that the positions refer to, or 0 if there is none. */
-  readonly log: number;
+/** Where a handler is in one incarnation of a log. It is stored beside that log's tail, and ends with it. */
+export interface LogCursor {
   /** The next record for the handler. */
   readonly position: number;
   /** Unless this is 0, the position still has to move past the records that are older than this time. */
@@ -122,10 +107,20 @@ export interface Cursor {
   readonly replay: RunningReplay | null;
   /** The stamp of the last replay that was applied. */
   readonly replayedAt: number;
+}
+
+/** What a handler has still to do for a name, even if its log is deleted. */
+interface Obligations {
   /** Null unless outputs are on their way to another shard, or wait for a log that is being restored. */
   readonly outbox: Outbox | null;
   /** The dead letters that are still to be retried, as ranges of their ids. */
   readonly redrives: readonly { readonly after: string; readonly last: string }[];
+}
+
+/** All that decides a handler's next step for a name. */
+export interface Cursor extends LogCursor, Obligations {
+  /** The incarnation that the positions refer to, or 0 if there is none. */
+  readonly log: number;
 }
 
 /** The records before `until` are being handled for the second time. Never with state. */
@@ -147,17 +142,20 @@ export const blankCursor: Cursor = {
   redrives: [],
 };
 
-/** The fields in which a cursor differs from `blankCursor`. */
-export function withoutBlanks(cursor: Cursor): Partial<Cursor> {
-  const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value));
-  return Object.fromEntries(Object.entries(cursor).filter(([, value]) => isSet(value)));
+/** Stored for a name whose work has to wait, or is more than reading on. */
+export interface Pending extends Obligations {
+  /** Its key in the index by due time (`due.ts`). */
+  readonly due: string;
+  /** What it adds to `KeyCounts`. The cursor can't tell, because a split takes that away. */
+  readonly counts: Pick<KeyCounts, "failing" | "stopped" | "replaying">;
 }
 
-/** The value of a cursor's own key. */
-export interface StoredCursor {
-  readonly cursor: Cursor;
-  /** Its key in the index by due time (`due.ts`), or null if its log had no work. */
-  readonly due: string | null;
+/** The records from `start` to `end` await a handler. Only a status relies on these numbers. */
+export interface UnreadRecords {
+  readonly start: number;
+  readonly end: number;
+  /** About when the first one was appended. */
+  readonly timestamp: number;
 }
 
 export interface RetryState {
@@ -231,38 +229,5 @@ export interface NewestVersion {
   readonly seenAt: number;
 }
 
-/** The keys in `HANDLERS_LOG`. Names contain no spaces, so an empty last part gives a prefix to scan. */
-export const keys = {
-  control: (handler: string) => `control ${handler}`,
-  progress: (handler: string) => `progress ${handler}`,
-  /** A `StoredCursor`. */
-  cursor: (handler: string, log: string) => `cursor ${handler} ${log}`,
-  /** A list of `Letter`. The name of a page begins with its log: see `pageOf`. */
-  letters: (handler: string, page: string) => `letters ${handler} ${page}`,
-  /** A `Timer`, by its log and its id. */
-  timer: (handler: string, logAndId: string) => `timer ${handler} ${logAndId}`,
-  /** The `Delay` after which a sleeping shard has work. */
-  due: "due",
-  /** The `NewestVersion`. */
-  version: "version",
-  /** Never has a value. An erasure removes it at its end, which makes each node collect its garbage. */
-  erased: "erased",
-  /** A `ShardIndex` for each shard: see `fences.ts`. A restore skips it, because its indexes start again. */
-  fences: "fences",
-} as const;
-
-/** The prefixes of a handler's keys for the logs whose names begin with `prefix`, in order. */
-export const keysOfLogs = (handler: string, prefix: string): readonly string[] =>
-  [keys.cursor, keys.letters, keys.timer].map((key) => key(handler, prefix));
-
-/** The log of such a key. Empty for any other. */
-export const logOfKey = (key: string): string => key.split(" ")[2] ?? "";
-
 /** A natural number as a part of a key, so that keys sort by it. */
 export const sortable = (number: number): string => String(Math.ceil(number)).padStart(16, "0");
-
-/** Values are stored as maps, so that a later version can add a field. */
-export const encodeValue = (value: object): Uint8Array => pack([value]);
-
-/** The inverse of `encodeValue`. Throws `CodecError`. */
-export const decodeValue = <T>(bytes: Uint8Array): T => unpack(bytes)[0] as T;

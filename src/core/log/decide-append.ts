@@ -191,21 +191,15 @@ function checkRetry(tuple: ProducerTuple, lastSeq: number, subject: Subject): Ou
   const tail = subject.tail.seq;
   if (closedBy !== null && hasSameNumber(tuple, closedBy) && hasOtherRecords(tuple, closedBy))
     return refused({ reason: "log-closed", tail });
-  // An epoch's batches have no gaps, so a batch with this number was stored. Its row was removed when its
+  // An epoch's batches have no gaps, so a batch with this number was stored. It was removed when its
   // records were trimmed or archived.
   return refused({ reason: "batch-trimmed", earliest, tail, producerSeq: lastSeq, closed });
 }
 
-/**
- * The last batch of a producer that the log still remembers. Suppose that batch 9 was forgotten but still has
- * its row, and the producer has started over at 0. The lookup finds 9 first, so it has to continue among the
- * later entries.
- */
+/** The last batch of a producer, unless the log has forgotten it. */
 function remembered({ id }: ProducerTuple, subject: Subject): ProducerBatch | null {
-  const { incarnation, view } = subject;
-  let last = view.lastBatch(incarnation.id, id);
-  while (last !== null && isForgotten(last, subject)) last = view.lastBatch(incarnation.id, id, last.index);
-  return last;
+  const last = subject.view.lastBatch(subject.incarnation.id, id);
+  return last !== null && isForgotten(last, subject) ? null : last;
 }
 
 /**
@@ -230,10 +224,8 @@ export function predatesProducer(
   const lastAt = remembered(producer, subject)?.timestamp ?? 0;
   // A timestamp in the future comes from an earlier leader whose clock was ahead, and proves nothing.
   if (lastAt <= beganAt || lastAt > now) return false;
-  let known = view.batchStoredBy(incarnation.id, producer.id, beganAt);
-  while (known !== null && isForgotten(known, subject))
-    known = view.batchStoredBy(incarnation.id, producer.id, beganAt, known.index);
-  return known === null;
+  const known = view.batchStoredBy(incarnation.id, producer.id, beganAt);
+  return known === null || isForgotten(known, subject);
 }
 
 /**
@@ -246,8 +238,7 @@ function mayHaveForgotten({ incarnation, now }: Subject): boolean {
 }
 
 /**
- * Whether a batch is trimmed and older than `PRODUCER_MEMORY_MS`. This must not depend on whether its row
- * still exists. Nodes remove rows at different times, so the answer would change with the leader.
+ * Whether a batch is trimmed and older than `PRODUCER_MEMORY_MS`. The cleanup frees its key some time later.
  *
  * The age is measured by the log's time, which unlike `now` never goes back. Suppose that batch 9 is
  * forgotten, and its producer starts over at 0. With `now`, a new leader whose clock is behind would remember
@@ -257,7 +248,7 @@ export const isForgotten = ({ start, count, timestamp }: ProducerBatch, subject:
   start + count <= subject.incarnation.state.earliest &&
   timestamp < entryBase(subject).timestamp - PRODUCER_MEMORY_MS;
 
-/** The batch that closed the log is known even if its row is gone. */
+/** The batch that closed the log is known even if its key is gone. */
 const closing = ({ id }: ProducerTuple, { closedBy }: LogState): ProducerTuple | null =>
   closedBy?.id === id ? closedBy : null;
 
@@ -267,18 +258,7 @@ export function decideTrim({ before }: TrimCommand, subject: Subject): Decision 
   const { seq: tail } = subject.tail;
   if (before > tail) return refuse({ reason: "beyond-tail", tail });
   const { earliest } = subject.incarnation.state;
-  if (before > earliest) return change(subject, trimmed(subject, before));
-  return keepsForgotten(subject) ? change(subject, { earliest }) : unchanged(subject);
-}
-
-/**
- * Whether the log still has the row of a forgotten producer. Only a trim removes such rows, so in that case
- * even a trim that drops no records is written. Otherwise a tenant whose quota is filled by such rows could
- * never append again.
- */
-export function keepsForgotten(subject: Subject): boolean {
-  const oldest = mayHaveForgotten(subject) ? subject.view.oldestTombstone(subject.incarnation.id) : null;
-  return oldest !== null && isForgotten(oldest, subject);
+  return before > earliest ? change(subject, trimmed(subject, before)) : unchanged(subject);
 }
 
 export function decideClose({ producer }: CloseCommand, subject: Subject): Decision {

@@ -55,7 +55,7 @@ function aliasRefusal(name: string, view: LogView): Refusal | null {
 
 /**
  * The latest time at which a key can have changed, in ms since the epoch. A missing key may have lost its
- * tombstone. The result is the same whether or not this node has removed that row yet.
+ * tombstone.
  */
 export function keyChangedAt(log: LogId, key: string, view: LogView): number {
   const changedAt = view.metadata(log, key)?.timestamp;

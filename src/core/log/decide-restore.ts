@@ -8,7 +8,8 @@
  * - A finished log has no gaps after its earliest record.
  */
 
-import { type Cursor, decodeValue } from "../handlers/state.ts";
+import { toCursor } from "../handlers/keys.ts";
+import { decodeWith } from "../handlers/typed-metadata.ts";
 import { metadataChange } from "./decide-metadata.ts";
 import {
   alteration,
@@ -112,7 +113,7 @@ function begin(
 ): Decision {
   const newest = view.incarnation(name);
   if (newest !== null && !isOver(newest, view, now)) return refuse({ reason: "log-exists" });
-  // As in `decideCreate`: garbage collection would remove the old incarnation, which forks still read.
+  // As in `decideCreate`: the new incarnation would delete the old one, which forks still read.
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const { start, createdAt, contentType, archive = archiveByDefault } = step;
   const own = {
@@ -213,10 +214,10 @@ function restoreAppSnapshot(step: AppSnapshotStep, subject: Subject): Decision {
   return proposed(metadataChange(subject, APP_SNAPSHOT_KEY, encodeAppSnapshot(step)), tail);
 }
 
-/** If a handler's step is not refused, the node carries it out: see `node/handlers/restore.ts`. */
+/** If a handler's step is not refused, the node carries it out: see `node/handlers/requests/restore.ts`. */
 function checkHandlerStep({ kind, value }: HandlerStep, tail: Seq): Decision {
   if (kind !== "cursor") return progress(tail);
-  const { position, replay } = decodeValue<Cursor>(value);
+  const { position, replay } = decodeWith(toCursor, value);
   return Math.max(position, replay?.until ?? 0) > tail
     ? refuse({ reason: "beyond-tail", tail })
     : progress(tail);

@@ -210,8 +210,8 @@ function decideCreate(
 ): Decision {
   const { now } = times;
   if (newest !== null && !isOver(newest, view, now)) return decideExisting(command, newest, view, times);
-  // A new incarnation lets garbage collection remove all earlier ones of its name, including the records that
-  // their forks still read. Durable Streams requires this refusal too.
+  // A new incarnation deletes all keys of the one before, including the records that its forks still
+  // read. Durable Streams requires this refusal too.
   if (newest !== null && isHeld(newest.id, view)) return refuse({ reason: "log-gone" });
   const tooLarge = batchRefusal(command.batch);
   if (tooLarge !== null) return refuse(tooLarge);

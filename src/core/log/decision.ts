@@ -1,8 +1,7 @@
 /**
  * The result of deciding a command, and the building blocks that the `decide*.ts` files share.
  *
- * An entry that changes a log's state holds the whole new state, so the newest such row is all that a node
- * needs to read (decision 7).
+ * An entry that changes a log's state holds the whole new state, so applying it reads nothing (decision 50).
  */
 import type { Index, Term } from "../raft/types.ts";
 import { softInvariant } from "../soft-invariant.ts";
@@ -102,9 +101,7 @@ export function trimmed(
   before: number,
 ): Pick<LogState, "earliest" | "trimmedBytes"> {
   let whole = view.batchAt(id, before - 1);
-  // One step back may not be enough. An archived batch can still have its row while earlier ones don't. The
-  // step back then finds their whole segment, which also reaches past `before`.
-  while (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
+  if (whole !== null && whole.start + whole.count > before) whole = view.batchAt(id, whole.start - 1);
   return { earliest: toSeq(before), trimmedBytes: Math.max(state.trimmedBytes, whole?.bytes ?? 0) };
 }
 

@@ -2,28 +2,29 @@
  * Encodes a `LogEntry` as the data of a Raft entry. These bytes end up in rows, in the archive and in
  * backups, so existing tags and fields must keep their meaning and order.
  */
+
 import { crc32c } from "../raft/crc32c.ts";
 import type { Entry } from "../raft/types.ts";
 import { formatOf } from "./format-of.ts";
+import { deleteRange, type MapChange } from "./map-change.ts";
 import {
+  type Codec,
   CodecError,
-  type Layout,
   listOf,
   nullable,
   pack,
-  packEntry,
   toBoolean,
   toBytes,
+  toList,
   toNatural,
   toPosition,
   toRaftIndex,
   toText,
   tuple,
   unpack,
-  unpackEntry,
 } from "./packed.ts";
 import { producerCodec, logStateCodec as state } from "./state-codec.ts";
-import type { Batch, Block, CreateEntry, KeyRange, LogEntry, Segment } from "./types.ts";
+import type { Batch, Block, LogEntry, LoggedBatch, Segment } from "./types.ts";
 
 /** The tag that identifies each kind of entry. Tags are stored, so never reuse one. */
 const tags = {
@@ -62,42 +63,44 @@ const position = { log: toRaftIndex, start: toPosition, bytes: toNatural };
 const batch = nullable(tuple<Batch>({ count: toNatural, records: toBytes }));
 const appended = { producer: nullable(producerCodec), batch };
 
-const ranges = listOf(tuple<KeyRange>({ from: toText, until: toText }));
+/** A key alone, with a value, or with the end of a range. */
+export const mapChangeCodec: Codec<MapChange> = {
+  write(change) {
+    if (change.kind === "delete-range") return [change.from, change.until];
+    return change.kind === "put" ? [change.key, change.value] : [change.key];
+  },
+  read(field) {
+    const [first, second] = toList(field);
+    const key = toText(first);
+    if (typeof second === "string") return deleteRange({ from: key, until: second });
+    return second === undefined ? { kind: "delete", key } : { kind: "put", key, value: toBytes(second) };
+  },
+};
 
-type Freed = Pick<CreateEntry, "frees" | "replaces">;
+const derivedCodec = listOf(mapChangeCodec);
 
-/** Like `tuple`, with what an entry frees at the end. Most entries free nothing, and spend no byte on it. */
-function freeing<T>(layout: Layout<T>) {
-  const { write, read } = tuple(layout);
-  const { length } = Object.keys(layout);
-  return {
-    write(entry: T & Freed): readonly unknown[] {
-      const { frees, replaces = null } = entry;
-      return frees === undefined ? write(entry) : [...write(entry), ranges.write(frees), replaces];
-    },
-    read(fields: readonly unknown[]): T & Freed {
-      const [frees = null, replaces = null] = fields.slice(length);
-      return {
-        ...read(fields),
-        ...(frees !== null && { frees: ranges.read(frees) }),
-        ...(replaces !== null && { replaces: toRaftIndex(replaces) }),
-      };
-    },
-  };
-}
-
-/** The fields after an entry's tag and timestamp. Appends are the hot path, and are coded by hand. */
+/** The fields after an entry's tag, time and derived changes. Appends are hot, and are coded by hand. */
 const codecs = {
-  create: freeing({ name: toText, start: toPosition, bytes: toNatural, state, ...appended }),
-  delete: freeing({ name: toText, ...position, state }),
-  alter: freeing({ name: toText, ...position, trims: toBoolean, state, ...appended }),
-  metadata: freeing({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
+  create: tuple({
+    name: toText,
+    start: toPosition,
+    bytes: toNatural,
+    state,
+    ...appended,
+    replaces: nullable(toRaftIndex),
+  }),
+  delete: tuple({ name: toText, ...position, state }),
+  alter: tuple({ name: toText, ...position, trims: toBoolean, state, ...appended }),
+  metadata: tuple({ ...position, key: toText, value: nullable(toBytes), due: nullable(toText) }),
   archive: tuple({ name: toText, ...position, state, segment: segmentCodec }),
 };
 
 /** The data of a Raft entry. */
 export function encodeLogEntry(entry: LogEntry): Uint8Array {
-  return pack([tags[entry.kind], entry.timestamp, ...fieldsOf(entry)], formatOf(entry));
+  return pack(
+    [tags[entry.kind], entry.timestamp, derivedCodec.write(entry.derived ?? []), ...fieldsOf(entry)],
+    formatOf(entry),
+  );
 }
 
 function fieldsOf(entry: LogEntry): readonly unknown[] {
@@ -107,7 +110,7 @@ function fieldsOf(entry: LogEntry): readonly unknown[] {
       return [log, start, count, records, bytes, ...(producer === null ? [] : producerCodec.write(producer))];
     }
     case "create":
-      return codecs.create.write(entry);
+      return codecs.create.write({ ...entry, replaces: entry.replaces ?? null });
     case "alter":
       return codecs.alter.write(entry);
     case "delete":
@@ -127,19 +130,25 @@ export const isMetadata = (data: Uint8Array): boolean => (tagOf(data) & ~CONTINU
 /** A copy of an encoded entry, marked so that it only commits together with the next one. */
 export const markContinues = (data: Uint8Array): Uint8Array => data.with(TAG_AT, tagOf(data) | CONTINUES);
 
-/**
- * Whether the next entry belongs to the same transaction (decision 42). Don't rely on this for a compacted
- * entry: garbage collection may have dropped its mark, or removed the next entry.
- */
+/** Whether the next entry belongs to the same transaction (decision 42). */
 export const continues = ({ kind, data }: Entry): boolean =>
   kind === "command" && (tagOf(data) & CONTINUES) !== 0;
 
 /** The inverse of `encodeLogEntry`. Records are a view on `data`. Throws `CodecError`. */
 export function decodeLogEntry(data: Uint8Array): LogEntry {
-  const [tag, time, ...fields] = unpack(data);
+  const [tag, time, changes, ...fields] = unpack(data);
   const kind = kinds.get(tag);
   if (kind === undefined) throw new CodecError("an entry's kind is not known");
-  const timestamp = toNatural(time);
+  const entry = fromFields(kind, toNatural(time), fields);
+  const derived = derivedCodec.read(changes);
+  return derived.length === 0 ? entry : { ...entry, derived };
+}
+
+/** Like `decodeLogEntry`. It returns null for a no-op or a configuration, which belong to no log. */
+export const toLogEntry = ({ kind, data }: Entry): LogEntry | null =>
+  kind === "command" ? decodeLogEntry(data) : null;
+
+function fromFields(kind: LogEntry["kind"], timestamp: number, fields: readonly unknown[]): LogEntry {
   switch (kind) {
     case "append": {
       const [log, start, count, records, bytes, ...producer] = fields;
@@ -154,8 +163,10 @@ export function decodeLogEntry(data: Uint8Array): LogEntry {
         producer: producer.length === 0 ? null : producerCodec.read(producer),
       };
     }
-    case "create":
-      return { kind, timestamp, ...codecs.create.read(fields) };
+    case "create": {
+      const { replaces, ...created } = codecs.create.read(fields);
+      return { kind, timestamp, ...created, ...(replaces !== null && { replaces }) };
+    }
     case "alter":
       return { kind, timestamp, ...codecs.alter.read(fields) };
     case "delete":
@@ -184,11 +195,23 @@ export function batchOf(entry: LogEntry): Batch | null {
   }
 }
 
-/** Encodes entries as one block of an archive segment. */
-export const encodeBlock = (entries: readonly Entry[]): Uint8Array => pack(entries.map(packEntry));
+export const batchCodec = tuple<LoggedBatch>({
+  index: toRaftIndex,
+  term: toNatural,
+  start: toPosition,
+  count: toNatural,
+  timestamp: toNatural,
+  bytes: toNatural,
+  producer: nullable(producerCodec),
+  records: toBytes,
+});
 
-/** The entries of an intact block. Their data are views on `bytes`. Throws `CodecError`. */
-export const decodeBlock = (bytes: Uint8Array): readonly Entry[] => unpack(bytes).map(unpackEntry);
+/** Encodes batches as one block of an archive segment. */
+export const encodeBlock = (batches: readonly LoggedBatch[]): Uint8Array =>
+  pack(batches.map(batchCodec.write));
+
+/** The batches of an intact block. Their records are views on `bytes`. Throws `CodecError`. */
+export const decodeBlock = (bytes: Uint8Array): readonly LoggedBatch[] => unpack(bytes).map(batchCodec.read);
 
 /** Whether a block has the length and checksum that its segment's entry recorded. */
 export function isIntactBlock(bytes: Uint8Array, { length, checksum }: Block): boolean {

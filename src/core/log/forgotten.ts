@@ -1,12 +1,13 @@
 /**
- * What remains of tombstones once their rows are gone (decision 46): a digest and an end for each name, and
+ * What remains of tombstones once they are gone (decision 46): a digest and an end for each name, and
  * one time for late commands. All of it is metadata of `FORGOTTEN_LOG`.
  *
  * The digests form a trie of pages. A digest goes into the first page on its path that has room, and stays
  * there. So adding one changes a single page, and a lookup ends at the first page that isn't full.
  */
+
 import { sha256 } from "@noble/hashes/sha2.js";
-import { appKeys } from "../handlers/app-state.ts";
+import { SOURCE_PREFIX } from "../handlers/keys.ts";
 import { concat, viewOf } from "./bytes.ts";
 import { FORGOTTEN_LOG, HANDLERS_LOG, systemLogs } from "./limits.ts";
 import { CodecError, pack, toBytes, toList, toNatural, toPosition, unpack } from "./packed.ts";
@@ -14,7 +15,7 @@ import { slotOf } from "./slot.ts";
 import { type Seq, toSeq } from "./types.ts";
 import type { LogView } from "./view.ts";
 
-/** A name whose last log has no row any more. */
+/** A name whose last log has no tombstone any more. */
 export interface ForgottenName {
   /** The start of the name's SHA-256, and then its slot. With a weaker hash, a tenant could aim at others. */
   readonly digest: Uint8Array;
@@ -22,8 +23,8 @@ export interface ForgottenName {
   readonly end: Seq;
 }
 
-/** A key of `FORGOTTEN_LOG` with its new value. Null removes the key. */
-export type KeyWrite = readonly [key: string, value: Uint8Array | null];
+/** A key of `FORGOTTEN_LOG` with its new value. */
+export type KeyWrite = readonly [key: string, value: Uint8Array];
 
 const HASH_BYTES = 8;
 const DIGEST_BYTES = HASH_BYTES + 2;
@@ -35,6 +36,9 @@ export const PAGE_NAMES = 256;
 export const NAMES_PREFIX = "n#";
 
 const TIME_KEY = "#time";
+
+/** The progress of the cleanup. The entries that set it also free what the cleanup has found. */
+export const CLEANUP_KEY = "#cleanup";
 
 /** With `from`, the digest stands for the log that was restored under this name from that file. */
 export function digestOf(name: string, from?: string): Uint8Array {
@@ -66,13 +70,14 @@ export function decodeNames(value: Uint8Array): ForgottenName[] {
   }));
 }
 
-function stored(key: string, view: LogView): Uint8Array | undefined {
+/** A metadata value of `FORGOTTEN_LOG`. */
+export function forgottenValue(key: string, view: LogView): Uint8Array | undefined {
   const log = view.incarnation(FORGOTTEN_LOG);
   return log === null ? undefined : view.metadata(log.id, key)?.value;
 }
 
 function pageAt(key: string, view: LogView): ForgottenName[] {
-  const value = stored(key, view);
+  const value = forgottenValue(key, view);
   return value === undefined ? [] : decodeNames(value);
 }
 
@@ -127,13 +132,13 @@ export function* nameWrites(
 
 /** Whether only the leader itself writes a key, so that no late command needs its tombstone. */
 export function isInternalKey(name: string, key: string): boolean {
-  if (name === HANDLERS_LOG || name === FORGOTTEN_LOG) return true;
-  return !systemLogs.includes(name) && key.startsWith(appKeys.prefix);
+  if (name === HANDLERS_LOG) return true;
+  return !systemLogs.includes(name) && key.startsWith(SOURCE_PREFIX);
 }
 
 /** The time of the latest removal whose tombstone is gone, in ms since the epoch, or 0 if there is none. */
 export function forgottenUpTo(view: LogView): number {
-  const value = stored(TIME_KEY, view);
+  const value = forgottenValue(TIME_KEY, view);
   return value === undefined ? 0 : toNatural(unpack(value)[0]);
 }
 

@@ -97,20 +97,16 @@ export interface Usage {
 /** The quota charged for each log, alias and consumer. A deleted one counts until its tombstone goes. */
 export const ITEM_BYTES = 1_024;
 
-/**
- * The quota charged for remembering a producer after its last batch has lost its records. The row holds the
- * id three times: in its data, in a column and in an index.
- */
+/** The quota charged for each producer that a log remembers. */
 export const producerBytes = (id: string): number => 128 + 3 * id.length;
 
 /**
  * How many bytes of quota a metadata write adds. Only snapshots are charged by size, so the result is only
- * negative when a snapshot replaces a larger one.
+ * negative when a snapshot is removed, or replaces a larger one.
  */
 export function metadataGrowth({ log, key, value }: SetMetadataEntry, view: LogView): number {
-  if (value === null) return 0;
   const old = view.metadata(log, key);
-  const grown = key === APP_SNAPSHOT_KEY ? value.length - (old?.value.length ?? 0) : 0;
+  const grown = key === APP_SNAPSHOT_KEY ? (value?.length ?? 0) - (old?.value.length ?? 0) : 0;
   // A key that was removed earlier is still being charged, so only a brand-new key adds `ITEM_BYTES`.
   return grown + (old === null && view.metadataChangedAt(log, key) === 0 ? ITEM_BYTES : 0);
 }

@@ -133,7 +133,7 @@ export class CodecError extends Error {
   override readonly name = "CodecError";
 }
 
-/** An entry as a list. Backups and segments use this form too. */
+/** An entry as a list. */
 export function packEntry({ index, term, kind, checksum, data }: Entry): readonly unknown[] {
   return [index, term, entryKinds.indexOf(kind), checksum, data];
 }

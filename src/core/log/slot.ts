@@ -2,7 +2,7 @@
  * Which shard a log belongs to (decisions 23 and 24).
  *
  * A log's name hashes to one of 65,536 slots, and each shard owns a contiguous range of slots. Forks are the
- * exception: a fork reads its source's rows, so it lives in the source's slot, whatever its own name is. If
+ * exception: a fork reads its source's keys, so it lives in the source's slot, whatever its own name is. If
  * its name hashes to another shard, that shard stores an *alias* that points to the right slot.
  */
 import crc32c from "crc-32/crc32c.js";

@@ -12,9 +12,9 @@ import type { MetadataEntry } from "./view.ts";
 /**
  * The steps of a split. Each has its own metadata key, whose version is therefore the step's Raft index.
  *
- * - `planned`: the nodes of the new shard copy the old shard's rows.
+ * - `planned`: the nodes of the new shard copy the old shard's state.
  * - `split`: from this entry on, the slots belong to the new shard.
- * - `released`: the new shard needs no more rows from the old one.
+ * - `released`: the new shard needs no more entries from the old one.
  * - `cleared`: this shard has deleted the other one's logs. Both shards write this step.
  * - `cancelled`: written instead of `split`. The old shard keeps the slots, and the new shard's name is never
  *   reused.
@@ -72,8 +72,6 @@ export function splitsIn(entries: readonly MetadataEntry[]): readonly Split[] {
     const before = splits.get(at) ?? planOf(at, fields);
     const leader = step === "split" ? toNatural(fields[0]) : before.leader;
     const steps = { ...before.steps, [step]: version };
-    // A release proves the step `split`, even if this node's copy came without that row.
-    if (steps.released < steps.split) steps.split = steps.released;
     splits.set(at, { ...before, leader, timestamp, steps });
   }
   return [...splits.values()];

@@ -91,7 +91,7 @@ export function settingsOf({ slot, fencedAt, isAutoCreated, ...state }: LogState
   return Object.fromEntries(settings.filter(([key, set]) => !isSame(set, Reflect.get(plainSettings, key))));
 }
 
-/** A log's state, as stored in its rows. */
+/** A log's state, as it is stored. */
 export function encodeLogState(state: LogState): Uint8Array {
   const isAsCreated = Object.values(state.changedAt).every((at) => at === state.createdAt);
   const fields = stateCodec.write(isAsCreated ? { ...state, changedAt: null } : state);
@@ -102,7 +102,7 @@ export function encodeLogState(state: LogState): Uint8Array {
 }
 
 /** The inverse of `encodeLogState`. Throws `CodecError`. */
-export function decodeLogState(bytes: Uint8Array): LogState {
+function decodeLogState(bytes: Uint8Array): LogState {
   const [fields, settings, slot = null, fencedAt = null, isAutoCreated = null] = unpack(bytes);
   if (settings?.constructor !== Object) throw new CodecError("the settings are missing");
   const state = Object.assign(stateCodec.read(fields), plainSettings, settings);

@@ -3,9 +3,8 @@
  * ordinary deletions and trims. No node drops records by its own clock, so all replicas agree on what is
  * gone.
  */
-import { keepsForgotten } from "./decide-append.ts";
+
 import { alteration, deletion, type Subject, trimmed } from "./decision.ts";
-import { PRODUCER_MEMORY_MS } from "./limits.ts";
 import { expiryTime, isExpired } from "./state.ts";
 import { type LogEntry, type LogId, type Seq, toSeq } from "./types.ts";
 import type { BatchPosition, Incarnation, LogView } from "./view.ts";
@@ -19,23 +18,9 @@ export function sweep(subject: Subject, permitted: (before: number) => number): 
   if (isExpired(incarnation.state, tail, now)) return deletion(subject);
   const wanted = firstRetained(subject);
   const earliest = wanted > incarnation.state.earliest ? permitted(wanted) : wanted;
-  if (earliest <= incarnation.state.earliest) return trimOfProducers(subject);
+  if (earliest <= incarnation.state.earliest) return null;
   // Retention does not count as a use of the log, so its time to live keeps running.
   return { ...alteration(subject, trimmed(subject, earliest)), timestamp: tail.timestamp };
-}
-
-/** How long a log must be idle before a sweep trims it just to remove forgotten producers. */
-const QUIET_MS = 3_600_000;
-
-/**
- * A trim that only removes the rows of forgotten producers: see `keepsForgotten`. The entry has to carry the
- * current time, which would renew a time to live. So logs that have one are skipped. They expire anyway if
- * they stay idle.
- */
-function trimOfProducers(subject: Subject): LogEntry | null {
-  const { earliest, ttlS } = subject.incarnation.state;
-  const isDue = ttlS === null && subject.now - subject.tail.timestamp > QUIET_MS;
-  return isDue && keepsForgotten(subject) ? alteration(subject, { earliest }) : null;
 }
 
 /**
@@ -59,7 +44,7 @@ export function firstRetained(subject: Subject): Seq {
 function firstNot({ incarnation, tail, view }: Subject, isBefore: (batch: BatchPosition) => boolean): Seq {
   const { start, earliest } = incarnation.state;
   const from = Math.max(start, earliest);
-  // Usually even the oldest batch stays. Checking that first reads only one row.
+  // Usually even the oldest batch stays. Checking that first reads only one key.
   const oldest = from < tail.seq ? view.batchAt(incarnation.id, from) : null;
   if (oldest !== null && !isBefore(oldest)) return earliest;
   const first = seek({ log: incarnation.id, from, until: tail.seq }, view, isBefore);
@@ -73,14 +58,10 @@ interface SweptLog extends Pick<Subject, "tail" | "view"> {
   readonly incarnation: Pick<Incarnation, "id" | "state">;
 }
 
-/**
- * When `sweep` will first have something to do if the log does not change, in ms since the epoch, or
- * infinity. `isCollected` says whether garbage collection has dealt with the log's trims.
- */
-export function sweepTime(log: SweptLog, isCollected: () => boolean): number {
-  const expiresAt = expiryTime(log.incarnation.state, log.tail);
-  const at = Math.min(expiresAt, retentionTime(log), producersTime(log, isCollected));
-  return at > Number.MAX_SAFE_INTEGER ? NEVER : Math.max(0, Math.ceil(at));
+/** When `sweep` will first have work if the log does not change, in ms since the epoch, if ever. */
+export function sweepTime(log: SweptLog): number | null {
+  const at = Math.min(expiryTime(log.incarnation.state, log.tail), retentionTime(log));
+  return at > Number.MAX_SAFE_INTEGER ? null : Math.max(0, Math.ceil(at));
 }
 
 function retentionTime({ incarnation: { id, state }, tail, view }: SweptLog): number {
@@ -88,21 +69,10 @@ function retentionTime({ incarnation: { id, state }, tail, view }: SweptLog): nu
   if (records !== null && tail.seq - records > state.earliest) return 0;
   const from = Math.max(state.start, state.earliest);
   if (from >= tail.seq || (ageMs === null && bytes === null)) return NEVER;
-  // The oldest batch may be in the very row that is being written.
+  // The oldest batch may be in the very entry that is being proposed.
   const oldest = view.batchAt(id, from) ?? tail;
   if (bytes !== null && oldest.bytes <= tail.bytes - bytes) return 0;
   return ageMs === null ? NEVER : oldest.timestamp + ageMs + 1;
-}
-
-/** When `trimOfProducers` is due. A trim leaves its tombstones only once garbage collection gets to it. */
-function producersTime({ incarnation, tail, view }: SweptLog, isCollected: () => boolean): number {
-  const { ttlS, earliest, start, createdAt } = incarnation.state;
-  if (ttlS !== null || earliest <= start) return NEVER;
-  const oldest = view.oldestTombstone(incarnation.id);
-  const isTrimmed = oldest !== null && oldest.start + oldest.count <= earliest;
-  if (!isTrimmed && isCollected()) return NEVER;
-  const storedAt = Math.max(createdAt, (isTrimmed ? oldest : tail).timestamp);
-  return Math.max(storedAt + PRODUCER_MEMORY_MS, tail.timestamp + QUIET_MS) + 1;
 }
 
 /** A range of records in one incarnation. `until` is exclusive. */

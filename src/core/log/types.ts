@@ -5,7 +5,9 @@
  * In this folder, a "log" is a user's named sequence of records. All logs of a shard share one Raft log. An
  * *incarnation* is a log from its creation to its deletion, so reusing a name begins a new one.
  */
+
 import type { Index, Term } from "../raft/types.ts";
+import type { MapChange } from "./map-change.ts";
 import type { ArchiveRule, Settings } from "./settings.ts";
 
 declare const seqBrand: unique symbol;
@@ -410,30 +412,21 @@ interface EntryBase {
   readonly start: Seq;
   /** The total size of this incarnation's batches before this entry. */
   readonly bytes: number;
-}
-
-/** The keys of the state machine from `from` up to `until`, which is left out. */
-export interface KeyRange {
-  readonly from: string;
-  readonly until: string;
-}
-
-interface FreeingEntry extends EntryBase {
-  /** What the entry makes obsolete, if only a read can tell: see `node/state-machine/frees.ts`. */
-  readonly frees?: readonly KeyRange[];
+  /** Changes that only a read can tell, so the leader adds them: see `core/state-machine/derived.ts`. */
+  readonly derived?: readonly MapChange[];
 }
 
 /**
  * Begins an incarnation, whose id is this entry's Raft index. `start` continues where the previous one ended.
  */
-export interface CreateEntry extends FreeingEntry {
+export interface CreateEntry extends EntryBase {
   readonly kind: "create";
   readonly name: string;
   readonly state: LogState;
   readonly batch: Batch | null;
   /** The producer of `batch`. */
   readonly producer: ProducerTuple | null;
-  /** The name's previous incarnation, which may have expired without an entry. It is set with `frees`. */
+  /** The name's previous incarnation, which may have expired without an entry. It is set with `derived`. */
   readonly replaces?: LogId;
 }
 
@@ -444,9 +437,9 @@ export interface AppendEntry extends EntryBase, Batch {
 }
 
 /** Changes the state of a log, maybe together with an append. */
-export interface AlterEntry extends FreeingEntry {
+export interface AlterEntry extends EntryBase {
   readonly kind: "alter";
-  /** Whether `earliest` moved, or the rows of forgotten producers are to be removed. */
+  /** Whether `earliest` moved. */
   readonly trims: boolean;
   readonly name: string;
   readonly log: LogId;
@@ -455,7 +448,7 @@ export interface AlterEntry extends FreeingEntry {
   readonly producer: ProducerTuple | null;
 }
 
-export interface DeleteEntry extends FreeingEntry {
+export interface DeleteEntry extends EntryBase {
   readonly kind: "delete";
   readonly name: string;
   readonly log: LogId;
@@ -464,7 +457,7 @@ export interface DeleteEntry extends FreeingEntry {
 }
 
 /** The Raft entry that sets or removes one `MetadataEntry`. */
-export interface SetMetadataEntry extends FreeingEntry {
+export interface SetMetadataEntry extends EntryBase {
   readonly kind: "metadata";
   readonly log: LogId;
   readonly key: string;
@@ -517,4 +510,13 @@ export interface StoredBatch {
   readonly timestamp: number;
   /** The records, encoded by `encodeRecords`. */
   readonly records: Uint8Array;
+}
+
+/** A batch with all that its entry said about it. */
+export interface LoggedBatch extends StoredBatch {
+  readonly index: Index;
+  readonly term: Term;
+  /** The total size of its incarnation's batches, up to and including this one. */
+  readonly bytes: number;
+  readonly producer: ProducerTuple | null;
 }

@@ -70,36 +70,31 @@ export interface MetadataEntry {
   readonly timestamp: number;
 }
 
-/** The state of all logs after a prefix of the Raft log, read from its rows. */
+/** The state of all logs after a prefix of the Raft log. */
 export interface LogView {
   /** The newest incarnation of `name`, deleted or not. Null for a new or forgotten name: see `wasUsed`. */
   incarnation(name: string): Incarnation | null;
-  /** The incarnation with this id, or null if no rows of it are left. */
+  /** The incarnation with this id, or null if no keys of it are left. */
   incarnationOf(log: LogId): Incarnation | null;
   /** The incarnations that were forked from this one. Deleted ones that no fork needs may be missing. */
-  forksOf(log: LogId): readonly LogId[];
+  forksOf(log: LogId): Iterable<LogId>;
   /** The end of a log, deleted or not. */
   tail(log: LogId): Tail;
   /** The batch of this incarnation that holds a record, or null if there is none. */
   batchAt(log: LogId, seq: number): BatchPosition | null;
   /** Up to `limit` segments of this incarnation in order, starting with the first that ends after `from`. */
   segments(log: LogId, from: number, limit: number): readonly Segment[];
-  /** The last batch of a producer by (epoch, seq), among the entries after `after`. */
-  lastBatch(log: LogId, producer: string, after?: Index): ProducerBatch | null;
-  /** Any batch of a producer with a timestamp of at most `time`, among the entries after `after`. */
-  batchStoredBy(log: LogId, producer: string, time: number, after?: Index): ProducerBatch | null;
+  /** The last batch of a producer. */
+  lastBatch(log: LogId, producer: string): ProducerBatch | null;
+  /** The newest batch of a producer with a timestamp of at most `time`. */
+  batchStoredBy(log: LogId, producer: string, time: number): ProducerBatch | null;
   /**
    * The newest batch of a producer with this epoch and seq. A producer that was forgotten uses its numbers
    * again.
    */
   batch(log: LogId, producer: string, epoch: number, seq: number): ProducerBatch | null;
-  /**
-   * The incarnation's oldest stored batch, if its row is only kept to remember its producer. The result can
-   * differ between nodes, because they collect garbage at different times.
-   */
-  oldestTombstone(log: LogId): ProducerBatch | null;
   metadata(log: LogId, key: string): MetadataEntry | null;
-  /** When a key was last set or removed, in ms since the epoch, or 0 if it has no row. */
+  /** When a key was last set or removed, in ms since the epoch, or 0 if that is not known. */
   metadataChangedAt(log: LogId, key: string): number;
 }
 
@@ -107,9 +102,15 @@ export interface LogView {
 export function isHeld(log: LogId, view: LogView, known = new Map<LogId, boolean>()): boolean {
   const holds = (fork: LogId): boolean =>
     presentIncarnation(fork, view) !== null || isHeld(fork, view, known);
-  const held = known.get(log) ?? view.forksOf(log).some(holds);
+  const held = known.get(log) ?? hasFork(log, view, holds);
   known.set(log, held);
   return held;
+}
+
+/** It stops at the first fork that matches, because a log may have very many. */
+export function hasFork(log: LogId, view: LogView, matches: (fork: LogId) => boolean): boolean {
+  for (const fork of view.forksOf(log)) if (matches(fork)) return true;
+  return false;
 }
 
 /** The incarnation with this id, or null if it has been deleted or replaced by a newer one. */
@@ -138,7 +139,7 @@ function findNeeded(log: LogId, view: LogView, known: Map<LogId, number>): numbe
   const incarnation = presentIncarnation(log, view);
   const own = incarnation === null ? Number.POSITIVE_INFINITY : firstReadable(incarnation.state);
   if (own === 0) return own;
-  const forks = view.forksOf(log).map((fork) => {
+  const forks = Array.from(view.forksOf(log), (fork) => {
     const first = firstNeeded(fork, view, known);
     // A fork does not read its own records from its source.
     return first < (view.incarnationOf(fork)?.state.start ?? 0) ? first : Number.POSITIVE_INFINITY;

@@ -6,15 +6,8 @@
  */
 import { advanceCopy, beginCopy, resendIfLost } from "./copy-sender.ts";
 import { advanceMembership, noteCatchUp } from "./membership.ts";
-import type {
-  AppendEntriesAccepted,
-  AppendEntriesRejected,
-  CopyProgress,
-  Faulty,
-  InstallSnapshotResponse,
-} from "./messages.ts";
+import type { AppendEntriesAccepted, AppendEntriesRejected, CopyProgress, Faulty } from "./messages.ts";
 import { acceptedUpTo, type Progress, probeFrom, reachedByMajority } from "./progress.ts";
-import { beginSnapshot, onSnapshotProgress, pauseSnapshot } from "./snapshot.ts";
 import { type Leader, lastIndexWithTermAtMost, releaseCommitted, type State } from "./state.ts";
 import { type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
@@ -38,30 +31,11 @@ export function onAccepted(state: State, leader: Leader, message: AppendEntriesA
 /** The peer has half a map, and takes no entries until it has the rest. */
 export function onCopyProgress(state: State, leader: Leader, message: CopyProgress, now: number): void {
   const progress = acknowledge(leader, message.from, message.round, now);
-  if (progress !== null && state.map !== null) advanceCopy(state, state.map, progress, message, now);
-}
-
-/** The peer has answered a snapshot chunk. It holds the leader's log up to its commit index. */
-export function onInstallSnapshotResponse(
-  state: State,
-  leader: Leader,
-  { from, prevIndex, commitIndex }: InstallSnapshotResponse,
-  now: number,
-): void {
-  const progress = acknowledge(leader, from, 0, now);
-  if (progress === null) return;
-  // The peer refused this chunk because an earlier one is missing. That is old news if the leader has already
-  // moved `nextIndex` back to resend.
-  const isGap = prevIndex > commitIndex && prevIndex < progress.nextIndex;
-  if (progress.mode === "snapshot")
-    onSnapshotProgress(progress, commitIndex, isGap, now, state.options.electionTimeoutMs);
-  holdsUpTo(state, progress, from, commitIndex);
-  noteCatchUp(state, leader, from, now);
-  advance(state, leader, now);
+  if (progress !== null) advanceCopy(state, progress, message, now);
 }
 
 /**
- * Records how much of the log a peer holds. A peer that is receiving a snapshot only goes back to ordinary
+ * Records how much of the log a peer holds. A peer that is receiving a copy only goes back to ordinary
  * replication once it has reached the snapshot's index.
  */
 function holdsUpTo(state: State, progress: Progress, peer: NodeId, matchIndex: Index): void {
@@ -81,8 +55,7 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   // so the leader has to announce that commit again.
   progress.sentCommit = message.commitIndex;
   if (progress.mode === "snapshot") {
-    if (state.map !== null) resendIfLost(state, progress, now);
-    else onSnapshotProgress(progress, message.commitIndex, false, now, state.options.electionTimeoutMs);
+    resendIfLost(state, progress, now);
     return;
   }
   const afterMatch = progress.matchIndex + 1;
@@ -95,8 +68,7 @@ export function onRejected(state: State, leader: Leader, message: AppendEntriesR
   if (message.prevIndex !== progress.nextIndex - 1) return;
   const hint = toIndex(Math.min(message.hintIndex, message.prevIndex - 1));
   if (Math.max(hint, progress.matchIndex) < state.snapshot.index) {
-    if (state.map !== null) beginCopy(state, progress, state.map.appliedIndex(), now);
-    else beginSnapshot(progress, message.commitIndex, now);
+    beginCopy(state, progress, state.map.baseIndex(), now);
     return;
   }
   const lastPossibleMatch = lastIndexWithTermAtMost(state, hint, message.hintTerm);
@@ -121,8 +93,7 @@ export function onFaulty(leader: Leader, { from, fault }: Faulty): void {
 export function onUnreachable(progress: Progress): void {
   progress.isSilent = true;
   const next = progress.mode === "replicate" ? toIndex(progress.matchIndex + 1) : progress.nextIndex;
-  if (progress.mode === "snapshot") pauseSnapshot(progress);
-  else probeFrom(progress, next, true);
+  if (progress.mode !== "snapshot") probeFrom(progress, next, true);
 }
 
 /**

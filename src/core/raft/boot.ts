@@ -1,8 +1,8 @@
 /**
  * Builds a node's state from what is on its disk, and turns the effects of each input into a `Ready`.
  *
- * The commit index is not stored. A restarted node begins with what it has compacted or applied, and learns
- * the rest from a leader. Only a node that was asleep knows that its whole log is committed.
+ * The commit index is not stored. A restarted node begins with what it has applied, and learns the rest from
+ * a leader. Only a node that was asleep knows that its whole log is committed.
  */
 import { assertReadable } from "./configuration.ts";
 import type { IncomingCopy, MapReader } from "./copy.ts";
@@ -36,9 +36,8 @@ export interface RaftInit {
   /** The configuration with which this node joined, and its index. */
   readonly base: IndexedConfiguration;
   readonly log: LogReader;
-  /** Only a node with a map sends and receives copies. */
-  readonly map?: MapReader;
-  readonly incomingCopy?: IncomingCopy | null;
+  readonly map: MapReader;
+  readonly incomingCopy: IncomingCopy | null;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
@@ -54,15 +53,13 @@ export interface RaftInit {
 
 /** A node starts as a follower, whatever it was before. Only a node that was asleep keeps its role. */
 export function boot(init: RaftInit, now: number): State {
-  const { sleepState, hardState, trace = null, map = null, incomingCopy = null, ...given } = init;
+  const { sleepState, hardState, trace = null, ...given } = init;
   const state: State = {
     ...given,
     ...hardState,
-    map,
-    incomingCopy,
     configuration: init.base.configuration,
     configurationIndex: init.base.index,
-    commitIndex: map?.appliedIndex() ?? init.snapshot.index,
+    commitIndex: init.map.appliedIndex(),
     role: { name: "follower" },
     leader: null,
     leaderHeardAt: Number.NEGATIVE_INFINITY,
@@ -90,7 +87,6 @@ const noEffects = (): Effects => ({
   hardStateChanged: false,
   sleepChanged: false,
   truncateFrom: null,
-  snapshot: null,
   copy: null,
   append: [],
   messages: [],
@@ -98,8 +94,8 @@ const noEffects = (): Effects => ({
 });
 
 /** Whether a term, a vote, a chunk or a change to the log is waiting to be written. */
-export const changesLog = ({ hardStateChanged, truncateFrom, snapshot, copy, append }: Effects): boolean =>
-  hardStateChanged || truncateFrom !== null || snapshot !== null || copy !== null || append.length > 0;
+export const changesLog = ({ hardStateChanged, truncateFrom, copy, append }: Effects): boolean =>
+  hardStateChanged || truncateFrom !== null || copy !== null || append.length > 0;
 
 /** Returns the effects that have accumulated since the last call, and clears them. */
 export function takeEffects(state: State): Ready {
@@ -110,13 +106,12 @@ export function takeEffects(state: State): Ready {
 }
 
 function persistOf({ effects, currentTerm, votedFor, isRemoved, sleepState }: State): Persist | null {
-  const { hardStateChanged, sleepChanged, truncateFrom, snapshot, copy, append } = effects;
+  const { hardStateChanged, sleepChanged, truncateFrom, copy, append } = effects;
   if (!sleepChanged && !changesLog(effects)) return null;
   return {
     hardState: hardStateChanged ? { currentTerm, votedFor, ...(isRemoved && { isRemoved }) } : null,
     sleep: sleepChanged ? (sleepState ?? "awake") : null,
     truncateFrom,
-    snapshot,
     ...(copy && { copy }),
     append,
   };

@@ -144,7 +144,7 @@ export interface Origin {
   readonly shard: string;
   /** The index of the plan in that shard's log. */
   readonly index: Index;
-  /** The members to pull rows from. The first is the one that this node copies. */
+  /** The members to pull from, in the order in which they are asked. */
   readonly members: readonly { readonly id: NodeId; readonly region: string }[];
 }
 

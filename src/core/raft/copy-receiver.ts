@@ -7,7 +7,7 @@
  * Yet any majority can elect a leader. Its most up-to-date member holds all committed entries (paper §5.4.1).
  * An incomplete node always lacks one: first B, and then E. So that member is complete.
  */
-import { type CopyBase, type IncomingCopy, type MapReader, SCAN_START } from "./copy.ts";
+import { type CopyBase, type IncomingCopy, SCAN_START } from "./copy.ts";
 import type { CopyChunk } from "./messages.ts";
 import { adoptFrom, type State, termAt } from "./state.ts";
 import { type Index, type NodeId, toIndex } from "./types.ts";
@@ -16,7 +16,7 @@ import { type Index, type NodeId, toIndex } from "./types.ts";
  * Handles a chunk from the leader of the current term. Afterwards, either a copy is incoming, or the log
  * matches the leader's up to the chunk's base.
  */
-export function onCopyChunk(state: State, map: MapReader, { base, chunk }: CopyChunk): void {
+export function onCopyChunk(state: State, { base, chunk }: CopyChunk): void {
   if (needsCopy(state, base)) {
     const begun = { baseIndex: base.index, next: SCAN_START, readableIndex: base.index };
     storeProgress(state, begun, null);
@@ -26,7 +26,7 @@ export function onCopyChunk(state: State, map: MapReader, { base, chunk }: CopyC
   if (copy === null || copy.baseIndex !== base.index) return;
   if (chunk.start !== copy.next) return;
   // The leader repeats the first chunk until the old map is gone.
-  if (copy.next === SCAN_START && !map.isEmpty()) return;
+  if (copy.next === SCAN_START && !state.map.isEmpty()) return;
   // The last chunk need not be the newest. A new leader may have applied less than its predecessor.
   const readableIndex = toIndex(Math.max(copy.readableIndex, chunk.asOf));
   if (chunk.next === null) endScan(state, base, readableIndex, chunk.data);

@@ -4,7 +4,7 @@
  * One chunk is in flight at a time, and the receiver says where the next one starts. The leader stores
  * nothing. If a chunk is lost, it scans that place again.
  */
-import { type MapReader, SCAN_START } from "./copy.ts";
+import { SCAN_START } from "./copy.ts";
 import { type CopyProgress, copyChecksum } from "./messages.ts";
 import { type Progress, probeFrom } from "./progress.ts";
 import { type State, termAt } from "./state.ts";
@@ -28,18 +28,12 @@ export function beginCopy(state: State, progress: Progress, baseIndex: Index, no
 }
 
 /** The peer is in the middle of a scan, which an earlier leader may have begun. */
-export function advanceCopy(
-  state: State,
-  map: MapReader,
-  progress: Progress,
-  report: CopyProgress,
-  now: number,
-): void {
+export function advanceCopy(state: State, progress: Progress, report: CopyProgress, now: number): void {
   const { baseIndex, next } = report;
   // This report is late: the peer has finished that scan since.
   if (baseIndex <= progress.matchIndex) return;
   if (progress.mode !== "snapshot" || baseIndex > (progress.copy?.baseIndex ?? 0))
-    beginCopy(state, progress, baseFor(state, map, progress, baseIndex), now);
+    beginCopy(state, progress, baseFor(state, progress, baseIndex), now);
   if (progress.copy?.baseIndex === baseIndex && next > progress.copy.next)
     progress.copy = { baseIndex, next, sentAt: null, advancedAt: now };
   else resendIfLost(state, progress, now);
@@ -50,9 +44,9 @@ export function advanceCopy(
  * that it answers heartbeats, but no chunk reaches it. If each answer renewed a pin that has expired, the log
  * would never be compacted.
  */
-function baseFor({ snapshot }: State, map: MapReader, { stalledBase }: Progress, reported: Index): Index {
+function baseFor({ snapshot, map }: State, { stalledBase }: Progress, reported: Index): Index {
   const canContinue = reported >= snapshot.index && reported > stalledBase;
-  return canContinue ? reported : toIndex(Math.max(reported, map.appliedIndex()));
+  return canContinue ? reported : toIndex(Math.max(reported, map.baseIndex()));
 }
 
 /** The peer has answered without progress. Only an answer causes a resend, so a silent peer gets none. */
@@ -62,16 +56,10 @@ export function resendIfLost({ options }: State, { copy }: Progress, now: number
 }
 
 /** Sends the next chunk, if it is due. */
-export function sendCopyChunk(
-  state: State,
-  map: MapReader,
-  to: NodeId,
-  { copy }: Progress,
-  now: number,
-): void {
+export function sendCopyChunk(state: State, to: NodeId, { copy }: Progress, now: number): void {
   if (copy === null || copy.sentAt !== null) return;
   // The map may lag behind the commit index, for example while the host waits for memory.
-  if (map.appliedIndex() < Math.max(copy.baseIndex, state.snapshot.readableIndex)) return;
+  if (state.map.appliedIndex() < Math.max(copy.baseIndex, state.snapshot.readableIndex)) return;
   const baseTerm = termAt(state, copy.baseIndex);
   invariant(baseTerm !== null, `the log was compacted past its pin at ${copy.baseIndex}`);
   const base = {
@@ -79,7 +67,7 @@ export function sendCopyChunk(
     term: baseTerm,
     configuration: state.log.configuration(copy.baseIndex),
   };
-  const chunk = map.chunkAt(copy.next);
+  const chunk = state.map.chunkAt(copy.next);
   const checksum = copyChecksum(base, chunk);
   const { id: from, currentTerm: term, configurationIndex, effects } = state;
   effects.messages.push({ type: "CopyChunk", from, to, term, configurationIndex, base, chunk, checksum });

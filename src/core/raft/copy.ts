@@ -42,6 +42,8 @@ export interface Chunk {
 export interface MapReader {
   /** The map has the changes up to this entry, which is committed. */
   appliedIndex(): Index;
+  /** A new copy's base: `appliedIndex`, or an earlier entry if every member must hold the log since. */
+  baseIndex(): Index;
   /** Whether no stored key is left that could mix with those of a copy. */
   isEmpty(): boolean;
   chunkAt(start: string): Chunk;

@@ -16,3 +16,8 @@ export const FIRST_FORMAT = 1;
 
 /** The newest format that this version understands. A release adds at most one. */
 export const NEWEST_FORMAT = 1;
+
+/** A node throws this if its rows have another format. The Worker recognizes the text. */
+export const OTHER_FORMAT =
+  "This cluster's storage has a format that this version of Timberline can't read. Nothing was changed. " +
+  "Deploy the version that wrote it, or use a new cluster name.";

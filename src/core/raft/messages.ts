@@ -20,8 +20,6 @@ export type Message =
   | TimeoutNow
   | Removed
   | Faulty
-  | InstallSnapshot
-  | InstallSnapshotResponse
   | CopyChunk
   | CopyProgress;
 
@@ -86,6 +84,8 @@ export interface AppendEntries extends RequestEnvelope {
    * log ends there may sleep.
    */
   readonly sleep: boolean;
+  /** The last entry that all members are known to have. The host adds and reads it, to compact its log. */
+  readonly slowestIndex?: Index | undefined;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
@@ -111,34 +111,7 @@ export interface AppendEntriesRejected extends Envelope {
   /** The follower's last entry that may match: its term is not above the request's `prevTerm`. */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
-  /** The follower's commit index. If the follower needs a snapshot, the chunks begin there. */
-  readonly commitIndex: Index;
-}
-
-/**
- * A chunk of the sender's snapshot: the rows that remain between two committed indexes. This is paper figure
- * 13, except that chunks are cut by index and not by byte offset.
- */
-export interface InstallSnapshot extends RequestEnvelope {
-  readonly type: "InstallSnapshot";
-  /** Where the chunk before this one ended. */
-  readonly prevIndex: Index;
-  /** Where this chunk ends, and the term of that entry. The entry itself may be left out. */
-  readonly lastIndex: Index;
-  readonly lastTerm: Term;
-  /** Rows that were obsolete as of this index may be left out. It is never below `lastIndex`. */
-  readonly snapshotIndex: Index;
-  readonly entries: readonly Entry[];
-  /** See `chunkChecksum`. */
-  readonly checksum: number;
-}
-
-/** The answer to every chunk. The follower refused the chunk if `prevIndex` is beyond `commitIndex`. */
-export interface InstallSnapshotResponse extends Envelope {
-  readonly type: "InstallSnapshotResponse";
-  /** The chunk's `prevIndex`. */
-  readonly prevIndex: Index;
-  /** The follower's commit index afterwards: it holds the leader's log up to here. */
+  /** The follower's commit index. */
   readonly commitIndex: Index;
 }
 
@@ -162,8 +135,7 @@ export interface CopyProgress extends Envelope {
 }
 
 /** Whether only a leader sends this request. */
-export const isReplication = ({ type }: Message): boolean =>
-  type === "AppendEntries" || type === "InstallSnapshot" || type === "CopyChunk";
+export const isReplication = ({ type }: Message): boolean => type === "AppendEntries" || type === "CopyChunk";
 
 /**
  * Allows a follower to count the leader's copy towards a commit, when the two form a majority (decision 32).
@@ -235,12 +207,4 @@ export function copyChecksum(
   const members = configuration && [configuration.checksum, checksumOf(configuration)];
   const fields = JSON.stringify([index, term, members, start, next, asOf]);
   return crc32c(data, crc32c(new TextEncoder().encode(fields)));
-}
-
-/** CRC-32C over a chunk's bounds and over its entries' indexes and checksums. */
-export function chunkChecksum(chunk: Omit<InstallSnapshot, "checksum">): number {
-  const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries } = chunk;
-  const covered = entries.flatMap(({ index, checksum }) => [index, checksum]);
-  const words = new Float64Array([prevIndex, lastIndex, lastTerm, snapshotIndex, ...covered]);
-  return crc32c(new Uint8Array(words.buffer));
 }

@@ -14,31 +14,18 @@ import { type Fault, type Index, type NodeId, toIndex } from "./types.ts";
  *
  * - `probe`: it is not known where the logs match. One AppendEntries is sent at a time, to find out.
  * - `replicate`: the logs match. Entries are sent without waiting for answers, up to `inflightMax` messages.
- * - `snapshot`: the peer lacks compacted entries. Chunks are sent without waiting for answers, from its
- *   commit index on. A leader with a map sends a copy instead: see `copy-sender.ts`.
+ * - `snapshot`: the peer lacks compacted entries. It gets a copy of the map instead: see `copy-sender.ts`.
  */
 export interface Progress {
   mode: "probe" | "replicate" | "snapshot";
   /** The peer durably holds the leader's log up to here. */
   matchIndex: Index;
-  /**
-   * The next entry to send, above `matchIndex`. But a snapshot begins again at the peer's commit index, which
-   * after a restart may be lower than what the peer holds.
-   */
+  /** The next entry to send, above `matchIndex`. It has no meaning in `snapshot`. */
   nextIndex: Index;
-  /**
-   * In `probe`: the next probe waits for an answer or a heartbeat. In `snapshot`: chunks wait until the peer
-   * answers.
-   */
+  /** In `probe`: the next probe waits for an answer or a heartbeat. */
   paused: boolean;
-  /** The last index of each unanswered message. Only snapshot chunks and AppendEntries with entries count. */
+  /** The last index of each unanswered AppendEntries that has entries. */
   inflight: Index[];
-  /** In `snapshot`: the commit index that the peer last reported. */
-  reportedCommit: Index;
-  /** In `snapshot`: when `reportedCommit` last grew, or when sending last started over. */
-  advancedAt: number;
-  /** In `snapshot`: the commit index from which chunks were last resent, or null if none were. */
-  resentFrom: Index | null;
   /** The copy to this peer. It outlasts the mode `snapshot`, until the peer has caught up. */
   copy: OutgoingCopy | null;
   /** The base of the last copy that lost its pin for lack of progress, or 0. */
@@ -88,9 +75,6 @@ export function createProgress(nextIndex: Index, now: number): Progress {
     nextIndex,
     paused: false,
     inflight: [],
-    reportedCommit: toIndex(0),
-    advancedAt: now,
-    resentFrom: null,
     copy: null,
     stalledBase: toIndex(0),
     sentAt: Number.NEGATIVE_INFINITY,
@@ -131,7 +115,7 @@ export function absentProgress(lastIndex: Index, ackedAt: number, now: number): 
 
 /**
  * Whether a heartbeat, sent now, lets the peer commit more than the last message did. Never during a
- * snapshot: the peer commits each chunk as it installs it, and rejects heartbeats.
+ * scan, when the peer accepts none.
  */
 export function lacksCommit({ mode, sentCommit, nextIndex }: Progress, commitIndex: Index): boolean {
   return mode !== "snapshot" && sentCommit < Math.min(commitIndex, nextIndex - 1);

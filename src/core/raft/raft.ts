@@ -31,7 +31,6 @@ import type { NotTaken, Ready, WritePosition } from "./ready.ts";
 import { dismissNonMember, isHeard, receive, soundnessOf } from "./receive.ts";
 import { beginTransfer, endLateTransfer, probeAbsent, replicate } from "./replicate.ts";
 import { keepAwake, maySleep, probesAt, sleepsAt, wake } from "./sleep.ts";
-import { compact, isForOtherStorage } from "./snapshot.ts";
 import { type Asker, becomeFollower, hasRoom, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, type Term } from "./types.ts";
 
@@ -43,7 +42,7 @@ type Proposed = Pick<Entry, "index" | "term">;
 /** One node of a Raft group. After each input, the host must call `ready` and write its `persist`. */
 export class Raft {
   readonly #state: State;
-  /** How many entries and snapshot chunks arrived damaged, and were dropped with their message. */
+  /** How many entries and chunks arrived damaged, and were dropped with their message. */
   corruptEntries = 0;
 
   constructor(init: RaftInit, now: number) {
@@ -59,7 +58,6 @@ export class Raft {
     const state = this.#state;
     this.#expectTaken();
     if (message.to !== state.id || message.from === state.id) return;
-    if (isForOtherStorage(state, message)) return;
     if (!isHeard(state, message)) {
       dismissNonMember(state, message);
       return;
@@ -130,7 +128,7 @@ export class Raft {
     return { index: appendProposal(state, state.role, data), term: state.currentTerm };
   }
 
-  /** Appends a no-op if this node is an awake leader, for example so that the last entry can be compacted. */
+  /** Appends a no-op if this node is an awake leader. */
   appendNoop(): void {
     const { role, sleepState } = this.#state;
     this.#expectTaken();
@@ -259,14 +257,18 @@ export class Raft {
     const state = this.#state;
     const isOwn = state.role.name === "leader" && state.currentTerm === term && index >= state.role.termStart;
     if (isOwn) return true;
-    const found = termAt(state, index) ?? state.log.term(index);
+    const found = termAt(state, index);
     return found === null ? null : found === term;
   }
 
-  /** Compacts the log up to `index`, which is committed: these entries are not replicated any more. */
+  /** The host drops the entries up to `index`, which is committed (paper §7). An older one is ignored. */
   compact(index: Index): void {
+    const state = this.#state;
     this.#expectTaken();
-    compact(this.#state, index);
+    if (index <= state.snapshot.index) return;
+    const term = termAt(state, index);
+    invariant(index <= state.commitIndex && term !== null, `compacted entry ${index} is not committed`);
+    state.snapshot = { ...state.snapshot, index, term };
   }
 
   /**

@@ -7,7 +7,7 @@
  */
 import type { CopyWrite } from "./copy.ts";
 import type { Message } from "./messages.ts";
-import type { Entry, HardState, Index, SleepState, SnapshotMetadata, Term } from "./types.ts";
+import type { Entry, HardState, Index, SleepState, Term } from "./types.ts";
 
 /** The writes of an input: one transaction, in the order of these fields. */
 export interface Persist {
@@ -16,25 +16,8 @@ export interface Persist {
   readonly sleep: SleepState | "awake" | null;
   /** Entries at and after this index are removed, before any is added. */
   readonly truncateFrom: Index | null;
-  readonly snapshot: SnapshotWrite | null;
   readonly copy?: CopyWrite;
   readonly append: readonly Entry[];
-}
-
-/**
- * Whether a sleep ends with a new entry. The stored sleep state then no longer matches the end of the log, so
- * the host can save the write that would clear it.
- */
-export const voidsSleepState = ({ sleep, append }: Persist): boolean =>
-  sleep === "awake" && append.length > 0;
-
-/**
- * New snapshot metadata. If a chunk came in and the log was shorter, the log now ends at the snapshot index.
- */
-export interface SnapshotWrite {
-  readonly metadata: SnapshotMetadata;
-  /** The chunk's entries between the end of the log and the snapshot index. Their indexes may have gaps. */
-  readonly rows: readonly Entry[];
 }
 
 /** A read that a quorum confirmed. It covers all entries up to `index`, which are committed. */
@@ -52,8 +35,8 @@ export interface ConfirmedRead {
  * its disk still says that it is asleep. It would resume its term, and could write a different entry with the
  * same index and term.
  */
-export function mayTrail({ hardState, sleep, truncateFrom, snapshot, copy }: Persist): boolean {
-  return hardState === null && sleep === null && truncateFrom === null && snapshot === null && !copy;
+export function mayTrail({ hardState, sleep, truncateFrom, copy }: Persist): boolean {
+  return hardState === null && sleep === null && truncateFrom === null && !copy;
 }
 
 /**

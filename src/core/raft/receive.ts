@@ -7,7 +7,7 @@
  * A follower only accepts entries if its log matches the leader's just before them (Log Matching, paper
  * figure 3). It only truncates at a conflict, and never removes a committed entry.
  */
-import { onAccepted, onCopyProgress, onFaulty, onInstallSnapshotResponse, onRejected } from "./answers.ts";
+import { onAccepted, onCopyProgress, onFaulty, onRejected } from "./answers.ts";
 import { isMember } from "./configuration.ts";
 import { onCopyChunk, reportCopy } from "./copy-receiver.ts";
 import {
@@ -24,16 +24,13 @@ import { onLeaderDurable } from "./follower-commit.ts";
 import { NEWEST_FORMAT } from "./format.ts";
 import {
   type AppendEntries,
-  chunkChecksum,
   copyChecksum,
-  type InstallSnapshot,
   isIntact,
   isReplication,
   type Message,
   type Removed,
 } from "./messages.ts";
 import { disturbs, fallAsleep, markPresent, wake } from "./sleep.ts";
-import { onInstallSnapshot } from "./snapshot.ts";
 import {
   adoptConfiguration,
   appendToLog,
@@ -132,13 +129,9 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
       break;
     case "CopyChunk":
       followSender(state, message, now);
-      if (state.map !== null) onCopyChunk(state, state.map, message);
+      onCopyChunk(state, message);
       if (state.incomingCopy === null) accept(state, message.from, 0, message.base.index);
       else reportCopy(state, state.incomingCopy, message.from, 0);
-      break;
-    case "InstallSnapshot":
-      followSender(state, message, now);
-      onInstallSnapshot(state, message);
       break;
     case "LeaderDurable":
       onLeaderDurable(state, message);
@@ -150,9 +143,6 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
     case "AppendEntriesRejected":
       if (state.role.name === "leader") onRejected(state, state.role, message, now);
       break;
-    case "InstallSnapshotResponse":
-      if (state.role.name === "leader") onInstallSnapshotResponse(state, state.role, message, now);
-      break;
     case "CopyProgress":
       if (state.role.name === "leader") onCopyProgress(state, state.role, message, now);
       break;
@@ -163,7 +153,7 @@ function dispatch(state: State, message: MessageWithTerm, now: number): void {
 }
 
 /**
- * Accepts the sender as the leader. Only a leader sends entries and snapshot chunks, so even a message that
+ * Accepts the sender as the leader. Only a leader sends entries and chunks, so even a message that
  * this node goes on to reject resets its election timer.
  */
 function followSender(state: State, { from }: Message, now: number): void {
@@ -239,7 +229,6 @@ interface Soundness {
 /** A message is sound if its checksums are right and its indexes and terms are in order. */
 export function soundnessOf(message: Message): Soundness {
   if (message.type === "AppendEntries") return soundnessOfEntries(message);
-  if (message.type === "InstallSnapshot") return soundIf(isSoundChunk(message));
   if (message.type === "CopyChunk")
     return soundIf(copyChecksum(message.base, message.chunk) === message.checksum);
   return soundIf(true);
@@ -254,21 +243,6 @@ function soundnessOfEntries({ entries, prevIndex, prevTerm, term }: AppendEntrie
     return entry.index === prevIndex + 1 + i && entry.term >= termBefore && entry.term <= term;
   });
   return { isSound: damaged === 0 && inOrder, damaged };
-}
-
-function isSoundChunk(message: InstallSnapshot): boolean {
-  const { prevIndex, lastIndex, lastTerm, snapshotIndex, entries, term } = message;
-  const last = entries.at(-1);
-  const inOrder = entries.every((entry, i) => {
-    const before = entries[i - 1] ?? { index: prevIndex, term: 0 };
-    return entry.index > before.index && entry.term >= before.term;
-  });
-  const hasRightEnds =
-    prevIndex < lastIndex &&
-    lastIndex <= snapshotIndex &&
-    lastTerm <= term &&
-    (last === undefined || (last.index <= lastIndex && last.term <= lastTerm));
-  return inOrder && hasRightEnds && entries.every(isIntact) && chunkChecksum(message) === message.checksum;
 }
 
 /** Handles entries from the leader of the current term (paper figure 2, AppendEntries, receiver). */
@@ -328,7 +302,7 @@ function truncateFrom(state: State, index: Index): void {
   invariant(index > state.commitIndex, `entry ${index} is committed and conflicts with the leader's`);
   const lastTerm = termAt(state, toIndex(index - 1));
   invariant(lastTerm !== null, `no entry before ${index}`);
-  state.trace?.({ kind: "truncation", from: index, to: state.lastIndex, why: "conflict" });
+  state.trace?.({ kind: "truncation", from: index, to: state.lastIndex });
   state.effects.truncateFrom = index;
   state.lastIndex = toIndex(index - 1);
   state.lastTerm = lastTerm;

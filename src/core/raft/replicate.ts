@@ -1,5 +1,5 @@
 /**
- * What a leader sends to its peers: entries, heartbeats, snapshot chunks and `TimeoutNow`.
+ * What a leader sends to its peers: entries, heartbeats, chunks of a copy and `TimeoutNow`.
  *
  * Proposals and answers only update the leader's state. `replicate` then works out what each peer lacks, so
  * many proposals share one message. Messages are pipelined, up to `inflightMax` per peer (thesis §10.2.2).
@@ -9,11 +9,10 @@ import { appendNoop } from "./leader.ts";
 import { lacksCommit, type Progress, probeFrom } from "./progress.ts";
 import { openRound, readsNeedEntry, settleReads } from "./reads.ts";
 import { advanceSleep, markAbsent } from "./sleep.ts";
-import { sendChunk } from "./snapshot.ts";
 import { committedConfiguration, type Leader, type State, termAt } from "./state.ts";
 import { type Entry, type Index, invariant, type NodeId, toIndex } from "./types.ts";
 
-/** The maximum number of entries per message. It bounds the rows read for a peer that is far behind. */
+/** The maximum number of entries per message. It bounds what is read for a peer that is far behind. */
 const ENTRIES_MAX = 1_024;
 
 /**
@@ -31,15 +30,12 @@ export function replicate(state: State, leader: Leader, now: number, isHostDone:
   for (const [peer, progress] of leader.peers) {
     releasePin(state, progress, now);
     probeIfCompacted(state, progress);
-    const getsRows = !isTentative(state, peer);
-    if (getsRows && progress.mode === "snapshot") {
-      if (state.map === null) sendChunk(state, peer, progress, ENTRIES_MAX);
-      else sendCopyChunk(state, state.map, peer, progress, now);
-    }
+    const getsData = !isTentative(state, peer);
+    if (getsData && progress.mode === "snapshot") sendCopyChunk(state, peer, progress, now);
     const hasNewCommit = progress.hasReaders && lacksCommit(progress, state.commitIndex);
     const isDue = heartbeatDue || hasNewCommit || progress.sentRound < leader.reads.round;
     const isProbeDue = progress.mode === "probe" && !progress.paused;
-    const entries = getsRows ? entriesFor(state, leader, progress) : [];
+    const entries = getsData ? entriesFor(state, leader, progress) : [];
     if (!isDue && !isProbeDue && entries.length === 0) continue;
     send(state, leader, peer, progress, entries, now);
     recordSent(progress, entries.length);
@@ -83,10 +79,7 @@ function entriesFor(state: State, leader: Leader, progress: Progress): readonly 
   return (mode === "probe" ? isLikelyToMatch : hasRoom) ? nextEntries(state, progress) : [];
 }
 
-/**
- * Compacted entries can't be sent. A probe at the snapshot's end finds out whether the peer needs the
- * snapshot.
- */
+/** Compacted entries can't be sent. A probe at the last of them finds out whether the peer needs a copy. */
 function probeIfCompacted({ snapshot }: State, progress: Progress): void {
   const { mode, paused, nextIndex } = progress;
   if (mode === "snapshot" || nextIndex > snapshot.index) return;
@@ -138,8 +131,7 @@ function send(
   entries: readonly Entry[],
   now: number,
 ): void {
-  // During a snapshot, `nextIndex` may point at compacted entries, so the heartbeat refers to the snapshot's
-  // end. The peer rejects it until it has got that far, and each rejection reports the peer's commit index.
+  // During a copy, `nextIndex` may point at compacted entries, so the heartbeat refers to the last of those.
   const prevIndex = progress.mode === "snapshot" ? state.snapshot.index : toIndex(progress.nextIndex - 1);
   const prevTerm = termAt(state, prevIndex);
   invariant(prevTerm !== null, `the log has no entry ${prevIndex}`);

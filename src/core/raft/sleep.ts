@@ -159,7 +159,7 @@ export function fallAsleep(state: State, sleep: SleepState): void {
   invariant(state.commitIndex === sleep.index, `not all up to ${sleep.index} is committed`);
   state.sleepState = sleep;
   state.effects.sleepChanged = true;
-  // Forget the peers' sizes. They may remove rows from now on, and won't report that while they sleep.
+  // Forget the peers' sizes. They may free space from now on, and won't report that while they sleep.
   if (state.role.name === "leader")
     for (const progress of state.role.peers.values()) progress.storageBytes = 0;
 }
@@ -214,15 +214,12 @@ export function disturbs(sleep: SleepState, message: Message): boolean {
     case "Faulty":
       // `Faulty` is an answer, but a leader has to be awake to replace the member.
       return true;
-    case "InstallSnapshot":
-      // A delayed message may have put this node to sleep even though it lacks entries.
-      return message.lastIndex > sleep.index;
     case "CopyChunk":
+      // A delayed message may have put this node to sleep even though it lacks entries.
       return message.base.index > sleep.index;
     case "CopyProgress":
     case "AppendEntriesAccepted":
     case "AppendEntriesRejected":
-    case "InstallSnapshotResponse":
     case "LeaderDurable":
     case "Removed":
     case "PreVoteResponse":

@@ -12,7 +12,7 @@ import { assertReadable, type Configuration, decodeConfiguration } from "./confi
 import type { CopyWrite, IncomingCopy, MapReader } from "./copy.ts";
 import type { Message } from "./messages.ts";
 import type { Progress } from "./progress.ts";
-import type { ConfirmedRead, SnapshotWrite } from "./ready.ts";
+import type { ConfirmedRead } from "./ready.ts";
 import type { RaftTrace, RoleReason, TermReason } from "./trace.ts";
 import {
   type Entry,
@@ -32,8 +32,7 @@ export interface State {
   readonly id: NodeId;
   readonly options: Options;
   readonly log: LogReader;
-  /** Null if the log is also the database. Such a node uses `snapshot.ts` instead of copies. */
-  readonly map: MapReader | null;
+  readonly map: MapReader;
   /** Whether an entry must only commit together with the next one (decision 42). */
   readonly continues: (entry: Entry) => boolean;
   /** Returns a uniformly distributed number in [0, 1). */
@@ -89,7 +88,6 @@ export interface Effects {
   hardStateChanged: boolean;
   sleepChanged: boolean;
   truncateFrom: Index | null;
-  snapshot: SnapshotWrite | null;
   copy: CopyWrite | null;
   append: Entry[];
   messages: Message[];
@@ -270,8 +268,8 @@ function configurationAt({ log, base }: State, upTo: Index): IndexedConfiguratio
   return { configuration: decodeConfiguration(entry.data), index: entry.index };
 }
 
-/** Whether only a part of a snapshot or a copy has arrived, so that committed entries are missing here. */
-export const hasPartialSnapshot = ({ lastIndex, snapshot, incomingCopy }: State): boolean =>
+/** Whether only a part of a copy has arrived, so that committed entries are missing here. */
+export const hasPartialCopy = ({ lastIndex, snapshot, incomingCopy }: State): boolean =>
   incomingCopy !== null || lastIndex < snapshot.readableIndex;
 
 /** Adds entries to the end of the log; a configuration among them is in force immediately. */

@@ -62,7 +62,6 @@ export type RaftEvent =
       /** The first and the last entry that were removed. */
       readonly from: Index;
       readonly to: Index;
-      readonly why: "conflict" | "snapshot";
     };
 
 /** Receives the events of a core as they happen. It must not call the core. */
@@ -82,6 +81,6 @@ export function describeEvent(event: RaftEvent): string {
     case "role":
       return `is ${event.to} after ${event.from} in term ${event.term}: ${event.why}`;
     case "truncation":
-      return `drops the entries ${event.from} to ${event.to}: ${event.why}`;
+      return `drops the entries ${event.from} to ${event.to}`;
   }
 }

@@ -43,22 +43,13 @@ export interface HardState {
   readonly isRemoved?: true;
 }
 
-/**
- * How far a log is compacted. Entries up to `index` are committed, and are no longer replicated as entries.
- * Their obsolete rows are removed. The rows that remain are the snapshot.
- */
+/** How far a log is compacted. The entries up to `index` are committed, and live on in the map. */
 export interface SnapshotMetadata {
   /** The last compacted entry, or 0 if the log was never compacted. */
   readonly index: Index;
   /** The term of that entry. */
   readonly term: Term;
-  /**
-   * Nothing may be read until this index is committed. It is the end of the last snapshot that this node
-   * began to receive.
-   *
-   * Suppose that entry 90 replaced the state in entry 10, so the sender has removed row 10. A node that has
-   * received the chunks up to 50 has neither row, and would show a state that never existed.
-   */
+  /** The E of the last copy that this node has received. Its map is not right before that (`copy.ts`). */
   readonly readableIndex: Index;
 }
 
@@ -67,8 +58,8 @@ export const noSnapshot: SnapshotMetadata = { index: toIndex(0), term: 0, readab
 
 /**
  * What a node writes when it falls asleep. The stored copy is only valid while the node sleeps: a node that
- * wakes clears it, or appends an entry, before it sends anything. So a leader that restarts and finds a valid
- * sleep state has sent nothing new since, and can resume its term.
+ * wakes clears it before it sends anything. So a leader that restarts and finds a valid sleep state
+ * has sent nothing new since, and can resume its term.
  */
 export interface SleepState {
   readonly term: Term;
@@ -114,12 +105,10 @@ export interface Options {
 
 /** Synchronous access to the node's stored log. The core keeps no copy of its entries. */
 export interface LogReader {
-  /** The term of the entry at `index`, or 0 at index 0. Null if the entry doesn't exist or was removed. */
+  /** The term of the entry at `index`, or 0 at index 0. Null if the entry doesn't exist or is compacted. */
   term(index: Index): Term | null;
   /** Entries from `from` to `to`, both included: at most `bytesMax` bytes of data, but at least one entry. */
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[];
-  /** Like `entries`, but compaction may have left gaps. At most `countMax` entries. */
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[];
   /** The newest configuration entry at or before `upTo`, or null if there is none. */
   configuration(upTo: Index): Entry | null;
 }

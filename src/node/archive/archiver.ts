@@ -1,8 +1,8 @@
-// Moves old records from the leader's rows to the archive, one segment at a time and without blocking
+// Moves old records from the leader's map to the archive, one segment at a time and without blocking
 // requests. The leader gathers the batches, uploads them, reads them back, and then proposes an entry that
 // refers to the segment.
 //
-// Once that entry commits, every node may delete the rows. So it is only proposed for a segment that has no
+// Once that entry commits, every node deletes the batches. So it is only proposed for a segment that has no
 // gaps and was read back intact. A failure before that leaves at most an orphaned object, which
 // `reclaimer.ts` removes.
 
@@ -17,7 +17,6 @@ import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeDeps, ObjectStore } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
-import { toStoredBatch } from "../storage/row.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import { ArchiveSchedule, type ScheduleHints } from "./schedule.ts";
 
@@ -62,12 +61,18 @@ export class Archiver implements BackgroundTask {
     return this.#schedule.sleep();
   }
 
+  afterCycle(): void {
+    const { raft, storage } = this.#deps;
+    const { readableIndex } = storage;
+    if (raft.state.role.name === "leader" && readableIndex !== null) this.#schedule.notice(readableIndex);
+  }
+
   /** Begins the next segment, if one is due. */
   tick(): void {
-    const { role, sleepState, snapshot, currentTerm: term, commitIndex: upTo } = this.#deps.raft.state;
+    const { role, sleepState, currentTerm: term } = this.#deps.raft.state;
     if (this.isBusy || role.name !== "leader" || sleepState !== null) return;
-    // Before `readableIndex`, the rows may be only part of a Raft snapshot, and must not be read.
-    if (this.#deps.now() < this.#dueAt || upTo < Math.max(this.#lastEntry, snapshot.readableIndex)) return;
+    const upTo = this.#deps.storage.readableIndex;
+    if (this.#deps.now() < this.#dueAt || upTo === null || upTo < this.#lastEntry) return;
     const span = this.#next(upTo);
     if (span === null) return;
     this.isBusy = true;
@@ -81,7 +86,7 @@ export class Archiver implements BackgroundTask {
       this.#scanAt = now() + options.archive.scanMs;
       this.#schedule.update(upTo);
     }
-    return this.#schedule.next(upTo, (log) => this.#spanOf(log, storage.view(upTo)));
+    return this.#schedule.next((log) => this.#spanOf(log, storage.committed));
   }
 
   #spanOf(id: LogId, view: LogView): Due | null {
@@ -100,21 +105,19 @@ export class Archiver implements BackgroundTask {
   /** Adds one block at a time, so that no request has to wait until the whole segment is read. */
   #gather(draft: Draft): void {
     const { log, from, until, blocks, pieces } = draft;
-    const upTo = this.#deps.raft.state.commitIndex;
+    const { storage } = this.#deps;
     const next = blocks.at(-1)?.until ?? toSeq(from);
     const limits = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: this.#deps.options.archive.blockBytes };
-    const range = { log, from: next, until: toSeq(until), ...limits, upTo };
-    const entries = this.#deps.storage.batchEntries(range);
-    const batches = entries.map(toStoredBatch);
+    const range = { log, from: next, until: toSeq(until), ...limits };
+    const batches = storage.readableIndex === null ? [] : storage.committed.batches(range);
     const last = batches.at(-1);
     const starts = [next, ...batches.map(({ start, count }) => start + count)];
-    // The log may have been trimmed meanwhile, or this node may have lost a row. If a segment with a gap were
-    // committed, the other nodes would delete the last copies of that row.
+    // The log may have been trimmed meanwhile.
     if (last === undefined || batches.some(({ start }, at) => start !== starts[at])) {
       this.#end(0);
       return;
     }
-    const piece = encodeBlock(entries);
+    const piece = encodeBlock(batches);
     const end = toSeq(last.start + last.count);
     pieces.push(piece);
     blocks.push({ until: end, timestamp: last.timestamp, length: piece.length, checksum: crc32c(piece) });
@@ -128,8 +131,7 @@ export class Archiver implements BackgroundTask {
   }
 
   #write({ slot, log, from, until, term, blocks, pieces }: Draft): void {
-    const { storage, raft } = this.#deps;
-    const bytes = storage.view(raft.state.commitIndex).batchAt(log, until - 1)?.bytes ?? 0;
+    const bytes = this.#deps.storage.committed.batchAt(log, until - 1)?.bytes ?? 0;
     const timestamp = blocks.at(-1)?.timestamp ?? 0;
     const segment = { slot, term, from: toSeq(from), until: toSeq(until), bytes, timestamp, blocks };
     this.#store.put(nameOf(log, segment), concat(pieces), () => this.#verify(log, segment, 0, 0));
@@ -159,10 +161,10 @@ export class Archiver implements BackgroundTask {
    */
   #commit(log: LogId, segment: Segment): void {
     const { raft, storage, propose } = this.#deps;
-    const { role, currentTerm, lastIndex } = raft.state;
+    const { role, currentTerm } = raft.state;
     this.#end(0);
     if (role.name !== "leader" || currentTerm !== segment.term) return;
-    const entry = archival(log, segment, storage.view(lastIndex), this.#deps.host.now());
+    const entry = archival(log, segment, storage.latest, this.#deps.host.now());
     if (entry === null) return;
     // The shard may have fallen asleep meanwhile.
     const isAsleep = raft.state.sleepState !== null;

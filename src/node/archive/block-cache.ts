@@ -3,8 +3,7 @@
 // the cache together, just before the reader is called, so other fetches can't evict them in between.
 
 import { decodeBlock, isIntactBlock } from "../../core/log/entry-codec.ts";
-import type { Block } from "../../core/log/types.ts";
-import type { Entry } from "../../core/raft/types.ts";
+import type { Block, LoggedBatch } from "../../core/log/types.ts";
 import { lowered } from "../../core/soft-invariant.ts";
 import { costMs, type RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { ObjectStore } from "../host.ts";
@@ -45,7 +44,7 @@ export class BlockCache {
   readonly #store: Pick<ObjectStore, "get"> | null;
   readonly #limiter: RateLimiter | null;
   /** The cached blocks. The most recently used one is last. */
-  readonly #blocks = new Map<string, { readonly entries: readonly Entry[]; readonly length: number }>();
+  readonly #blocks = new Map<string, { readonly batches: readonly LoggedBatch[]; readonly length: number }>();
   #bytes = 0;
   #inFlight = 0;
   /** The queued fetches of each tenant. Tenants are served round-robin, in the order of this map. */
@@ -61,14 +60,14 @@ export class BlockCache {
     this.#store = store;
   }
 
-  /** Returns the entries of a block and marks it as recently used, or returns null if it isn't cached. */
-  entries(location: BlockLocation): readonly Entry[] | null {
+  /** Returns the batches of a block and marks it as recently used, or returns null if it isn't cached. */
+  batches(location: BlockLocation): readonly LoggedBatch[] | null {
     const key = keyOf(location);
     const found = this.#blocks.get(key);
     if (found === undefined) return null;
     this.#blocks.delete(key);
     this.#blocks.set(key, found);
-    return found.entries;
+    return found.batches;
   }
 
   /** Fetches blocks for a reader. Tenants take turns. */
@@ -99,9 +98,9 @@ export class BlockCache {
   #start({ locations, reader }: Fetch): void {
     this.#inFlight += 1;
     const hasPaid = locations.some((location) => !this.#blocks.has(keyOf(location)));
-    const found = new Map<BlockLocation, readonly Entry[] | null>();
-    const settle = (location: BlockLocation, entries: readonly Entry[] | null): void => {
-      found.set(location, entries);
+    const found = new Map<BlockLocation, readonly LoggedBatch[] | null>();
+    const settle = (location: BlockLocation, batches: readonly LoggedBatch[] | null): void => {
+      found.set(location, batches);
       if (found.size < locations.length) return;
       this.#inFlight = lowered(this.#inFlight, 1, "the reads of segments in flight");
       for (const [at, there] of found) if (there !== null) this.#add(at, there);
@@ -112,11 +111,15 @@ export class BlockCache {
       this.#startQueued();
     };
     for (const location of locations)
-      this.#read(location, reader.tenant, (entries) => settle(location, entries));
+      this.#read(location, reader.tenant, (batches) => settle(location, batches));
   }
 
-  #read(location: BlockLocation, tenant: string, done: (entries: readonly Entry[] | null) => void): void {
-    const there = this.entries(location);
+  #read(
+    location: BlockLocation,
+    tenant: string,
+    done: (batches: readonly LoggedBatch[] | null) => void,
+  ): void {
+    const there = this.batches(location);
     if (there !== null || this.#store === null) {
       done(there);
       return;
@@ -130,10 +133,10 @@ export class BlockCache {
     });
   }
 
-  #add(location: BlockLocation, entries: readonly Entry[]): void {
-    if (this.entries(location) !== null) return;
+  #add(location: BlockLocation, batches: readonly LoggedBatch[]): void {
+    if (this.batches(location) !== null) return;
     const { length } = location.block;
-    this.#blocks.set(keyOf(location), { entries, length });
+    this.#blocks.set(keyOf(location), { batches, length });
     this.#bytes += length;
     for (const [key, oldest] of this.#blocks) {
       if (this.#bytes <= BYTES_MAX) break;

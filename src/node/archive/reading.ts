@@ -1,4 +1,4 @@
-// Reads a log's batches from the node's rows and from archived segments alike. A page ends at the same record
+// Reads a log's batches from the node's map and from archived segments alike. A page ends at the same record
 // wherever its batches are stored, so archiving doesn't change what a reader gets.
 //
 // Reads are synchronous. One that needs a block that isn't cached throws `BlocksMissing`, and its caller
@@ -6,11 +6,12 @@
 
 import { nameOf } from "../../core/log/archive.ts";
 import { type Span, seek } from "../../core/log/sweep.ts";
+import type { LoggedBatch } from "../../core/log/types.ts";
 import { type LogId, type Segment, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
-import type { Entry, Index } from "../../core/raft/types.ts";
-import { type BatchRange, recordsFrom, type Storage, StorageError, takeWithin } from "../storage/contract.ts";
-import { toStoredBatch } from "../storage/row.ts";
+import { type BatchRange, batchBytes, pageOfBatches } from "../../core/state-machine/ranges.ts";
+import type { MapReads } from "../../core/state-machine/reads.ts";
+import { StorageError } from "../store/errors.ts";
 import type { BlockCache, BlockLocation } from "./block-cache.ts";
 
 /** Thrown by a read that can't continue until these blocks have been fetched. */
@@ -28,54 +29,27 @@ export class BlocksMissing extends Error {
 /** The maximum number of segments that are looked up at once. */
 const SEGMENTS_MAX = 16;
 
-/** Reads batches as of one committed index. Its methods may throw `StorageError` or `BlocksMissing`. */
+/** Reads the batches of a view. Its methods may throw `StorageError` or `BlocksMissing`. */
 export class Reading {
-  readonly #storage: Storage;
   readonly #cache: BlockCache;
-  readonly #upTo: Index;
-  readonly view: LogView;
-  /** The batch that was read last. */
-  #last: { readonly log: LogId; readonly batch: StoredBatch } | null = null;
+  readonly view: MapReads;
 
-  constructor(storage: Storage, cache: BlockCache, upTo: Index, view = storage.view(upTo)) {
-    this.#storage = storage;
+  constructor(view: MapReads, cache: BlockCache) {
     this.#cache = cache;
-    this.#upTo = upTo;
     this.view = view;
   }
 
-  /**
-   * Like `entries`, but returns decoded batches. A range within the most recently read batch is served from
-   * memory. So all long polls that one commit wakes share a single read, as do small pages of a large batch.
-   */
-  batches(range: Omit<BatchRange, "upTo">, archived: number): readonly StoredBatch[] {
-    const { log, from, until, recordsMax } = range;
-    const kept = this.#last?.log === log ? this.#last.batch : null;
-    const end = Math.min(until, from + recordsMax);
-    if (kept !== null && kept.start <= from && end <= kept.start + kept.count) return [kept];
-    const batches = this.entries(range, archived).map(toStoredBatch);
-    const batch = batches.at(-1);
-    this.#last = batch === undefined ? null : { log, batch };
-    return batches;
-  }
-
-  /**
-   * Like `Storage.batchEntries`, but reads the records before the sequence number `archived` from segments.
-   */
-  entries(range: Omit<BatchRange, "upTo">, archived: number): readonly Entry[] {
+  /** Like `MapReads.batches`, but reads the records before the sequence number `archived` from segments. */
+  batches(range: BatchRange, archived: number): readonly LoggedBatch[] {
     const { from, until, recordsMax, bytesMax } = range;
-    const rows = { ...range, upTo: this.#upTo };
-    if (from >= archived) return this.#storage.batchEntries(rows);
-    const old = takeWithin(this.#archived(range, Math.min(archived, until)), range, (entry) => ({
-      records: recordsFrom(from, toStoredBatch(entry)),
-      bytes: entry.data.length,
-    }));
-    const end = endOf(old.slice(-1).map(toStoredBatch)) ?? from;
+    if (from >= archived) return this.view.batches(range);
+    const old = pageOfBatches(this.#archived(range, Math.min(archived, until)), range);
+    const end = endOf(old) ?? from;
     const left = recordsMax - (end - from);
     if (end < archived || end >= until || left <= 0) return old;
-    const bytesLeft = bytesMax - old.reduce((sum, { data }) => sum + data.length, 0);
-    const rest = { ...rows, from: toSeq(end), recordsMax: left, bytesMax: bytesLeft, mayBeEmpty: true };
-    return [...old, ...this.#storage.batchEntries(rest)];
+    const bytesLeft = bytesMax - old.reduce((sum, batch) => sum + batchBytes(batch), 0);
+    const rest = { ...range, from: toSeq(end), recordsMax: left, bytesMax: bytesLeft, mayBeEmpty: true };
+    return [...old, ...this.view.batches(rest)];
   }
 
   /**
@@ -88,16 +62,16 @@ export class Reading {
     // For archived records, `seek` only finds the segment. Narrow that down to a block, and then to a batch.
     for (const location of blocksFrom(this.view, span.log, found)) {
       if (location.block.timestamp < timestamp) continue;
-      const entries = this.#cache.entries(location);
-      if (entries === null) throw new BlocksMissing([location]);
-      const batch = entries.map(toStoredBatch).find((it) => it.timestamp >= timestamp);
+      const batches = this.#cache.batches(location);
+      if (batches === null) throw new BlocksMissing([location]);
+      const batch = batches.find((it) => it.timestamp >= timestamp);
       return toSeq(Math.min(span.until, Math.max(found, batch?.start ?? found)));
     }
     throw missingRecordError(span.log, found);
   }
 
   /** The archived batches, starting at `range.from`. The last one begins before `until`. */
-  *#archived(range: Omit<BatchRange, "upTo">, until: number): Iterable<Entry> {
+  *#archived(range: BatchRange, until: number): Iterable<LoggedBatch> {
     const { log, from } = range;
     const blocks = blocksFrom(this.view, log, from);
     const used: BlockLocation[] = [];
@@ -105,12 +79,12 @@ export class Reading {
       const location = blocks.next();
       if (location.done === true) throw missingRecordError(log, next);
       used.push(location.value);
-      const entries = this.#cache.entries(location.value);
+      const batches = this.#cache.batches(location.value);
       // Ask for all of the page's blocks, even the cached ones. Otherwise fetching one could evict another.
-      if (entries === null) throw new BlocksMissing([...used, ...upcoming(blocks, location.value, range)]);
-      for (const entry of entriesFrom(entries, from)) {
-        if (toStoredBatch(entry).start >= until) return;
-        yield entry;
+      if (batches === null) throw new BlocksMissing([...used, ...upcoming(blocks, location.value, range)]);
+      for (const batch of batchesFrom(batches, from)) {
+        if (batch.start >= until) return;
+        yield batch;
       }
       next = location.value.block.until;
     }
@@ -123,17 +97,17 @@ export function endOf(batches: readonly StoredBatch[]): number | null {
   return last === undefined ? null : last.start + last.count;
 }
 
-/** The entries, starting with the batch that holds record `from`. */
-function entriesFrom(entries: readonly Entry[], from: number): readonly Entry[] {
+/** The batches, starting with the batch that holds record `from`. */
+function batchesFrom(batches: readonly LoggedBatch[], from: number): readonly LoggedBatch[] {
   let low = 0;
-  let high = entries.length;
+  let high = batches.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    const { start, count } = toStoredBatch(entries[middle] as Entry);
+    const { start, count } = batches[middle] as LoggedBatch;
     if (start + count > from) high = middle;
     else low = middle + 1;
   }
-  return entries.slice(low);
+  return batches.slice(low);
 }
 
 /** The blocks of a log's segments, starting with the block that holds record `from`. */
@@ -162,7 +136,7 @@ function* blocksOf(log: LogId, segment: Segment, from: number): Generator<BlockL
 function* upcoming(
   blocks: Iterator<BlockLocation, void>,
   last: BlockLocation,
-  { from, until, recordsMax, bytesMax }: Omit<BatchRange, "upTo">,
+  { from, until, recordsMax, bytesMax }: BatchRange,
 ): Iterable<BlockLocation> {
   const end = Math.min(until, from + recordsMax);
   let bytes = 0;
@@ -176,4 +150,4 @@ function* upcoming(
 
 /** The error for a record that this node lacks. */
 export const missingRecordError = (log: LogId, seq: number): StorageError =>
-  new StorageError("unreadable", `record ${seq} of log ${log} is neither in a row nor in a segment`);
+  new StorageError("unreadable", `record ${seq} of log ${log} is neither in the map nor in a segment`);

@@ -18,9 +18,12 @@ import type { BackgroundTask } from "../tasks/task.ts";
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "now">;
 
 interface Hints {
-  /** The last entry whose trims and deletions are all handled. */
-  readonly reclaimer?: Index | null;
+  /** The names at which scans are still to begin. */
+  readonly reclaimer?: readonly string[];
 }
+
+/** How many of those the hints hold. The orphan scan finds the others. */
+const HINTED_MAX = 2_000;
 
 export class Reclaimer implements BackgroundTask {
   readonly #deps: Deps;
@@ -29,10 +32,10 @@ export class Reclaimer implements BackgroundTask {
   readonly #cursors = new Set<string>();
   /** The index up to which entries have been checked for trims and deletions. Null unless this node leads. */
   #seen: Index | null;
+  /** The folders in which those entries have freed something since the last scan began. */
+  readonly #freed: Set<string>;
   /** A removal that was decided at this commit index, and waits until all members have stored that entry. */
   #decided: { readonly index: Index; readonly remove: () => void } | null = null;
-  /** The last value of `#seen` at which nothing was left to do. */
-  #finished: Index | null;
   isBusy = false;
   #dueAt = 0;
   /**
@@ -47,32 +50,36 @@ export class Reclaimer implements BackgroundTask {
   #orphanCursor: string | null = null;
 
   constructor(deps: Deps, store: ObjectStore, hints: Hints) {
-    this.#seen = hints.reclaimer ?? null;
-    this.#finished = this.#seen;
     this.#deps = deps;
+    this.#seen = this.#readableIndex();
+    this.#freed = new Set(hints.reclaimer);
     this.#store = store;
     this.#orphanScanAt = deps.now() + deps.host.random() * deps.options.archive.orphanScanMs;
   }
 
-  /**
-   * Saves the position. A deletion is not handled while a member is absent, and the shard may sleep before
-   * then.
-   */
+  /** A deletion is not handled while a member is absent, and the shard may sleep before then. */
   sleep(): Hints {
-    return { reclaimer: this.#cursors.size === 0 ? this.#seen : this.#finished };
+    this.afterCycle();
+    return { reclaimer: [...new Set([...this.#cursors, ...this.#freed])].slice(0, HINTED_MAX) };
   }
 
-  /** Notices trims and deletions, and starts a scan if one is due. */
+  /** Notices trims and deletions. By the next tick, their entries could be compacted. */
+  afterCycle(): void {
+    const { storage, splits } = this.#deps;
+    const [after, upTo] = [this.#seen, this.#readableIndex()];
+    this.#seen = upTo;
+    // A new leader skips earlier entries. The orphan scan finds any objects that they made obsolete.
+    if (after === null || upTo === null || upTo === after) return;
+    for (const log of storage.effectsAfter(after)?.freed ?? [])
+      for (const folder of foldersOf(log, storage.committed, splits.slotsAt(upTo))) this.#freed.add(folder);
+  }
+
+  /** Starts a scan if one is due. */
   tick(): void {
     const { role, sleepState, commitIndex } = this.#deps.raft.state;
-    if (role.name !== "leader") this.#seen = null;
     if (role.name !== "leader" || sleepState !== null) return;
-    // A new leader skips earlier entries. The orphan scan finds any objects that they made obsolete.
-    this.#seen ??= commitIndex;
-    // Nothing could be removed, and each wake would read the same entries again.
+    // Nothing could be removed, and each wake would pay for the same listing again.
     if ([...role.peers.values()].some(({ isAbsent }) => isAbsent)) return;
-    // A folder that is being handled would count as done, although a later entry has freed more of it.
-    if (this.#decided === null && !this.isBusy) this.#notice(this.#seen);
     const now = this.#deps.now();
     if (now >= this.#orphanScanAt) {
       this.#orphanScanAt = now + this.#deps.options.archive.orphanScanMs;
@@ -84,18 +91,10 @@ export class Reclaimer implements BackgroundTask {
     else if (!this.isBusy && now >= this.#dueAt) this.#scanNext();
   }
 
-  #notice(after: Index): void {
-    if (this.#cursors.size === 0) this.#finished = after;
-    const upTo = this.#readableIndex();
-    if (upTo === null || upTo <= after) return;
-    this.#seen = upTo;
-    const { storage, splits } = this.#deps;
-    const view = storage.view(upTo);
-    for (const log of storage.freed(after, upTo))
-      for (const folder of foldersOf(log, view, splits.slotsAt(upTo))) this.#cursors.add(folder);
-  }
-
   #scanNext(): void {
+    // Only between two scans. Otherwise a folder would count as done, although more of it was freed since.
+    for (const folder of this.#freed) this.#cursors.add(folder);
+    this.#freed.clear();
     const [cursor] = this.#cursors;
     this.isBusy = cursor !== undefined;
     if (cursor !== undefined) this.#store.list(cursor, (names) => this.#removeObsolete(cursor, names));
@@ -150,18 +149,16 @@ export class Reclaimer implements BackgroundTask {
     const term = storage.term(index);
     if (term === null) return [];
     const moment = { index, term };
-    const view = storage.view(index);
+    const view = storage.committed;
     const known = new Map<LogId, number>();
     const slots = splits.slotsAt(index);
     return names.filter((name) => isObsolete(name, view, moment, known, slots));
   }
 
-  /** The commit index. Null if this node doesn't lead, or can't read yet. */
+  /** The index of the committed view. Null if this node doesn't lead, or can't read yet. */
   #readableIndex(): Index | null {
-    const { role, commitIndex, snapshot } = this.#deps.raft.state;
-    // This node may have received a snapshot that left out a log's old state, because a later entry replaces
-    // it. Before `readableIndex` that log would seem not to exist, and its segments would be removed.
-    return role.name !== "leader" || commitIndex < snapshot.readableIndex ? null : commitIndex;
+    const { raft, storage } = this.#deps;
+    return raft.state.role.name === "leader" ? storage.readableIndex : null;
   }
 
   #isHeldByAll(index: Index): boolean {
@@ -178,7 +175,7 @@ export class Reclaimer implements BackgroundTask {
 
 /**
  * The folders that hold segments of a log or of its sources. An orphan scan finds the folders of incarnations
- * that have no rows left.
+ * that have no keys left.
  */
 function foldersOf(log: LogId, view: LogView, slots: Slots): readonly string[] {
   const sources = view.incarnationOf(log)?.state.fork?.lineage ?? [];

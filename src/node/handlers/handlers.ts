@@ -2,14 +2,20 @@
  * The background task that runs a shard's handlers (decision 36). The leader has a `HandlerTerm` for each
  * of its terms. This file creates it, and decides when the shard may sleep and when it must wake.
  *
+ * - `cursors/` knows where a handler is in each log, and which logs have work.
+ * - `turns/` gives their records to runners, and commits what comes back.
+ * - `outputs/` appends what was emitted: here, in another shard, or later.
+ * - `requests/` answers callers and operators.
+ * - `stored/` reads and writes the keys for all of them.
+ *
  * Invariant: while work is left, every node has an alarm for it. Suppose that a retry is due in an hour, the
  * shard falls asleep, and its leader is lost. No client may ever send another request. So the leader
  * replicates the due time before it sleeps, and the followers check on it when that time has passed.
  */
 
 import { isCallTo } from "../../core/handlers/app-state.ts";
-import { type Delay, decodeValue, keys } from "../../core/handlers/state.ts";
-import { HANDLERS_LOG } from "../../core/log/limits.ts";
+import { handlerKeys } from "../../core/handlers/keys.ts";
+import type { Delay } from "../../core/handlers/state.ts";
 import { isInForce } from "../../core/log/metadata.ts";
 import type { Refusal } from "../../core/log/outcome.ts";
 import type { Command } from "../../core/log/types.ts";
@@ -26,13 +32,14 @@ import type {
 import type { FailureDetector } from "../failure-detector.ts";
 import type { NewEntry, ProposeResult } from "../propose.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
-import type { Calls } from "./calls.ts";
-import { proposeWithHandlers } from "./lifecycle.ts";
-import type { HandlerDeps } from "./metadata.ts";
-import { operate } from "./operations.ts";
-import type { RetentionHints } from "./retention.ts";
-import { setState } from "./states.ts";
-import type { HandlerStore } from "./store.ts";
+import { proposeWithHandlers } from "./cursors/lifecycle.ts";
+import type { RetentionHints } from "./cursors/retention.ts";
+import { proposeListing } from "./cursors/unread.ts";
+import type { Calls } from "./requests/calls.ts";
+import { operate } from "./requests/operations.ts";
+import { setState } from "./requests/states.ts";
+import type { HandlerDeps } from "./stored/metadata.ts";
+import type { HandlerStore } from "./stored/store.ts";
 import { HandlerTerm, type TermHints } from "./term.ts";
 
 /**
@@ -57,10 +64,14 @@ export class Handlers implements BackgroundTask {
   readonly #idleWaits = new Set<(answer: IdleAnswer | null) => void>();
 
   constructor(deps: HandlerDeps, detector: FailureDetector, hints: Hints) {
-    this.#deps = deps;
+    const propose = (proposal: NewEntry): ProposeResult => {
+      const { store } = this;
+      return store?.handlers.length ? proposeListing(store, proposal, deps.propose) : deps.propose(proposal);
+    };
+    this.#deps = { ...deps, propose };
     this.#detector = detector;
     if (deps.raft.state.role.name !== "leader") return;
-    this.#term = new HandlerTerm(deps, hints.handlers);
+    this.#term = new HandlerTerm(this.#deps, hints.handlers);
     this.#term.store.retention.hints = hints.heldBack ?? [];
   }
 
@@ -122,22 +133,24 @@ export class Handlers implements BackgroundTask {
     );
   }
 
-  /** Each entry that does not come from a handler passes through here: see `lifecycle.ts`. */
+  /** Each entry that does not come from a handler passes through here: see `cursors/lifecycle.ts`. */
   propose(proposal: NewEntry): ProposeResult {
     const store = "state" in proposal.entry ? this.store : null;
     store?.onChange(proposal.name);
     return store === null ? this.#deps.propose(proposal) : proposeWithHandlers(store, proposal);
   }
 
-  /** A new leader only knows the commit index once it has committed an entry of its own term. */
+  /** Whether this leader has applied all entries that it has not proposed itself, since it last slept. */
   get #knowsCommits(): boolean {
-    const { role, commitIndex } = this.#deps.raft.state;
-    return role.name === "leader" && commitIndex >= role.termStart;
+    const { raft, storage } = this.#deps;
+    const { role } = raft.state;
+    const applied = storage.readableIndex ?? 0;
+    return role.name === "leader" && applied >= Math.max(role.termStart, this.#term?.sleptAt ?? 0);
   }
 
   /**
    * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
-   * don't run into the platform's limit on its depth (see `object-calls.ts`).
+   * don't run into the platform's limit on its depth (see `turns/object-calls.ts`).
    */
   tick(isLast: boolean): void {
     const { raft, host, options } = this.#deps;
@@ -213,15 +226,18 @@ export class Handlers implements BackgroundTask {
   }
 
   get isBusy(): boolean {
-    return this.#declared.length > 0 && this.#current?.isBusy === true;
+    const term = this.#declared.length > 0 ? this.#current : null;
+    return term !== null && (!this.#knowsCommits || term.isBusy);
   }
 
   /** Replicates the due time just before the shard sleeps, so that the followers can set their alarms. */
   #storeDue({ store, dueAt: until }: HandlerTerm): void {
     const now = this.#deps.host.now();
-    const stored = store.read<Delay>(keys.due)?.value;
+    const stored = store.get(handlerKeys.due());
     const isUpToDate = stored ? stored.until === until && isInForce(stored, now) : until === Infinity;
-    if (!isUpToDate) store.write(keys.due, until === Infinity ? null : { until, ms: until - now });
+    if (isUpToDate) return;
+    if (until === Infinity) store.delete(handlerKeys.due());
+    else store.put(handlerKeys.due(), { until, ms: until - now });
   }
 
   /**
@@ -232,12 +248,8 @@ export class Handlers implements BackgroundTask {
     const { raft, storage, splits, options } = this.#deps;
     const { sleepState: sleep, role } = raft.state;
     if (sleep === null || this.#declared.length === 0) return null;
-    if (this.#due?.sleep !== sleep) {
-      const view = storage.view(sleep.index);
-      const log = view.incarnation(HANDLERS_LOG);
-      const entry = log && view.metadata(log.id, keys.due);
-      this.#due = { sleep, delay: entry && decodeValue<Delay>(entry.value) };
-    }
+    if (this.#due?.sleep !== sleep)
+      this.#due = { sleep, delay: handlerKeys.due().get(storage.latest)?.value ?? null };
     // A shard that was just split off starts asleep, but its logs may have work. So it is due immediately.
     const delay = splits.uncleared === null ? this.#due.delay : { until: 0, ms: 0 };
     const graceMs = role.name === "leader" ? 0 : options.electionTimeoutMs;

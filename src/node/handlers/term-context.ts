@@ -1,7 +1,7 @@
-import type { Courier } from "./courier.ts";
-import type { Hold } from "./hold.ts";
-import type { HandlerDeps } from "./metadata.ts";
-import type { HandlerStore } from "./store.ts";
+import type { Courier } from "./outputs/courier.ts";
+import type { Hold } from "./outputs/hold.ts";
+import type { HandlerDeps } from "./stored/metadata.ts";
+import type { HandlerStore } from "./stored/store.ts";
 
 /** What the turns of all handlers share in one term. */
 export interface TermContext {

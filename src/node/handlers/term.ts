@@ -1,16 +1,16 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import { expireResults } from "./app-state.ts";
-import { Calls } from "./calls.ts";
-import { Cleanup } from "./cleanup.ts";
-import { Courier } from "./courier.ts";
-import { Erasures } from "./erasure.ts";
-import { Hold } from "./hold.ts";
-import type { HandlerDeps } from "./metadata.ts";
-import { Reporter } from "./report.ts";
-import { Scheduler } from "./scheduler.ts";
-import { HandlerStore, type StoreHints } from "./store.ts";
+import { Courier } from "./outputs/courier.ts";
+import { Hold } from "./outputs/hold.ts";
+import { Timers } from "./outputs/timers.ts";
+import { Calls } from "./requests/calls.ts";
+import { Erasures } from "./requests/erasure.ts";
+import { Reporter } from "./requests/report.ts";
+import { expireResults } from "./stored/app-state.ts";
+import { Cleanup } from "./stored/cleanup.ts";
+import type { HandlerDeps } from "./stored/metadata.ts";
+import { HandlerStore, type StoreHints } from "./stored/store.ts";
 import type { TermContext } from "./term-context.ts";
-import { Timers } from "./timers.ts";
+import { Scheduler } from "./turns/scheduler.ts";
 
 /** What a leader stores with its sleep state, so that it can resume after the object is evicted. */
 export interface TermHints {
@@ -159,7 +159,7 @@ export class HandlerTerm implements TermContext {
   prepareSleep(): void {
     for (const { cursors } of this.#running) {
       cursors.prepareSleep();
-      if (cursors.mustSave) this.store.save(cursors);
+      if (cursors.changedAt !== null) this.store.save(cursors);
     }
   }
 

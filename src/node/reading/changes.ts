@@ -12,17 +12,13 @@ export const watchKeyOf = ({ log, name }: { readonly log: LogId; readonly name: 
   log === MISSING_LOG ? name : log;
 
 /**
- * The logs that the entries in (after, upTo] have changed. Returns null if any log may have changed: either
- * the range is partly compacted, so rows may be missing, or a split may have moved logs away.
- * @param withNames whether to include newly used names, which costs a second query
+ * The logs that the applied entries after `after` have changed. Returns null if any log may have changed:
+ * either some of those entries are compacted, or a split may have moved logs away.
  */
 export function changedIn(
-  { raft, splits, storage }: Pick<NodeDeps, "raft" | "splits" | "storage">,
+  { splits, storage }: Pick<NodeDeps, "splits" | "storage">,
   after: Index,
-  upTo: Index,
-  withNames: boolean,
 ): readonly WatchKey[] | null {
-  if (after < raft.state.snapshot.index || splits.changeIn(after, upTo)) return null;
-  const logs = storage.touched(after, upTo);
-  return withNames ? [...logs, ...storage.claimed(after, upTo)] : logs;
+  const effects = splits.changeIn(after, storage.appliedIndex) ? null : storage.effectsAfter(after);
+  return effects && [...effects.touched, ...effects.claimed];
 }

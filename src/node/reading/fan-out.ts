@@ -128,7 +128,7 @@ export class FanOut {
     if (replica === null || index === null) return;
     replica.readersOf = this.#readersOf;
     if (this.#byLog.size > 0 && index !== this.#notifiedIndex)
-      this.#wake(replica.changed(this.#notifiedIndex, index, this.#awaitingLog.size > 0));
+      this.#wake(replica.changed(this.#notifiedIndex));
     this.#notifiedIndex = advanced(this.#notifiedIndex, index, "the index that readers know");
     this.#runNextRound();
   }
@@ -186,11 +186,11 @@ export class FanOut {
   #serve(reader: LogSubscriber, replica: Replica, index: Index, sent: Sent): void {
     const { bytes } = sent;
     if (this.#mayRead(reader, replica, index)) {
-      const page = this.#page(reader, replica, index);
+      const page = this.#page(reader, replica);
       if (page instanceof BlocksMissing) this.#fetch(reader, replica, page);
       else if (!this.#awaitingLog.has(reader) || page?.kind !== "page") this.#deliver(reader, page, sent);
       else if (!isMissing(page)) this.#attach(reader, page, index);
-      else if (replica.hasLostName(reader.position, index)) this.#end(reader, { kind: "moved" });
+      else if (replica.hasLostName(reader.position)) this.#end(reader, { kind: "moved" });
       else this.#deliver(reader, page, sent);
     }
     const ms = costMs.item + (sent.bytes - bytes) * costMs.byteSent;
@@ -250,7 +250,7 @@ export class FanOut {
     const isAhead = position.minIndex > index;
     if (!isAhead && reader.credit > 0) return true;
     if (isAhead) this.#ahead.add(reader);
-    else if (position.stalledAt !== null || replica.hasUpdate(position, index))
+    else if (position.stalledAt !== null || replica.hasUpdate(position))
       for (const other of reader.heldUpBy) this.#stall(other);
     return false;
   }
@@ -267,11 +267,7 @@ export class FanOut {
   }
 
   /** The next page of a reader. It is read only once for all readers at the same position. */
-  #page(
-    { position, tenant }: LogSubscriber,
-    replica: Replica,
-    index: Index,
-  ): QueryResult | BlocksMissing | null {
+  #page({ position, tenant }: LogSubscriber, replica: Replica): QueryResult | BlocksMissing | null {
     const { name, log, next: seq, awaitsSnapshot } = position;
     const key = `${log} ${name} ${awaitsSnapshot ? "snapshot" : seq}`;
     const before = this.#pages.get(key);
@@ -279,7 +275,7 @@ export class FanOut {
     const { pageRecords: recordsMax, pageBytes: bytesMax } = this.#options;
     const from: PageStart = awaitsSnapshot ? { at: "snapshot" } : { at: "seq", seq };
     const query = { name, from, until: null, recordsMax, bytesMax };
-    const page = replica.page(log === MISSING_LOG ? { ...query, allowMissing: true } : query, index);
+    const page = replica.page(log === MISSING_LOG ? { ...query, allowMissing: true } : query);
     if (page instanceof BlocksMissing) return page;
     if (page !== null) replica.limiter.charge(tenant, resultCostMs(page));
     this.#pages.set(key, page);

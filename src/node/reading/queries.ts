@@ -1,15 +1,13 @@
 /**
- * Evaluates queries against a node's own rows, as of one Raft index. The caller chooses the index, and so
- * decides how fresh the result is (see `node/serving/serve-query.ts`).
+ * Evaluates queries against a view of the state. `node/serving/serve-query.ts` waits until it is fresh.
  *
  * Invariants:
  * - Evaluation is synchronous and writes nothing. If it needs archived records that are not cached, it stops
  *   with `BlocksMissing`. The caller fetches them and evaluates the query again.
  * - A page has no gaps. If a record can't be found, the query fails.
- * - A log that a split has moved away is neither listed nor read by name, even if its rows are still here.
+ * - A log that a split has moved away is neither listed nor read by name, even if its keys are still here.
  */
 
-import { decodeLogEntry } from "../../core/log/entry-codec.ts";
 import { forgottenEnd } from "../../core/log/forgotten.ts";
 import { appSnapshotOf, storedQuotas } from "../../core/log/metadata.ts";
 import { allSlots, holds, isWhole, movedTo, type Slots } from "../../core/log/slot.ts";
@@ -17,11 +15,11 @@ import { isIncomplete, plainState } from "../../core/log/state.ts";
 import type { Span } from "../../core/log/sweep.ts";
 import { type LogId, type Seq, type StoredBatch, toSeq } from "../../core/log/types.ts";
 import { firstNeeded, firstReadable, type Incarnation, isHeld, type LogView } from "../../core/log/view.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { LogHead, NameRange, PageLimits } from "../../core/state-machine/ranges.ts";
+import type { MapReads } from "../../core/state-machine/reads.ts";
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
+import type { Archived, ArchivedQuery, BackupQuery } from "../../protocol/transport/backup.ts";
 import type {
-  Archived,
-  ArchivedQuery,
   Description,
   Exported,
   ExportedBatch,
@@ -29,20 +27,15 @@ import type {
   LogEnds,
   LogsQuery,
   LogsResult,
-  MetadataList,
   PageQuery,
   PageResult,
   PageStart,
   PullQuery,
   Query,
   QueryResult,
-  Rows,
-  RowsQuery,
 } from "../../protocol/transport/requests.ts";
 import { BlockCache } from "../archive/block-cache.ts";
 import { BlocksMissing, endOf, missingRecordError, Reading } from "../archive/reading.ts";
-import type { LogHead, MetadataRange, NameRange, PageLimits, Storage } from "../storage/contract.ts";
-import { toStoredBatch } from "../storage/row.ts";
 import { usageOf } from "./usage.ts";
 
 /** The most names that one query scans. The node can do nothing else during a scan. */
@@ -58,9 +51,8 @@ const FORKS_MAX = 1_000;
 const emptyCache = new BlockCache(null);
 
 /**
- * Answers a query as of `upTo`, from the node's rows and the cached blocks of segments. Returns
- * `BlocksMissing` if more blocks must be fetched first. `slots` and `reading` must be as of `upTo` too.
- * Throws `StorageError`.
+ * Answers a query from a view and the cached blocks of segments. Returns `BlocksMissing` if more blocks must
+ * be fetched first. `slots` must be those of the view. Throws `StorageError`.
  */
 export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | BlocksMissing {
   try {
@@ -73,22 +65,18 @@ export function resultOf(...args: Parameters<typeof evaluate>): QueryResult | Bl
 
 /** Like `resultOf`, but throws `BlocksMissing` instead of returning it. */
 export function evaluate(
-  query: Exclude<Query, PullQuery>,
-  storage: Storage,
-  upTo: Index,
+  query: Exclude<Query, PullQuery | BackupQuery>,
+  view: MapReads,
   cache = emptyCache,
   slots = allSlots,
-  reading = new Reading(storage, cache, upTo),
 ): QueryResult {
-  const { view } = reading;
-  if (query.kind === "names") return { kind: "names", names: namesIn(slots, { ...query, upTo }, storage) };
-  if (query.kind === "rows") return rows(query, storage, upTo, slots);
-  if (query.kind === "usage") return usageOf(query, storage, upTo, slots);
+  const reading = new Reading(view, cache);
+  if (query.kind === "names") return { kind: "names", names: namesIn(slots, query, view) };
+  if (query.kind === "usage") return usageOf(query, view, slots);
   if (query.kind === "quotas") return { kind: "quotas", quotas: storedQuotas(query.tenant, view) };
   if (query.kind === "archived") return archived(query, reading, slots);
-  if (query.kind === "logs") return logs(query, view, storage, upTo, slots);
-  if (query.kind === "ends")
-    return { kind: "ends", ends: headsIn(slots, query.names, storage, upTo).flatMap(endsOf) };
+  if (query.kind === "logs") return logs(query, view, slots);
+  if (query.kind === "ends") return { kind: "ends", ends: headsIn(slots, query.names, view).flatMap(endsOf) };
   const newest = view.incarnation(query.name);
   const slot = movedTo(query.name, newest, view, slots);
   if (slot !== null) return { kind: "moved", slot };
@@ -108,26 +96,26 @@ export function evaluate(
     case "describe":
       return describe({ incarnation, tail: view.tail(log) });
     case "metadata-list":
-      return metadataIn({ ...query, log, upTo }, storage);
+      return { kind: "metadata-list", log, entries: view.listMetadata({ ...query, log }) };
     case "export":
       return exported(query, incarnation, reading);
   }
 }
 
 /**
- * The heads of the named logs that belong to this shard. After a split, the shard still has the rows of the
+ * The heads of the named logs that belong to this shard. After a split, the shard still has the keys of the
  * other half's logs until they are cleared.
  */
-const headsIn = (slots: Slots, names: readonly string[], storage: Storage, upTo: Index): readonly LogHead[] =>
-  storage.heads(names, upTo).filter(({ incarnation }) => holds(slots, incarnation));
+const headsIn = (slots: Slots, names: readonly string[], view: MapReads): readonly LogHead[] =>
+  view.heads(names).filter(({ incarnation }) => holds(slots, incarnation));
 
-/** Like `Storage.names`, but only for the logs that belong to this shard. */
-function namesIn(slots: Slots, range: NameRange, storage: Storage): readonly string[] {
-  if (isWhole(slots)) return storage.names(range);
+/** Like `MapReads.names`, but only for the logs that belong to this shard. */
+function namesIn(slots: Slots, range: NameRange, view: MapReads): readonly string[] {
+  if (isWhole(slots)) return view.names(range);
   const own: string[] = [];
   for (let { after } = range; own.length < range.limit; ) {
-    const names = storage.names({ ...range, after });
-    own.push(...headsIn(slots, names, storage, range.upTo).map(({ incarnation }) => incarnation.name));
+    const names = view.names({ ...range, after });
+    own.push(...headsIn(slots, names, view).map(({ incarnation }) => incarnation.name));
     if (names.length < range.limit) break;
     after = names.at(-1) ?? null;
   }
@@ -140,32 +128,15 @@ function asSeen(log: Incarnation): Incarnation {
   return earliest === log.state.earliest ? log : { ...log, state: { ...log.state, earliest } };
 }
 
-function metadataIn(range: MetadataRange, storage: Storage): MetadataList {
-  let removed = 0;
-  const entries = storage.listMetadata({ ...range, onRemoved: () => removed++ });
-  return { kind: "metadata-list", log: range.log, entries, ...(removed > 0 && { removed }) };
-}
-
-function rows({ after, bytesMax, countMax }: RowsQuery, storage: Storage, upTo: Index, slots: Slots): Rows {
-  const entries = storage.rows(toIndex(after + 1), upTo, bytesMax, countMax);
-  return {
-    kind: "rows",
-    entries,
-    upTo: entries.at(-1)?.index ?? upTo,
-    isArchived: storage.hasSegments(),
-    slots,
-  };
-}
-
 /** Reads archived batches. A log that has moved has none: its new shard may have removed the segments. */
 function archived({ log, from, until, bytesMax }: ArchivedQuery, reading: Reading, slots: Slots): Archived {
   const incarnation = isWhole(slots) ? null : reading.view.incarnationOf(log);
   const isMoved = incarnation !== null && !holds(slots, incarnation);
   const first = toSeq(Math.max(from, firstNeeded(log, reading.view)));
-  if (isMoved || first >= until) return { kind: "archived", entries: [], next: until };
+  if (isMoved || first >= until) return { kind: "archived", batches: [], next: until };
   const range = { log, from: first, until, recordsMax: Number.POSITIVE_INFINITY, bytesMax };
-  const entries = reading.entries(range, until);
-  return { kind: "archived", entries, next: toSeq(endOf(entries.map(toStoredBatch)) ?? until) };
+  const batches = reading.batches(range, until);
+  return { kind: "archived", batches, next: toSeq(endOf(batches) ?? until) };
 }
 
 /** The first and last positions of a log. Empty if the log is deleted or is still being restored. */
@@ -182,21 +153,19 @@ function describe({ incarnation, tail: end }: LogHead): Description {
   return { kind: "description", name, log, tail, bytes: bytes - state.trimmedBytes, state, timestamp };
 }
 
-function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, slots: Slots): LogsResult {
+function logs(query: LogsQuery, view: MapReads, slots: Slots): LogsResult {
   const { prefix, after, forksOf } = query;
   const limit = Math.min(query.limit, LOGS_MAX);
   const contains = query.contains.toLowerCase();
   const scanned =
     forksOf === null
-      ? storage.names({ prefix, after, limit: contains === "" ? limit : SCANNED_MAX, upTo })
-      : forkNames(forksOf, view, storage, upTo).filter(
-          (name) => name.startsWith(prefix) && name > (after ?? ""),
-        );
+      ? view.names({ prefix, after, limit: contains === "" ? limit : SCANNED_MAX })
+      : forkNames(forksOf, view).filter((name) => name.startsWith(prefix) && name > (after ?? ""));
   const matches = (name: string): boolean => name.toLowerCase().includes(contains);
   const names = scanned.filter(matches).slice(0, limit);
   const hasMore = names.length === limit || (forksOf === null && scanned.length === SCANNED_MAX);
   const next = (names.length === limit ? names : scanned).at(-1) ?? null;
-  const heads = headsIn(slots, names, storage, upTo).map((it) => ({
+  const heads = headsIn(slots, names, view).map((it) => ({
     ...it,
     incarnation: asSeen(it.incarnation),
   }));
@@ -204,9 +173,9 @@ function logs(query: LogsQuery, view: LogView, storage: Storage, upTo: Index, sl
 }
 
 /** The names of the newest forks of a log, in order. */
-function forkNames(source: string, view: LogView, storage: Storage, upTo: Index): readonly string[] {
+function forkNames(source: string, view: MapReads): readonly string[] {
   const incarnation = view.incarnation(source);
-  return incarnation === null ? [] : storage.forkNames(incarnation.id, FORKS_MAX, upTo);
+  return incarnation === null ? [] : view.forkNames(incarnation.id, FORKS_MAX);
 }
 
 /**
@@ -273,11 +242,9 @@ function exported(query: ExportQuery, incarnation: Incarnation, reading: Reading
   if (span === undefined) return none;
   const bounds = { recordsMax: EXPORTED_RECORDS_MAX, bytesMax: query.bytesMax };
   const range = { log: span.log, from, until: toSeq(span.until), ...bounds };
-  const batches = reading.entries(range, span.archived).map((entry): ExportedBatch => {
-    const logged = decodeLogEntry(entry.data);
+  const batches = reading.batches(range, span.archived).map((batch): ExportedBatch => {
     // A fork inherits the records of its source, but not the producers.
-    const producer = span.log === log && "producer" in logged ? logged.producer : null;
-    return { ...toStoredBatch(entry), producer };
+    return { ...cutAt(Infinity, batch), producer: span.log === log ? batch.producer : null };
   });
   return {
     ...none,
@@ -368,10 +335,7 @@ function readSpans(reading: Reading, spans: readonly HeldSpan[], limits: PageLim
   return batches;
 }
 
-/**
- * Throws `StorageError` if the batches have a gap. A search can miss a row whose columns are damaged, and
- * then no checksum fails. Without this check, the reader would silently skip that row's records.
- */
+/** Throws `StorageError` if the batches have a gap, so that a reader never skips records silently. */
 function requireDense(log: LogId, from: number, batches: readonly StoredBatch[]): void {
   let next = from;
   for (const { start, count } of batches) {
@@ -382,7 +346,6 @@ function requireDense(log: LogId, from: number, batches: readonly StoredBatch[])
 }
 
 /** Cuts a batch off at `until`. A fork can branch off in the middle of a batch, and must not see the rest. */
-function cutAt(until: number, batch: StoredBatch): StoredBatch {
-  const count = Math.min(batch.count, until - batch.start);
-  return count === batch.count ? batch : { ...batch, count };
+function cutAt(until: number, { start, count, timestamp, records }: StoredBatch): StoredBatch {
+  return { start, timestamp, count: Math.min(count, until - start), records };
 }

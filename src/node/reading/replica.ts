@@ -14,17 +14,15 @@ import type { ReaderEnd, ReaderPosition } from "../../protocol/sessions/protocol
 import { MISSING_LOG } from "../../protocol/transport/answers.ts";
 import type { PageQuery, PageResult, Query, QueryResult } from "../../protocol/transport/requests.ts";
 import type { BlockCache, BlocksReader } from "../archive/block-cache.ts";
-import { type BlocksMissing, Reading } from "../archive/reading.ts";
+import type { BlocksMissing } from "../archive/reading.ts";
+import { backupPart } from "../backup.ts";
 import type { NodeDeps } from "../host.ts";
-import { isFault } from "../storage/contract.ts";
-import { RecentLogs } from "../storage/recent.ts";
+import { isFault } from "../store/errors.ts";
 import { changedIn, type WatchKey } from "./changes.ts";
+import { answerPull } from "./pulls.ts";
 import { resultOf } from "./queries.ts";
 
-type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
-
-/** The most logs whose incarnation and tail are cached for readers. */
-const REMEMBERED_MAX = 100;
+type Deps = Pick<NodeDeps, "now" | "raft" | "storage" | "splits" | "options">;
 
 export class Replica {
   /** Shares the node's time between its readers. */
@@ -33,7 +31,6 @@ export class Replica {
   readersOf: (log: LogId) => number = () => 0;
   readonly #deps: Deps;
   readonly #cache: BlockCache;
-  #last: { readonly upTo: Index; readonly reading: Reading } | null = null;
 
   constructor(deps: Deps, cache: BlockCache, limiter: RateLimiter) {
     this.limiter = limiter;
@@ -53,27 +50,19 @@ export class Replica {
     return isRemoved || (role.name !== "leader" && !isMember(configuration, id));
   }
 
-  /**
-   * The index as of which reads are served, or null if the node can't serve any yet:
-   * - It has received only part of a snapshot, so its rows are not a consistent state.
-   * - It has just started. The commit index is not stored, so it restarts at the snapshot index, which may be
-   *   far behind. A commit index that the node has learned is always higher, because compaction leaves the
-   *   last entries alone.
-   */
+  /** See `MemberStorage.readableIndex`. The methods that read need it not to be null. */
   get readableIndex(): Index | null {
-    const { commitIndex, snapshot } = this.#deps.raft.state;
-    const isKnown = commitIndex > snapshot.index && commitIndex >= snapshot.readableIndex;
-    return isKnown ? commitIndex : null;
+    return this.#deps.storage.readableIndex;
   }
 
-  /** The slots of the node's shard, as of the last commit that the node knows. */
+  /** The slots of the node's shard, as of its last applied entry. */
   get slots(): Slots {
-    return this.#deps.splits.slotsAt(this.#deps.raft.state.commitIndex);
+    return this.#deps.splits.slotsAt(this.#deps.storage.appliedIndex);
   }
 
   /** See `changedIn`. */
-  changed(after: Index, upTo: Index, withNames: boolean): readonly WatchKey[] | null {
-    return changedIn(this.#deps, after, upTo, withNames);
+  changed(after: Index): readonly WatchKey[] | null {
+    return changedIn(this.#deps, after);
   }
 
   /**
@@ -81,58 +70,51 @@ export class Replica {
    * log would then be created there, and the reader would wait here forever. If an alias led the reader here,
    * the name's slot was never in this shard, so any split since the reader started counts.
    */
-  hasLostName({ name, minIndex }: ReaderPosition, upTo: Index): boolean {
-    const { splits } = this.#deps;
-    return splits.changeIn(minIndex, upTo) && !hasSlot(splits.slotsAt(upTo), slotOf(name));
+  hasLostName({ name, minIndex }: ReaderPosition): boolean {
+    const { splits, storage } = this.#deps;
+    return splits.changeIn(minIndex, storage.appliedIndex) && !hasSlot(this.slots, slotOf(name));
   }
 
   /**
    * Whether a live reader has anything to receive: new records, or the news that its log has ended or moved.
    */
-  hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">, upTo: Index): boolean {
-    const { view } = this.#reading(upTo);
+  hasUpdate({ name, log, next }: Pick<ReaderPosition, "name" | "log" | "next">): boolean {
+    const view = this.#deps.storage.committed;
     if (log === MISSING_LOG) return wasUsed(name, view);
     const newest = view.incarnation(name);
     const isOver = newest === null || newest.id !== log || newest.deleted || newest.state.closed;
-    return isOver || !holds(this.#deps.splits.slotsAt(upTo), newest) || view.tail(log).seq > next;
+    return isOver || !holds(this.slots, newest) || view.tail(log).seq > next;
   }
 
-  /** The next sequence number of a log that was created by the committed entry `upTo`, or earlier. */
-  tail(log: LogId, upTo: Index): number {
-    return this.#reading(upTo).view.tail(log).seq;
+  /** The next sequence number of a log whose creation has been applied. */
+  tail(log: LogId): number {
+    return this.#deps.storage.committed.tail(log).seq;
   }
 
   /** Reads a page, as `result` does. */
-  page(query: Omit<PageQuery, "kind" | "waitMs">, upTo: Index): QueryResult | BlocksMissing | null {
-    return this.result({ kind: "page", ...query, waitMs: 0 }, upTo);
+  page(query: Omit<PageQuery, "kind" | "waitMs">): QueryResult | BlocksMissing | null {
+    return this.result({ kind: "page", ...query, waitMs: 0 });
   }
 
   /**
-   * Answers a query as of the readable index `upTo`. If this returns `BlocksMissing`, `fetch` the blocks and
+   * Answers a query as of `readableIndex`. If this returns `BlocksMissing`, `fetch` the blocks and
    * try again. It returns null if this node can't find the records, although another node might.
    */
-  result(query: Query, upTo: Index): QueryResult | BlocksMissing | null {
-    if (query.kind === "pull") return this.#deps.splits.pulled(query, upTo);
-    const slots = this.#deps.splits.slotsAt(upTo);
+  result(query: Query): QueryResult | BlocksMissing | null {
+    if (query.kind === "pull") return { kind: "pulled", part: answerPull(this.#deps, query) };
+    if (query.kind === "backup") {
+      const { storage, now } = this.#deps;
+      const range = query.withMoved ? query : { ...query, slots: this.slots };
+      const part = backupPart(storage.store, range, now());
+      return part && { kind: "backup", ...part, slots: this.slots, storedBytes: storage.size() };
+    }
     try {
-      return resultOf(query, this.#deps.storage, upTo, this.#cache, slots, this.#reading(upTo));
+      return resultOf(query, this.#deps.storage.committed, this.#cache, this.slots);
     } catch (error) {
       if (!isFault(error, "unreadable")) throw error;
       console.error("a read failed:", error);
       return null;
     }
-  }
-
-  /**
-   * The logs as of a committed entry never change. So all reads between two commits look up a log's
-   * incarnation and tail only once.
-   */
-  #reading(upTo: Index): Reading {
-    if (this.#last?.upTo !== upTo) {
-      const view = new RecentLogs({ currentTerm: 0, lastIndex: upTo }, this.#deps.storage, REMEMBERED_MAX);
-      this.#last = { upTo, reading: new Reading(this.#deps.storage, this.#cache, upTo, view) };
-    }
-    return this.#last.reading;
   }
 
   /** See `BlockCache.fetch`. */

@@ -11,13 +11,17 @@ export function resultCostMs(result: QueryResult): number {
         Math.max(0, result.next - result.from) * costMs.value +
         ("snapshot" in result && result.snapshot ? rowsCostMs([result.snapshot.value]) : 0)
       );
-    case "rows":
-    case "pulled":
+    case "backup":
+      return rowsCostMs([result.changes.data]);
     case "archived":
-      return rowsCostMs(result.entries.map(({ data }) => data));
+      return rowsCostMs(result.batches.map(({ records }) => records));
     case "metadata-list":
-      // A removed metadata entry may take a statement of its own.
-      return rowsCostMs(result.entries.map(({ value }) => value)) + (result.removed ?? 0) * 3 * costMs.row;
+      return rowsCostMs(result.entries.map(({ value }) => value));
+    case "pulled": {
+      const { part } = result;
+      if (part.kind === "chunk") return rowsCostMs([part.chunk.data]);
+      return part.kind === "entries" ? rowsCostMs(part.entries.map(({ data }) => data)) : costMs.row;
+    }
     case "logs":
       // A search looks through many names, even if it finds none.
       return Math.max(result.logs.length, 50) * 2 * costMs.row;
@@ -26,7 +30,7 @@ export function resultCostMs(result: QueryResult): number {
     case "ends":
       return result.ends.length * costMs.row;
     case "usage":
-      return result.rows * costMs.row;
+      return result.rows * 3 * costMs.value;
     case "quotas":
     case "description":
     case "moved":

@@ -1,35 +1,22 @@
 // Enforces tenants' limits on logs, bytes and appends per second, at the leader.
 //
-// Usage is not stored, so tracking it costs no extra writes, and a tenant without limits costs nothing. The
-// leader counts the logs under a prefix once, and then adds what each entry that it proposes will use. It
-// doesn't work out what a trim or a deletion frees. It only notes that the count may be too high, and counts
-// again before it refuses a request because of that count.
-//
-// Counts are valid for one term, during which only this leader's entries change the logs.
+// Each name has a counter (`state-machine/usage.ts`). The leader adds up those under a prefix once, and then
+// follows their changes. A sum is valid for one term, during which only this leader's entries change them.
 
 import { compareUtf8 } from "../../core/log/bytes.ts";
 import { batchOf } from "../../core/log/entry-codec.ts";
-import { ALIASES_LOG, SHARDS_LOG, systemLogs, TENANTS_LOG } from "../../core/log/limits.ts";
-import {
-  ITEM_BYTES,
-  metadataGrowth,
-  producerBytes,
-  type Quota,
-  storedQuotas,
-  type Usage,
-} from "../../core/log/metadata.ts";
-import { autoCreates } from "../../core/log/state.ts";
-import type { Command, LogEntry, SetMetadataEntry } from "../../core/log/types.ts";
+import { ALIASES_LOG, SHARDS_LOG, TENANTS_LOG } from "../../core/log/limits.ts";
+import { ITEM_BYTES, metadataGrowth, type Quota, storedQuotas, type Usage } from "../../core/log/metadata.ts";
+import type { Command, LogEntry } from "../../core/log/types.ts";
 import type { LogView } from "../../core/log/view.ts";
-import type { Index, Term } from "../../core/raft/types.ts";
+import type { Term } from "../../core/raft/types.ts";
+import { schema } from "../../core/state-machine/schema.ts";
 import type { RateLimiter } from "../../isolate/rate-limiter.ts";
 import type { FailureReason, RequestHeader } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
-import { handlerCharge, handlerGrowth } from "../reading/handler-usage.ts";
 import { resultCostMs } from "../reading/result-cost.ts";
-import { usageOf } from "../reading/usage.ts";
+import { usageIn, usageOf } from "../reading/usage.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
-import { payloadBytes } from "./load.ts";
 
 type Deps = Pick<NodeDeps, "raft" | "storage" | "splits">;
 
@@ -41,13 +28,8 @@ const HINTED_MAX = 500;
 
 /** The usage under a prefix that has been counted so far. */
 interface Count extends Record<keyof Usage, number> {
-  /** The last position counted so far, or null once the count is complete. */
+  /** The last name counted so far, or null once the count is complete. */
   upTo: string | null;
-  /**
-   * The first entry that may have freed something after the count began. From that entry on, the true usage
-   * may be lower.
-   */
-  freedAt: number;
 }
 
 interface Hints {
@@ -83,21 +65,15 @@ export class Quotas implements BackgroundTask {
 
   /**
    * Returns the quotas that apply to these commands, or `"counting"` if the usage is not known yet. Each call
-   * advances the count by one step. `seenIndex` is the last index of the log when the commands arrived.
+   * advances the count by one step.
    */
-  of(
-    { tenant = "", limits }: RequestHeader,
-    commands: readonly Command[],
-    seenIndex: Index,
-  ): readonly Quota[] | "counting" {
+  of({ tenant = "", limits }: RequestHeader, commands: readonly Command[]): readonly Quota[] | "counting" {
     if ((tenant === "" && limits === undefined) || !commands.some(mayGrow)) return [];
     this.#review();
     const stored = this.#stored.get(tenant) ?? storedQuotas(tenant, this.#view);
     this.#stored.set(tenant, stored);
     const quotas = limits === undefined ? stored : [...stored, { prefix: tenant, ...limits }];
-    return quotas.every((quota) => this.#count(quota, tenant, growthMax(commands, this.#view), seenIndex))
-      ? quotas
-      : "counting";
+    return quotas.every((quota) => this.#count(quota, tenant)) ? quotas : "counting";
   }
 
   /**
@@ -135,66 +111,37 @@ export class Quotas implements BackgroundTask {
     // This may be the step of a split that moves logs away. Only this shard's own logs count.
     if (log === SHARDS_LOG) this.#counts.clear();
     if (this.#counts.size === 0) return;
-    const charge = entry.kind === "metadata" ? handlerCharge(log, entry.key) : null;
-    const name = charge?.name ?? countedName(log, entry);
-    if (systemLogs.includes(name)) return;
-    for (let length = 0; length <= name.length; length += 1) {
-      const count = this.#counts.get(name.slice(0, length));
-      if (count === undefined) continue;
-      if (charge === null || entry.kind !== "metadata") this.#note(count, name, entry);
-      else this.#noteHandler(count, charge.position, entry);
+    const { raft, storage, splits } = this.#deps;
+    const slots = splits.slotsAt(raft.state.lastIndex);
+    for (const [name, change] of schema.usage().changedBy(entry.derived ?? [])) {
+      const key = schema.usage().at(name);
+      const before = usageIn(slots, key.get(storage.latest.map));
+      const after = usageIn(slots, change.kind === "put" ? key.decode(change.value) : null);
+      this.#note(name, { logs: after.logs - before.logs, bytes: after.bytes - before.bytes });
     }
   }
 
-  #noteHandler(count: Count, position: string, entry: SetMetadataEntry): void {
-    // The growth is an estimate, so a removal may have freed a little more.
-    if (entry.value === null) this.#markStale(count);
-    if (count.upTo === null || position <= count.upTo) count.bytes += handlerGrowth(entry, this.#view);
-  }
-
-  #note(count: Count, name: string, entry: LogEntry): void {
-    // Even creating a log can free space, because it may replace an expired log of the same name.
-    const mayFree = entry.kind === "metadata" ? entry.value === null : entry.kind !== "append";
-    if (mayFree) this.#markStale(count);
-    if (count.upTo !== null && compareUtf8(name, count.upTo) > 0) return;
-    add(count, growthOf(entry, this.#view));
-    if (!("producer" in entry) || entry.producer?.seq !== 0) return;
-    // A producer starts to use bytes of its own during a compaction, which no entry announces. So charge for
-    // a new producer in advance. If that brings the tenant to its limit, a recount finds the true usage.
-    count.bytes += producerBytes(entry.producer.id);
-    this.#markStale(count);
-  }
-
-  /** Called when a compaction is done. It may have removed the rows of forgotten producers. */
-  collected(): void {
-    for (const count of this.#counts.values()) this.#markStale(count);
-  }
-
-  /** Records that the true usage may be lower than a count. */
-  #markStale(count: Count): void {
-    count.freedAt = Math.min(count.freedAt, this.#deps.raft.state.lastIndex);
+  #note(name: string, growth: Usage): void {
+    for (let length = 0; length <= name.length; length += 1) {
+      const count = this.#counts.get(name.slice(0, length));
+      // A count that has yet to reach the name will read the new value.
+      if (count && (count.upTo === null || compareUtf8(name, count.upTo) <= 0)) add(count, growth);
+    }
   }
 
   /** Advances the count for a quota by one step if necessary. Returns whether the count is ready to use. */
-  #count(quota: Quota, tenant: string, growth: Usage, seenIndex: Index): boolean {
-    if (quota.bytes === null && quota.logs === null) return true;
-    const { prefix } = quota;
-    // Only space that was freed before the request arrived triggers a recount. Otherwise a tenant that keeps
-    // trimming would invalidate each count before it finished, and the request would never be decided.
-    const needsRecount = (count: Count): boolean =>
-      count.upTo === null && count.freedAt <= seenIndex && exceededLimit(quota, count, growth) !== null;
-    let count = this.#counts.get(prefix);
-    if (count === undefined || needsRecount(count))
-      count = { logs: 0, bytes: 0, upTo: "", freedAt: Number.MAX_SAFE_INTEGER };
+  #count({ prefix, bytes, logs }: Quota, tenant: string): boolean {
+    if (bytes === null && logs === null) return true;
+    const count = this.#counts.get(prefix) ?? { logs: 0, bytes: 0, upTo: "" };
     this.#counts.set(prefix, count);
     if (count.upTo === null) return true;
     const { raft, storage, splits } = this.#deps;
     const { lastIndex } = raft.state;
-    const part = usageOf({ prefix, after: count.upTo }, storage, lastIndex, splits.slotsAt(lastIndex));
+    const part = usageOf({ prefix, after: count.upTo }, storage.latest, splits.slotsAt(lastIndex));
     this.#limiter.charge(tenant, resultCostMs(part));
     add(count, part);
     count.upTo = part.next;
-    return part.next === null && !needsRecount(count);
+    return part.next === null;
   }
 
   #review(): void {
@@ -203,11 +150,6 @@ export class Quotas implements BackgroundTask {
       if (currentTerm !== this.#term || known.size >= REMEMBERED_MAX) known.clear();
     this.#term = currentTerm;
   }
-}
-
-/** The name that an entry is charged to. An alias is charged to its own name, not to the system log. */
-function countedName(log: string, entry: LogEntry): string {
-  return log === ALIASES_LOG && entry.kind === "metadata" ? entry.key : log;
 }
 
 function add(count: Count, { logs, bytes }: Usage): void {
@@ -241,14 +183,6 @@ function mayGrow({ kind, name }: Command): boolean {
     case "delete":
       return name === ALIASES_LOG;
   }
-}
-
-/** An upper bound on the usage that these commands can add. */
-function growthMax(commands: readonly Command[], view: LogView): Usage {
-  const logs = commands.filter(
-    (one) => one.kind === "create" || one.kind === "restore" || autoCreates(one, view),
-  ).length;
-  return { logs, bytes: commands.reduce((sum, command) => sum + ITEM_BYTES + payloadBytes(command), 0) };
 }
 
 /**

@@ -7,7 +7,6 @@ import type { AppendCommand } from "../../core/log/types.ts";
 import type { Message } from "../../core/raft/messages.ts";
 import type { ConfirmedRead } from "../../core/raft/ready.ts";
 import { type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
-import { advanced } from "../../core/soft-invariant.ts";
 import type { Answer } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
 import { changedIn, type WatchKey } from "../reading/changes.ts";
@@ -96,8 +95,11 @@ export class Waiting {
     const { role, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader") this.#loseReads();
     this.entries.end(({ index }) => index <= commitIndex);
-    this.commits.end(({ index }) => index <= commitIndex);
-    this.#notifyTails(commitIndex);
+    const { readableIndex } = this.#deps.storage;
+    if (readableIndex !== null) {
+      this.commits.end(({ index }) => index <= readableIndex);
+      this.#notifyTails(readableIndex);
+    }
     for (const wait of this.#followers) this.#answerEarly(wait);
   }
 
@@ -119,16 +121,13 @@ export class Waiting {
     for (const wait of waits) wait.run(null);
   }
 
-  /** Resumes the long polls whose logs have changed. After a snapshot or a split, that may be any of them. */
-  #notifyTails(commitIndex: Index): void {
+  /** Resumes the long polls whose logs have changed. After a copy or a split, that may be any of them. */
+  #notifyTails(index: Index): void {
     const notified = this.#notifiedIndex;
-    const { snapshot } = this.#deps.raft.state;
-    // Rows can't be read while a Raft snapshot is partly installed, so the long polls keep waiting.
-    if (commitIndex === notified || commitIndex < snapshot.readableIndex) return;
-    this.#notifiedIndex = advanced(notified, commitIndex, "the index that requests know");
+    if (index <= notified) return;
+    this.#notifiedIndex = index;
     if (this.tails.size === 0) return;
-    const withNames = this.tails.count(({ log }) => typeof log === "string") > 0;
-    const logs = changedIn(this.#deps, notified, commitIndex, withNames);
+    const logs = changedIn(this.#deps, notified);
     this.tails.end(({ log }) => logs === null || logs.includes(log));
   }
 }

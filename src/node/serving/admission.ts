@@ -50,16 +50,15 @@ export function admit(
   const cancel = (): void => pending.answer(pending.ifLate());
   pending.atEnd(host.after(timeoutMs, cancel));
   enterInTurn(deps, request, pending, (waitedMs) => {
-    const { role, lastIndex: seenIndex } = raft.state;
+    const { role } = raft.state;
     if (request.asker) waiting.forFollower({ follower: request.asker.id, pending, give: reply });
-    // A follower answers a query from its own rows, even if it asks the leader for a read index first.
+    // A follower answers a query from its own map, even if it asks the leader for a read index first.
     measured.isForwarded = request.kind !== "query" && role.name !== "leader";
     admitted.served();
     const { length } = coalescing;
     const { awaitsResult } = admitted;
     const leftMs = Math.max(0, timeoutMs - waitedMs);
-    if (!pending.isAnswered)
-      serve(deps, request, { pending, timeoutMs: leftMs, mayForward, seenIndex, awaitsResult });
+    if (!pending.isAnswered) serve(deps, request, { pending, timeoutMs: leftMs, mayForward, awaitsResult });
     // Skip the write if the request is waiting to be coalesced. If it woke the shard, the end of the sleep is
     // then written together with its entry, and the two cost one row.
     if (coalescing.length <= length) deps.write();

@@ -7,6 +7,7 @@
 
 import type { Asker } from "../../core/raft/state.ts";
 import type { Index, Term } from "../../core/raft/types.ts";
+import type { SalvageRequest } from "../../protocol/transport/backup.ts";
 import type {
   Answer,
   BootstrapRequest,
@@ -17,7 +18,6 @@ import type {
   QueryRequest,
   Request,
 } from "../../protocol/transport/requests.ts";
-import type { SalvageBlockRequest, SalvageRequest } from "../../protocol/transport/salvage.ts";
 import type { Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 
@@ -26,8 +26,6 @@ export interface ServeContext {
   readonly pending: PendingRequest;
   /** The time that the request has left. */
   readonly timeoutMs: number;
-  /** The last index of this node's log when the request was first served. */
-  readonly seenIndex: Index;
   /**
    * Whether this node may forward the request to the leader. A request from a peer is not forwarded again.
    */
@@ -74,7 +72,7 @@ export type LeaderRequest = Exclude<MemberRequest, QueryRequest | { readonly kin
 /** Requests for a node that takes part in its shard. */
 export type MemberRequest = Exclude<
   Request,
-  BootstrapRequest | JoinRequest | DecommissionRequest | SalvageRequest | SalvageBlockRequest
+  BootstrapRequest | JoinRequest | DecommissionRequest | SalvageRequest
 >;
 
 /** The failure to report if the leader's answer is lost. Requests that are safe to repeat just time out. */

@@ -4,7 +4,7 @@
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { CallOutcome, CallTerms, StateRequest } from "../../protocol/transport/handlers.ts";
 import type { Answer, RequestHeader } from "../../protocol/transport/requests.ts";
-import { readState } from "../handlers/states.ts";
+import { readState } from "../handlers/requests/states.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { confirmLeadership, failure, type ServeContext } from "./context.ts";

@@ -25,7 +25,7 @@ import type {
   OutcomeAnswer,
   RequestHeader,
 } from "../../protocol/transport/requests.ts";
-import { restoreHandler } from "../handlers/restore.ts";
+import { restoreHandler } from "../handlers/requests/restore.ts";
 import { type Caller, type Expected, PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitEntry, confirmLeadership, failure } from "./context.ts";
@@ -132,9 +132,13 @@ function serveHandlerStep(deps: CommandDeps, command: Command, outcome: Outcome)
   return store !== null && restoreHandler(store, command.name, command.step) ? null : "busy";
 }
 
+/** About how large an entry is. An append is not encoded just to find out. */
+const entryBytes = (entry: LogEntry): number =>
+  (entry.kind === "append" ? entry.records : encodeLogEntry(entry)).byteLength;
+
 /** Returns why the entry of a dry run would not fit, or null if it would. */
 function lackOfSpace(deps: CommandDeps, entry: LogEntry, quotas: readonly Quota[]): FailureReason | null {
-  const fits = deps.storageLimit.takes(entry, encodeLogEntry(entry).byteLength, deps.logs);
+  const fits = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs);
   return deps.quotas.exceeded(quotas, entry) ?? (fits ? null : "storage-full");
 }
 
@@ -151,9 +155,8 @@ function serveProposal(
   const quotas = recipients[0]?.caller.quotas ?? [];
   const limit = quotas.length === 0 ? null : deps.quotas.admit(quotas, entry, deps.now());
   if (limit !== null) return failAll(deps, limit, recipients);
-  const data = encodeLogEntry(entry);
-  const proposal = deps.storageLimit.takes(entry, data.byteLength, deps.logs)
-    ? deps.propose({ by: "request", name, entry, data, writes: recipients.length })
+  const proposal = deps.storageLimit.takes(entry, entryBytes(entry), deps.logs)
+    ? deps.propose({ by: "request", name, entry, writes: recipients.length })
     : "storage-full";
   if (typeof proposal === "string") return failAll(deps, proposal, recipients);
   const { index, term } = proposal;

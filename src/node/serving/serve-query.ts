@@ -1,4 +1,4 @@
-// The read path. Every member answers queries from its own committed rows, once they reach the index that the
+// The read path. Every member answers queries from its own committed map, once it reaches the index that the
 // read must see. For a linearizable read, that is a read index confirmed by the leader (thesis §6.4). For a
 // local read, it is the client's `minIndex`. A long poll that finds nothing waits for its log to change, and
 // then reads again.
@@ -51,9 +51,7 @@ export function serveQuery(deps: QueryDeps, request: ReadRequest, context: Serve
   // Confirming a read with an entry is billed as a write, and anonymous readers must not run up that bill.
   const mayWrite = deps.options.writesForReads && !("onlyPublic" in request.query);
   if (request.consistency === "local") {
-    // A node that has just restarted doesn't know what is committed beyond its snapshot, and waits to find
-    // out. The wait ends because compaction always leaves a committed entry after the snapshot.
-    answerFrom(toIndex(Math.max(deps.raft.state.snapshot.index + 1, request.minIndex)));
+    answerFrom(request.minIndex);
   } else if (deps.raft.state.role.name === "leader") {
     confirmLeadership(deps, toIndex(0), context.pending, answerFrom, null, mayWrite);
   } else {
@@ -79,8 +77,8 @@ export function serveQuery(deps: QueryDeps, request: ReadRequest, context: Serve
 }
 
 /**
- * Answers once `index` is committed and the rows are readable, which they are not while a Raft snapshot is
- * partly installed. A snapshot can start during any wait, so every attempt checks again.
+ * Answers once `index` is applied and the map is readable, which it is not in the middle of a copy. A copy
+ * can start during any wait, so every attempt checks again.
  */
 function answerQuery(
   deps: QueryDeps,
@@ -91,12 +89,9 @@ function answerQuery(
 ): void {
   if (pending.isAnswered) return;
   const { tenant = "" } = request;
-  const { commitIndex, snapshot } = deps.raft.state;
-  const enough = toIndex(Math.max(index, snapshot.readableIndex));
-  if (enough > commitIndex)
-    pending.atEnd(
-      deps.waiting.commits.add({ index: enough, run: () => answerQuery(deps, request, index, pending) }),
-    );
+  const { readableIndex } = deps.storage;
+  if (readableIndex === null || index > readableIndex)
+    pending.atEnd(deps.waiting.commits.add({ index, run: () => answerQuery(deps, request, index, pending) }));
   else if (hasTurn || !deps.limiter.mustWait(tenant)) answerNow(deps, request, pending);
   else awaitTurn(deps, tenant, pending, () => answerQuery(deps, request, index, pending, true));
 }
@@ -104,14 +99,14 @@ function answerQuery(
 function answerNow(deps: QueryDeps, request: ReadRequest, pending: PendingRequest): void {
   const { query, tenant = "" } = request;
   deps.limiter.charge(tenant, costMs.request);
-  const index = deps.raft.state.commitIndex;
+  const index = deps.storage.appliedIndex;
   // Admission has checked the slot, but a split may have committed while the read waited. The new shard may
   // have newer records by now, so check again at the index that is actually read.
   if (deps.splits.hasMoved(request, index)) {
     pending.answer(failure(deps, "moved"));
     return;
   }
-  const result = deps.replica.result(query, index);
+  const result = deps.replica.result(query);
   if (result instanceof BlocksMissing) {
     pending.ifLate = () => failure(deps, "archive-unavailable");
     deps.replica.fetch(result, {

@@ -152,7 +152,7 @@ function serveWrite(
     return;
   }
   const commands = request.kind === "command" ? [request.command] : request.commands;
-  const quotas = deps.quotas.of(request, commands, context.seenIndex);
+  const quotas = deps.quotas.of(request, commands);
   const again = (): void => {
     if (!pending.isAnswered) serve(deps, request, context);
     deps.write();
@@ -216,10 +216,7 @@ function needsBeganAt(
   return commands.some((command) => isOvertaken(command, logs, now, now - TRANSIT_MS_MAX));
 }
 
-/**
- * Whether a request must wake the shard. A node that is asleep answers local reads from its own committed
- * rows.
- */
+/** Whether a request must wake the shard. A node that is asleep answers local reads from its own map. */
 const needsLeader = (request: Request): boolean =>
   request.kind !== "query" || request.consistency === "linearizable";
 

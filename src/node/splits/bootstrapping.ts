@@ -1,27 +1,29 @@
-// The new shard's side of a split (decision 25). Each new node pulls the old shard's committed rows up to the
-// `split` step. It is then initialized as a sleeping member in the next term, with the leader that the step
-// names, so no election is needed.
+// The new shard's side of a split (decision 25). Each new node pulls a copy of the old shard's state, and the
+// entries up to the `split` step (`reading/pulls.ts`). It is then initialized as a sleeping member in the
+// next term, with the leader that the step names, so no election is needed.
 //
 // Invariants:
-// - This is the only way for such a node to start. Until then, it neither votes nor serves requests.
+// - Until it is initialized, it neither votes nor serves requests.
 // - The result depends only on the old shard's log. Late, lost or duplicated calls can only delay it.
 // - A node that has been abandoned is never initialized.
 
 import { firstSlotsOf } from "../../core/log/slot.ts";
 import type { Identity, Origin } from "../../core/raft/configuration.ts";
-import { createEntry, isIntact } from "../../core/raft/messages.ts";
-import { type Entry, type HardState, type Index, type NodeId, toIndex } from "../../core/raft/types.ts";
+import { type CopyWrite, SCAN_START } from "../../core/raft/copy.ts";
+import { copyChecksum, createEntry, isIntact } from "../../core/raft/messages.ts";
+import { type Entry, type Index, type NodeId, type Term, toIndex } from "../../core/raft/types.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type {
   Answer,
   BootstrapAnswer,
   BootstrapRequest,
-  Pulled,
+  PulledPart,
   Request,
 } from "../../protocol/transport/requests.ts";
 import type { Host } from "../host.ts";
 import { Load } from "../requests/load.ts";
-import type { Boot, Write } from "../storage/contract.ts";
+import type { Boot } from "../storage/storage.ts";
+import type { Write } from "../store/raft-store.ts";
 
 /**
  * A node that gets no calls still pulls at this interval, in election timeouts. That is how it finds out that
@@ -30,10 +32,8 @@ import type { Boot, Write } from "../storage/contract.ts";
 const CHECK_EVERY_TIMEOUTS = 10;
 /** The pause after an empty or failed pull, as a fraction of the heartbeat interval. */
 const RETRY_PAUSE = 1 / 10;
-/** How many indexes an abandoned node removes in one step. */
-const REMOVED_MAX = 2_000;
 
-/** A call that waits until the node has the rows up to `index`, or is initialized, or is abandoned. */
+/** A call that waits until the node has the entries up to `index`, or is initialized, or is abandoned. */
 interface Wait {
   readonly index: number;
   readonly end: () => void;
@@ -48,18 +48,15 @@ export class Bootstrapping {
   readonly #onInitialized: () => void;
   readonly #waits = new Set<Wait>();
   readonly #load: Load;
-  /**
-   * The members of the old shard, in the order in which they are asked. The first is the one that this node
-   * copies.
-   */
+  /** The members of the old shard, in the order in which they are asked. */
   #sources: Origin["members"];
   /** The number of empty or failed pulls. Each one moves on to the next source. */
   #misses = 0;
   /** How many sources in a row have said that they belong to no shard. */
   #unknownAnswers = 0;
   #isPulling = false;
-  /** The node has all rows that it needs up to this index. */
-  upTo: Index;
+  /** Whether an abandoned node has rows left to delete. */
+  #isEmptying: boolean;
   /** `abandoned` is a durable promise never to be initialized. */
   state: Exclude<BootstrapAnswer["state"], "absent">;
 
@@ -72,12 +69,23 @@ export class Bootstrapping {
     this.#onInitialized = onInitialized;
     this.#load = new Load(options);
     this.#sources = origin.members;
-    this.upTo = boot.snapshot.index;
-    this.state = boot.hardState.isRemoved ? "abandoned" : "pulling";
+    this.#isEmptying = boot.isEmptying;
+    this.state = boot.isEmptying || boot.hardState.isRemoved ? "abandoned" : "pulling";
+  }
+
+  /** The last entry that the node has. 0 until its scan has ended, and once it is abandoned. */
+  get upTo(): Index {
+    return this.state === "abandoned" ? toIndex(0) : this.#host.storage.store.log.lastIndex;
+  }
+
+  /** Where the scan goes on, or null if it is over. */
+  get scannedTo(): string | null {
+    if (this.state !== "pulling" || this.upTo > 0) return null;
+    return this.#host.storage.store.stored.incomingCopy?.next ?? SCAN_START;
   }
 
   /**
-   * Serves a call from the old shard's leader. Calls `done` once the node has the rows up to `index`, or
+   * Serves a call from the old shard's leader. Calls `done` once the node has the entries up to `index`, or
    * after `timeoutMs`.
    */
   called({ members, index }: BootstrapRequest, timeoutMs: number, done: () => void): void {
@@ -87,7 +95,7 @@ export class Bootstrapping {
   }
 
   /**
-   * Pulls until the node has the rows up to `index`, is initialized or is abandoned, and then calls `done`.
+   * Pulls until the node has the entries up to `index`, is initialized or is abandoned. Then calls `done`.
    * After `timeoutMs`, calls `done` regardless.
    */
   wait(timeoutMs: number, done: () => void, index = Number.POSITIVE_INFINITY): void {
@@ -123,7 +131,7 @@ export class Bootstrapping {
     // The members that the last call listed may all be gone, and no leader may call again. Also try the
     // original members, since one of them may know the current ones.
     this.#addSources(this.#origin.members);
-    if (this.state === "abandoned" && this.upTo > 0) this.#removeRows(null);
+    if (this.#isEmptying) this.#abandon();
     else this.#pull();
   }
 
@@ -134,23 +142,25 @@ export class Bootstrapping {
 
   #pull(): void {
     if (this.state !== "pulling") return;
-    const { electionTimeoutMs, heartbeatMs, appendBytesMax: bytesMax } = this.#options;
+    const { electionTimeoutMs, heartbeatMs } = this.#options;
     this.#host.wakeAt(this.#host.now() + CHECK_EVERY_TIMEOUTS * electionTimeoutMs);
     const source = this.#sources[this.#misses % this.#sources.length];
     if (this.#isPulling || source === undefined) return;
     this.#isPulling = true;
+    if (this.upTo > 0 && !this.#applyEntries()) {
+      this.#host.after(0, () => {
+        this.#isPulling = false;
+        this.#pull();
+      });
+      return;
+    }
     const asked = [...this.#waits].map(({ index }) => index).filter(Number.isFinite);
     const minIndex = toIndex(Math.max(this.#origin.index, ...asked));
-    const query = {
-      kind: "pull",
-      at: firstSlotsOf(this.#identity).from,
-      after: this.upTo,
-      bytesMax,
-      ...(source !== this.#sources[0] && { isSpare: true }),
-    } as const;
+    const place = this.scannedTo ?? this.upTo;
+    const query = { kind: "pull", at: firstSlotsOf(this.#identity).from, place } as const;
     // The first pull is linearizable. If this node was wiped after the `split` step, the source has to know
-    // of that step to turn it away (see `Splits.pulled`), and a lagging follower might not.
-    const consistency = this.upTo === 0 ? "linearizable" : "local";
+    // of that step to turn it away (see `answerPull`), and a lagging follower might not.
+    const consistency = place === SCAN_START ? "linearizable" : "local";
     const request: Request = { kind: "query", query, consistency, minIndex };
     this.#host.ask({ shard: this.#origin.shard, ...source }, request, electionTimeoutMs, (answer) => {
       this.#isPulling = false;
@@ -160,77 +170,115 @@ export class Bootstrapping {
     });
   }
 
+  /** Takes a step of a checkpoint, and applies what was pulled. Returns whether there is memory for more. */
+  #applyEntries(): boolean {
+    const { store } = this.#host.storage;
+    store.stepAlone();
+    store.commit(this.upTo);
+    return !store.lacksMemory;
+  }
+
   /** Handles the answer to a pull. Returns whether to pull again immediately. */
   #handlePulled(answer: Answer | null): boolean {
     if (this.state !== "pulling") return false;
-    const page = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result : null;
+    const part = answer?.kind === "result" && answer.result.kind === "pulled" ? answer.result.part : null;
     // Keep up with the old shard's members. After a cancellation no leader calls, and all the members that
     // this node knows might be replaced before it finds out.
     this.#addSources(answer?.voters ?? []);
     this.#unknownAnswers =
       answer?.kind === "failure" && answer.reason === "no-such-cluster" ? this.#unknownAnswers + 1 : 0;
     // If no source belongs to a shard, a delayed call has set up this node after its cluster was erased.
-    // Giving up is safe as long as the node has no rows, because no split can depend on it yet.
+    // Giving up is safe until the scan has ended, because no split can depend on the node yet.
     const isOrphan = this.upTo === 0 && this.#unknownAnswers >= this.#sources.length;
-    if (isOrphan || page?.isOver) {
-      this.#abandon();
-      return false;
-    }
-    if (page === null || page.upTo <= this.upTo || !page.entries.every(isIntact)) {
+    if (isOrphan || part?.kind === "over") this.#abandon();
+    else if (part?.kind === "released") this.#startBehind(part.term);
+    else if (part === null || !(part.kind === "chunk" ? this.#storeChunk(part) : this.#storeEntries(part))) {
       this.#misses += 1;
       return false;
     }
-    this.upTo = page.upTo;
-    if (page.leader === null) this.#host.storage.write(snapshotTo(page.upTo, page.entries));
-    else this.#initialize(page, page.leader);
     this.#endWaits();
-    return answer?.kind === "result" && (page.upTo < answer.index || this.#waits.size > 0);
+    return answer?.kind === "result" && (this.upTo < answer.index || this.#waits.size > 0);
+  }
+
+  /** Returns false if the chunk was damaged on its way. */
+  #storeChunk({ base, chunk, checksum }: Extract<PulledPart, { kind: "chunk" }>): boolean {
+    if (checksum !== copyChecksum(base, chunk)) return false;
+    const { storage } = this.#host;
+    const { next, asOf, data } = chunk;
+    const readableIndex = toIndex(Math.max(asOf, storage.store.stored.incomingCopy?.readableIndex ?? 0));
+    const copy: CopyWrite =
+      next === null
+        ? { kind: "end", base, readableIndex, data }
+        : { kind: "progress", copy: { baseIndex: base.index, next, readableIndex }, data };
+    storage.write({ ...noWrite, copy });
+    return true;
+  }
+
+  /** Returns false if there are none, or if one was damaged on its way. */
+  #storeEntries({ entries, leader }: Extract<PulledPart, { kind: "entries" }>): boolean {
+    const last = entries.at(-1);
+    if (last === undefined || !entries.every(isIntact)) return false;
+    // The old shard's changes of members mean nothing here.
+    const append = entries.map((one) => (one.kind === "configuration" ? noop(one.index, one.term) : one));
+    if (leader === null) this.#host.storage.write({ ...noWrite, append });
+    else this.#startAsleep(append, noop(toIndex(last.index + 1), last.term + 1), leader);
+    return true;
   }
 
   /**
-   * Turns the copied rows into a member's storage. All new nodes start with the same log, so all of it counts
-   * as committed. A no-op is added because a sleeping shard's log always ends with an entry of its leader's
-   * term.
+   * All new nodes start with the same log, so all of it counts as committed. A no-op is added because a
+   * sleeping shard's log always ends with an entry of its leader's term.
    */
-  #initialize({ entries, upTo }: Pulled, leader: NodeId): void {
-    const { storage } = this.#host;
-    const lastTerm = entries.at(-1)?.term ?? 0;
-    const index = toIndex(upTo + 1);
-    const term = lastTerm + 1;
-    storage.transaction(() => {
-      storage.write({
-        ...snapshotTo(upTo, entries, lastTerm),
-        hardState: { currentTerm: term, votedFor: leader },
-        sleep: { term, leader, index, round: 0 },
-        append: [createEntry(index, term, "noop", new Uint8Array(0))],
-      });
-      storage.start();
-    });
+  #startAsleep(entries: readonly Entry[], first: Entry, leader: NodeId): void {
+    const { index, term } = first;
     // The shard starts asleep, but its leader has to wake up and clear the logs that stay in the old shard.
     if (leader === this.#identity.id) this.#host.wakeAt(this.#host.now() + this.#options.heartbeatMs);
     // Followers need an alarm too. If the first leader is lost and no request arrives, handlers would stall.
     else if (this.#host.handlers.declarations.length > 0)
       this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
+    this.#initialize({
+      ...noWrite,
+      hardState: { currentTerm: term, votedFor: leader },
+      sleep: { term, leader, index, round: 0 },
+      append: [...entries, first],
+    });
+  }
+
+  /**
+   * Starts as an ordinary member that lags. Its log is a prefix of the one that a majority began with, so it
+   * can't win an election before it has caught up.
+   *
+   * But the first leader believes that all began with the whole log, and would never send the rest. That
+   * leader's term is at most one after the old shard's. So this node starts in a later one, which deposes it.
+   */
+  #startBehind(oldTerm: Term): void {
+    this.#host.wakeAt(this.#host.now() + this.#options.electionTimeoutMs);
+    this.#initialize({ ...noWrite, hardState: { currentTerm: oldTerm + 2, votedFor: null } });
+  }
+
+  #initialize(write: Write): void {
+    const { storage } = this.#host;
+    storage.transaction(() => {
+      storage.write(write);
+      storage.store.commit(this.upTo);
+      // The pulled entries may have trimmed records, and no task was running to schedule their erasure.
+      storage.store.requestErasure();
+      storage.start();
+    });
     this.state = "initialized";
     this.#onInitialized();
   }
 
+  /** Deletes some rows, and sets the alarm to continue if any are left. */
   #abandon(): void {
+    const { storage } = this.#host;
     const hardState = { currentTerm: 0, votedFor: null, isRemoved: true } as const;
     this.state = "abandoned";
-    this.#removeRows(hardState);
-    this.#endWaits();
-  }
-
-  /** Removes the newest rows atomically with `hardState`, and sets the alarm to continue if any are left. */
-  #removeRows(hardState: HardState | null): void {
-    this.upTo = toIndex(Math.max(0, this.upTo - REMOVED_MAX));
-    this.#host.storage.write({
-      ...snapshotTo(this.upTo, []),
-      hardState,
-      truncateFrom: toIndex(this.upTo + 1),
+    storage.transaction(() => {
+      this.#isEmptying = !storage.reset(this.#identity);
+      if (!this.#isEmptying) storage.write({ ...noWrite, hardState });
     });
-    if (this.upTo > 0) this.#host.wakeAt(this.#host.now());
+    if (this.#isEmptying) this.#host.wakeAt(this.#host.now());
   }
 
   #endWaits(): void {
@@ -238,10 +286,6 @@ export class Bootstrapping {
   }
 }
 
-/**
- * A write that adds rows to the snapshot and extends it to `index`. The term matters only in the final write.
- */
-function snapshotTo(index: Index, rows: readonly Entry[], term = 0): Write {
-  const snapshot = { metadata: { index, term, readableIndex: index }, rows };
-  return { hardState: null, sleep: null, truncateFrom: null, snapshot, append: [] };
-}
+const noWrite: Write = { hardState: null, sleep: null, truncateFrom: null, append: [] };
+
+const noop = (index: Index, term: Term): Entry => createEntry(index, term, "noop", new Uint8Array(0));

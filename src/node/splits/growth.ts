@@ -4,12 +4,14 @@
 //
 // Load is measured in writes rather than CPU time, because the clock in Workers stands still while code runs.
 
-import { holds, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
+import { hasSlot, maySplit, middleOf, type Slots, slotOfLog } from "../../core/log/slot.ts";
 import { NEVER } from "../../core/log/splits.ts";
 import type { Incarnation, LogView } from "../../core/log/view.ts";
+import { schema } from "../../core/state-machine/schema.ts";
+import { take } from "../../core/state-machine/typed-keys.ts";
+import { chargedBytes } from "../../core/state-machine/usage.ts";
 import type { Overload } from "../../protocol/transport/status.ts";
 import type { NodeDeps } from "../host.ts";
-import type { LogHead } from "../storage/contract.ts";
 import type { StorageLimit } from "../tasks/storage-limit.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 import type { Splitter } from "./splitter.ts";
@@ -54,9 +56,9 @@ export class Growth implements BackgroundTask {
   #evenWindows = 0;
   /** When the storage went above its threshold, on the wall clock. Null while it is below. */
   #largeSince: number | null;
-  /** The size of the storage when its halves were last found too uneven to split, or 0 if they were not. */
+  /** The least size of the storage since its halves were found too uneven to split, or 0 if they were not. */
   #unevenBytes: number;
-  #weighing: { readonly halves: Halves; after: string | null } | null = null;
+  #weighing: { readonly halves: Halves; readonly after: string } | null = null;
 
   constructor(deps: Deps, limit: StorageLimit, splitter: Splitter, hints: Hints) {
     this.#deps = deps;
@@ -95,7 +97,7 @@ export class Growth implements BackgroundTask {
   wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void {
     this.#writes += count;
     const incarnation = this.#hotWindows > 0 ? read() : null;
-    if (incarnation !== null) this.#halves[this.#halfOf(incarnation)] += count;
+    if (incarnation !== null) this.#halves[this.#halfOf(slotOfLog(incarnation))] += count;
   }
 
   tick(): void {
@@ -114,7 +116,8 @@ export class Growth implements BackgroundTask {
     const isOverHalf =
       raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.highWaterMark / 2;
     this.#largeSince = isOverHalf ? (this.#largeSince ?? host.now()) : null;
-    if (!isOverHalf) this.#unevenBytes = 0;
+    // Suppose that the one large log is trimmed, and others grow. That growth counts from the smaller size.
+    this.#unevenBytes = isOverHalf ? Math.min(this.#unevenBytes, this.#limit.gauge.bytes) : 0;
     // Every attempt copies rows, which is billed. So the pause doubles with each consecutive cancellation.
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
@@ -139,8 +142,8 @@ export class Growth implements BackgroundTask {
     );
   }
 
-  #halfOf(incarnation: Pick<Incarnation, "name" | "state">): 0 | 1 {
-    return slotOfLog(incarnation) < middleOf(this.#slots) ? 0 : 1;
+  #halfOf(slot: number): 0 | 1 {
+    return slot < middleOf(this.#slots) ? 0 : 1;
   }
 
   #endWindow(): void {
@@ -157,25 +160,29 @@ export class Growth implements BackgroundTask {
     this.#windowAt = now;
   }
 
-  /** Weighs the next page of logs. Returns true once all have been weighed and a split would help. */
+  /**
+   * Weighs the next logs, with their states and all else that would move with them. Returns true once all
+   * have been weighed and a split would help.
+   */
   #weigh(): boolean {
-    const { raft, storage } = this.#deps;
-    const upTo = raft.state.lastIndex;
-    this.#weighing ??= { halves: [0, 0], after: null };
+    const { latest } = this.#deps.storage;
+    this.#weighing ??= { halves: [0, 0], after: "" };
     const { halves, after } = this.#weighing;
-    const names = storage.names({ prefix: "", after, limit: WEIGHED_MAX, upTo });
-    for (const head of storage.heads(names, upTo))
-      if (holds(this.#slots, head.incarnation))
-        halves[this.#halfOf(head.incarnation)] += bytesInRows(head, storage.view(upTo));
-    this.#weighing = names.length < WEIGHED_MAX ? null : { halves, after: names.at(-1) ?? null };
+    const counters = take(schema.usage().scan(latest.map, schema.usage().after(after)), WEIGHED_MAX);
+    for (const [name, usage] of counters)
+      if (hasSlot(this.#slots, usage.slot))
+        halves[this.#halfOf(usage.slot)] += chargedBytes(usage) - archivedBytes(name, latest);
+    const last = counters[WEIGHED_MAX - 1];
+    this.#weighing = last === undefined ? null : { halves, after: last[0] };
     if (this.#weighing !== null) return false;
     this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;
     return isEven(halves);
   }
 }
 
-/** The bytes of a log's records that are neither trimmed nor archived. */
-function bytesInRows({ incarnation: { id, state }, tail }: LogHead, view: LogView): number {
-  const archived = state.archived > state.start ? view.batchAt(id, state.archived - 1) : null;
-  return tail.bytes - Math.max(state.trimmedBytes, archived?.bytes ?? 0);
+/** The bytes that a name is charged for, but that take no space on a node. */
+function archivedBytes(name: string, view: LogView): number {
+  const log = view.incarnation(name);
+  if (log === null || log.deleted || log.state.archived <= log.state.earliest) return 0;
+  return Math.max(0, (view.batchAt(log.id, log.state.archived - 1)?.bytes ?? 0) - log.state.trimmedBytes);
 }

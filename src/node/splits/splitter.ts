@@ -1,8 +1,8 @@
 // The leader's side of a split (decision 25). The leader writes these steps to its log:
 //
-// 1. `planned`: the new shard's nodes start to copy rows, while this shard still serves everything.
+// 1. `planned`: the new shard's nodes start to pull a copy, while this shard still serves everything.
 // 2. `split`: they have caught up, and own the upper half of the slots from this entry on.
-// 3. `released`: each of them has been initialized or replaced, so none needs this shard's rows any more.
+// 3. `released`: they are initialized, so this shard may compact its log again.
 // 4. `cleared`: the logs that belong to the other shard have been deleted here.
 //
 // A split can be `cancelled` only before the `split` step. The steps in the log say what is left to do, so a
@@ -16,12 +16,14 @@ import { encodePlan, encodeStep, NEVER, type Split, type SplitStep, stepKey } fr
 import { createCommand } from "../../core/log/state.ts";
 import type { Command } from "../../core/log/types.ts";
 import { bootstrapIdentity, isJoint, votersIn } from "../../core/raft/configuration.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../core/raft/copy-sender.ts";
 import type { Leader } from "../../core/raft/state.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { BootstrapAnswer, BootstrapRequest, SplitRefusal } from "../../protocol/transport/requests.ts";
 import type { SplitStatus } from "../../protocol/transport/status.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
+import { ERASURE } from "../store/deletions.ts";
 import type { BackgroundTask } from "../tasks/task.ts";
 
 type Deps = Pick<
@@ -40,7 +42,8 @@ interface Target {
   answer: BootstrapAnswer | null;
   /** The start of the latest call in which the node caught up with the commit index. */
   readyAt: number;
-  /** The highest index that the node has reported, and when it first did so. */
+  /** The furthest key and the highest index that the node has reported, and when either last grew. */
+  scannedTo: string;
   upTo: number;
   progressedAt: number;
 }
@@ -51,6 +54,7 @@ function newTarget(id: NodeId, now: number): Target {
     isCalling: false,
     answer: null,
     readyAt: Number.NEGATIVE_INFINITY,
+    scannedTo: "",
     upTo: 0,
     progressedAt: now,
   };
@@ -181,18 +185,14 @@ export class Splitter implements BackgroundTask {
   #advance(split: Split, leader: Leader): boolean {
     const step = this.#nextStep(split, leader);
     if (step !== "split") return step !== null && this.#write(split.at, step);
-    // New node 1 copies the first voter, and so on. The node that copies this leader leads the new shard.
+    // The new node in this leader's region leads the new shard.
     const first = Math.max(0, split.voters.indexOf(this.#deps.raft.state.id)) + 1;
     return this.#write(split.at, step, encodeStep(first));
   }
 
   #nextStep(split: Split, { peers, termStart }: Leader): SplitStep | null {
     const targets = this.#targets;
-    if (split.steps.split !== NEVER)
-      return targets.every((target) => this.#isBootstrapped(target)) ? "released" : null;
-    // A follower may have lost a row without noticing, so the new shard's first leader has to be the node
-    // that copies this leader. If this leader joined after the plan was made, there is no such node.
-    if (!split.voters.includes(this.#deps.raft.state.id)) return "cancelled";
+    if (split.steps.split !== NEVER) return this.#mayRelease() ? "released" : null;
     // The split would wait for a faulty member to store the plan, while its replacement waits for the split.
     if ([...peers.values()].some(({ fault }) => fault !== null)) return "cancelled";
     // A salvage must be able to find the new shard through any one surviving member. So each member must hold
@@ -201,12 +201,29 @@ export class Splitter implements BackgroundTask {
     const needed = Math.max(split.steps.planned, termStart);
     const isKnown = [...peers.values()].every(({ matchIndex }) => matchIndex >= needed);
     if (isKnown && targets.every((target) => this.#isReady(target))) return "split";
-    // In an idle shard, a node that has caught up gets no new rows. So being ready counts as progress too.
+    // In an idle shard, a node that has caught up gets no entries. So being ready counts as progress too.
     const times = isKnown
       ? targets.map(({ progressedAt, readyAt }) => Math.max(progressedAt, readyAt))
       : [this.#beganAt];
-    const isStuck = this.#deps.now() - Math.min(...times) > this.#deps.options.split.afterMs;
+    const isStuck = this.#deps.now() - Math.min(...times) > this.#waitMsMax(STALLED_AFTER_TIMEOUTS);
     return isStuck || targets.some(hasEnded) ? "cancelled" : null;
+  }
+
+  /**
+   * Suppose that a new node is cut off for days. If this shard waited, its log would fill the pin, and then
+   * it could accept no write. So in the end a majority will do, from which that node can catch up.
+   */
+  #mayRelease(): boolean {
+    const missing = this.#targets.filter((target) => !this.#isBootstrapped(target)).length;
+    const isOverdue = this.#deps.now() - this.#beganAt > this.#waitMsMax(1);
+    return missing === 0 || (2 * missing < this.#targets.length && isOverdue);
+  }
+
+  /** How long a split waits for a node. While it holds writes back, that is only some election timeouts. */
+  #waitMsMax(timeouts: number): number {
+    const { raft, storage, options } = this.#deps;
+    const heldMs = storage.store.waitsForCopy(raft) ? timeouts * options.electionTimeoutMs : Infinity;
+    return Math.min(heldMs, options.split.afterMs);
   }
 
   /** Whether a node has caught up recently, so that the logs that move will be unavailable only briefly. */
@@ -214,7 +231,7 @@ export class Splitter implements BackgroundTask {
     return this.#deps.now() - readyAt < this.#deps.options.electionTimeoutMs;
   }
 
-  /** Whether a node needs no more rows: it is initialized, or its shard has replaced it. */
+  /** Whether a node needs no more entries: it is initialized, or its shard has replaced it. */
   #isBootstrapped({ id, answer }: Target): boolean {
     const isReplaced = this.#members.some((members) => !members.includes(id));
     return isReplaced || answer?.state === "initialized";
@@ -256,9 +273,11 @@ export class Splitter implements BackgroundTask {
           // Wake the new shard, so that it replaces the node that will never be initialized. If that node was
           // meant to be its first leader, nothing else would wake it.
           host.ask({ shard, id, region }, { kind: "read-index" }, options.electionTimeoutMs, () => {});
-        const upTo = target.answer?.state === "pulling" ? target.answer.upTo : 0;
+        if (target.answer?.state !== "pulling") return;
+        const { upTo, scannedTo = "" } = target.answer;
         if (upTo >= request.index) target.readyAt = calledAt;
-        if (upTo <= target.upTo) return;
+        if (upTo <= target.upTo && scannedTo <= target.scannedTo) return;
+        target.scannedTo = scannedTo;
         target.upTo = upTo;
         target.progressedAt = now();
       }),
@@ -271,8 +290,7 @@ export class Splitter implements BackgroundTask {
     const { configuration, commitIndex, id: leader } = this.#deps.raft.state;
     const own = bootstrapIdentity(shardNameAt(clusterNameOf(shard), at), id, regions);
     const isSplit = steps.split !== NEVER;
-    // Each new node copies a different member, or the leader if that member is gone. A follower can lose a
-    // row without any checksum showing it. If two new nodes copied it, one bad copy would become a majority.
+    // Each new node first asks the member in its own region, or the leader if that member is gone.
     const source = configuration.voters.find((voter) => voter === split.voters[id - 1]) ?? leader;
     const members = votersIn(configuration).toSorted(
       (a, b) => Number(b.id === source) - Number(a.id === source),
@@ -283,19 +301,20 @@ export class Splitter implements BackgroundTask {
   }
 
   /**
-   * Deletes the next few logs that belong to the other shard, and compaction later removes their rows. The
-   * row of each deletion stays, and redirects requests for that name to the log's slot.
+   * Deletes the next few logs that belong to the other shard. The tombstone of each stays, and redirects
+   * requests for that name to the log's slot.
    */
   #clear({ at }: Split): void {
     const { raft, storage, splits, host, enter, propose } = this.#deps;
     const { lastIndex: upTo, commitIndex } = raft.state;
     if (commitIndex < this.#clearedIndex) return;
-    const names = storage.names({ prefix: "", after: this.#clearedTo, limit: CLEARED_MAX, upTo });
-    const view = storage.view(upTo);
+    const names = storage.latest.names({ prefix: "", after: this.#clearedTo, limit: CLEARED_MAX });
+    const view = storage.latest;
     const slots = splits.slotsAt(upTo);
-    for (const head of storage.heads(names, upTo)) {
+    for (const head of storage.latest.heads(names)) {
       if (holds(slots, head.incarnation)) continue;
-      const entry = deletion({ ...head, view, now: host.now() });
+      // The other shard may have erased this log by now.
+      const entry = { ...deletion({ ...head, view, now: host.now() }), derived: [ERASURE] };
       if (mustProposeAgain(propose({ by: "splitter", name: head.incarnation.name, entry }))) return;
     }
     this.#clearedTo = names.at(-1) ?? this.#clearedTo;
@@ -313,11 +332,8 @@ export class Splitter implements BackgroundTask {
 
   /** Proposes a command's entry, if it needs one. Returns false if Raft accepts no entry right now. */
   #execute(command: Command): boolean {
-    const { raft, storage, host, propose } = this.#deps;
-    // Verify the checksum of the steps first. If a damaged column hid a step, it would be written a second
-    // time.
-    storage.steps();
-    const decision = decide(command, storage.view(raft.state.lastIndex), host.now());
+    const { storage, host, propose } = this.#deps;
+    const decision = decide(command, storage.latest, host.now());
     if (decision.kind === "answer") return true;
     return !mustProposeAgain(propose({ by: "splitter", name: command.name, entry: decision.entry }));
   }

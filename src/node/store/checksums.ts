@@ -3,8 +3,8 @@
 import { concat, viewOf } from "../../core/log/bytes.ts";
 import { type Codec, packShared, unpack } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
-import { StorageError } from "../storage/contract.ts";
-import type { SqlValue } from "../storage/database.ts";
+import type { SqlValue } from "./database.ts";
+import { StorageError } from "./errors.ts";
 
 const CHECKSUM_BYTES = 4;
 

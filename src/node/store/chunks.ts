@@ -1,9 +1,9 @@
 /** The one scan behind all copies of the map. `core/raft/copy.ts` says why the map may change meanwhile. */
 
 import { pack, toBytes, toList, toText, unpack } from "../../core/log/packed.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import type { Chunk } from "../../core/raft/copy.ts";
 import type { Entry, Index } from "../../core/raft/types.ts";
-import { AFTER_KEYS, type KeyValue, type MapView } from "./keys.ts";
 import { itemBytes } from "./page.ts";
 
 /** A map, and the last entry that it has applied. */
@@ -12,14 +12,23 @@ interface AppliedMap {
   readonly appliedIndex: Index;
 }
 
-/** The keys from `start` on that fit into `bytesMax`, and at least one. Throws `StorageError`. */
-export function scanChunk({ map, appliedIndex: asOf }: AppliedMap, start: string, bytesMax: number): Chunk {
+/**
+ * The keys from `start` on that fit into `bytesMax`, and at least one. Those that are not wanted count too,
+ * so that a step stays short. Throws `StorageError`.
+ */
+export function scanChunk(
+  { map, appliedIndex: asOf }: AppliedMap,
+  start: string,
+  bytesMax: number,
+  isWanted: (key: string) => boolean = () => true,
+): Chunk {
   const items: KeyValue[] = [];
   let bytes = 0;
   for (const item of map.scan(start, AFTER_KEYS)) {
+    const isFirst = bytes === 0;
     bytes += itemBytes(item);
-    if (bytes > bytesMax && items.length > 0) return { start, next: item[0], asOf, data: pack(items) };
-    items.push(item);
+    if (bytes > bytesMax && !isFirst) return { start, next: item[0], asOf, data: pack(items) };
+    if (isWanted(item[0])) items.push(item);
   }
   return { start, next: null, asOf, data: pack(items) };
 }

@@ -4,15 +4,16 @@
  * directory is one more row. It lists the extents in order, and changes only when one is filled or freed.
  *
  * Invariants, which make a lost or stale row show:
- * - All rows of an extent exist. An unused one is blank, or has a number from an earlier use.
+ * - The row after the last one exists, and so do all before it. An unused one is blank, or has a number from
+ *   an earlier use. A new extent gets one row with each write, so that no single request pays for 64.
  * - The last extent is never full, because its last row is written together with the next directory.
  */
 
-import { listOf, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { listOf, nullable, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
-import { column, firstValue, type Sql } from "../storage/database.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
+import { firstValue, type Sql, type SqlValue } from "./database.ts";
 
 export const EXTENT_ROWS = 64;
 
@@ -54,9 +55,11 @@ interface Directory {
   readonly spares: readonly number[];
   /** The index of the running erasure, and of the next. */
   readonly erasures: readonly Index[];
+  /** When the node wants to begin another, in ms since the epoch. */
+  readonly erasureDueAt: number | null;
 }
 
-const headerCodec = tuple<RowHeader>({
+export const headerCodec = tuple<RowHeader>({
   number: toNatural,
   from: toRaftIndex,
   count: toNatural,
@@ -71,6 +74,7 @@ const directoryCodec = tuple<Directory>({
   extents: listOf(tuple<Extent>({ id: toNatural, from: toNatural })),
   spares: listOf({ read: toNatural, write: (id) => id }),
   erasures: listOf({ read: toRaftIndex, write: (index) => index }),
+  erasureDueAt: nullable(toNatural),
 });
 
 const blank = { number: 0, from: toIndex(0), count: 0, offset: 0, bytes: 0, dataChecksum: 0 };
@@ -85,6 +89,9 @@ export class LogRows {
   /** The headers of the extents that were needed so far, by `extentStart`. */
   readonly #headers = new Map<number, RowHeader[]>();
   #next: number;
+  /** The rows before this number exist. */
+  #allocated: number;
+  #scrubbed: number | null = null;
 
   constructor(sql: Sql) {
     this.#sql = sql;
@@ -92,8 +99,10 @@ export class LogRows {
     this.#directory = readChecked(directoryCodec, stored, "the log's directory");
     const { first, extents } = this.#directory;
     const start = extentStart(first) + (extents.length - 1) * EXTENT_ROWS;
-    const used = this.#headersAround(start).findLastIndex(({ number }) => number >= start) + 1;
-    if (used === EXTENT_ROWS) throw damage("the log's directory is stale");
+    const headers = this.#headersAround(start);
+    const used = headers.findLastIndex(({ number }) => number >= start) + 1;
+    if (used === headers.length) throw damage("the end of the log is missing");
+    this.#allocated = start + headers.length;
     this.#next = start + used;
     for (let number = Math.max(first, start); number < this.#next; number += 1) this.header(number);
   }
@@ -107,11 +116,12 @@ export class LogRows {
       extents: [{ id: 0, from: 0 }],
       spares: [],
       erasures: [],
+      erasureDueAt: null,
     };
-    sql.exec("CREATE TABLE wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
-    sql.exec("CREATE TABLE wal_directory (data BLOB)");
+    sql.exec("CREATE TABLE IF NOT EXISTS wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
+    sql.exec("CREATE TABLE IF NOT EXISTS wal_directory (data BLOB)");
     sql.exec("INSERT INTO wal_directory VALUES (?)", withChecksum(directoryCodec, directory));
-    allocate(sql, 0);
+    for (let slot = 0; slot < EXTENT_ROWS; slot += 1) allocate(sql, slot);
   }
 
   get compacted(): CompactionPoint {
@@ -126,7 +136,7 @@ export class LogRows {
     return this.header(this.#next - 1);
   }
 
-  /** Whether the next `push` is a single statement, which needs no transaction. */
+  /** Whether the next `push` stays within its extent, and so needs no transaction. */
   get hasRoom(): boolean {
     return (this.#next + 1) % EXTENT_ROWS !== 0;
   }
@@ -137,11 +147,9 @@ export class LogRows {
     return header;
   }
 
-  data({ number, dataChecksum }: RowHeader): Uint8Array {
-    const stored = firstValue(this.#sql, "SELECT data FROM wal WHERE slot = ?", this.#slotOf(number));
-    const data = typeof stored === "object" && stored !== null ? new Uint8Array(stored) : null;
-    if (data === null || crc32c(data) !== dataChecksum) throw damage(`row ${number} of the log is damaged`);
-    return data;
+  data(header: RowHeader): Uint8Array {
+    const query = "SELECT data FROM wal WHERE slot = ?";
+    return checkedData(header, firstValue(this.#sql, query, this.#slotOf(header.number)));
   }
 
   /**
@@ -175,6 +183,7 @@ export class LogRows {
       bytes: data.length,
       dataChecksum: crc32c(data),
     };
+    if (this.hasRoom) this.#ensureExists(number + 1);
     const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ? RETURNING slot";
     const slot = firstValue(this.#sql, update, withChecksum(headerCodec, header), data, this.#slotOf(number));
     // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
@@ -191,9 +200,16 @@ export class LogRows {
     const from = Math.min(...used.map((row) => row.from));
     const full = extents.map((extent) => (extent === extents.at(-1) ? { ...extent, from } : extent));
     const id = spares[0] ?? 1 + Math.max(...extents.map((extent) => extent.id));
-    if (spares.length === 0) allocate(this.#sql, id);
+    if (spares.length > 0) this.#allocated += EXTENT_ROWS;
     this.#headers.set(this.#next, []);
     this.#write({ extents: [...full, { id, from: 0 }], spares: spares.slice(1) });
+    this.#ensureExists(this.#next);
+  }
+
+  #ensureExists(number: number): void {
+    if (number < this.#allocated) return;
+    allocate(this.#sql, this.#slotOf(number));
+    this.#allocated = number + 1;
   }
 
   /** Frees the rows before the number `first`. */
@@ -226,9 +242,26 @@ export class LogRows {
     return this.#directory.erasures;
   }
 
+  get erasureDueAt(): number | null {
+    return this.#directory.erasureDueAt;
+  }
+
   /** Needs no transaction. */
-  setErasures(erasures: readonly Index[]): void {
-    this.#write({ erasures });
+  setErasures(erasures: readonly Index[], erasureDueAt = this.erasureDueAt): void {
+    this.#write({ erasures, erasureDueAt });
+  }
+
+  /** Verifies the next row in use on the disk, and returns its size. `seed` chooses where to begin. */
+  scrub(seed: number): number {
+    const { first } = this.#directory;
+    const wanted = this.#scrubbed === null ? first + (seed % (this.#next - first)) : this.#scrubbed + 1;
+    const number = wanted >= first && wanted < this.#next ? wanted : first;
+    const query = "SELECT header, data FROM wal WHERE slot = ?";
+    const [row] = this.#sql.exec(query, this.#slotOf(number)).toArray();
+    const header = readChecked(headerCodec, row?.header, `row ${number} of the log`);
+    if (header.number !== number) throw damage(`row ${number} of the log is stale`);
+    this.#scrubbed = number;
+    return checkedData(header, row?.data).length;
   }
 
   /** Clears the unused rows before the first row and after the last one, in their two extents. */
@@ -265,17 +298,23 @@ export class LogRows {
     const known = this.#headers.get(start);
     if (known !== undefined) return known;
     const slot = this.#slotOf(start);
-    const query = "SELECT header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
-    const stored = column(this.#sql, query, slot, slot + EXTENT_ROWS);
-    if (stored.length < EXTENT_ROWS) throw damage("a row of the log is missing");
-    const headers = stored.map((header) => readChecked(headerCodec, header, "a header in the log"));
+    const query = "SELECT slot, header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
+    const stored = this.#sql.exec(query, slot, slot + EXTENT_ROWS).toArray();
+    const isLast = this.#extentOf(start) === this.#directory.extents.length - 1;
+    if (stored.some((row, at) => row.slot !== slot + at) || (!isLast && stored.length < EXTENT_ROWS))
+      throw damage("a row of the log is missing");
+    const headers = stored.map(({ header }) => readChecked(headerCodec, header, "a header in the log"));
     this.#headers.set(start, headers);
     return headers;
   }
 }
 
-function allocate(sql: Sql, extent: number): void {
-  const header = withChecksum(headerCodec, blank);
-  for (let at = 0; at < EXTENT_ROWS; at += 1)
-    sql.exec("INSERT INTO wal VALUES (?, ?, x'')", extent * EXTENT_ROWS + at, header);
+function checkedData({ number, dataChecksum }: RowHeader, stored: SqlValue | undefined): Uint8Array {
+  const data = typeof stored === "object" && stored !== null ? new Uint8Array(stored) : null;
+  if (data === null || crc32c(data) !== dataChecksum) throw damage(`row ${number} of the log is damaged`);
+  return data;
+}
+
+function allocate(sql: Sql, slot: number): void {
+  sql.exec("INSERT INTO wal VALUES (?, ?, x'')", slot, withChecksum(headerCodec, blank));
 }

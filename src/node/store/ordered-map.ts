@@ -9,22 +9,17 @@
  * erased. No bound may keep that name.
  */
 
+import type { KeyRange, MapChange } from "../../core/log/map-change.ts";
 import { toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
+import { Memtable } from "../../core/map/memtable.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
-import { type Database, firstValue, type Sql } from "../storage/database.ts";
+import type { StoreOptions } from "../../core/store-options.ts";
 import { readChecked, withChecksum } from "./checksums.ts";
-import { AFTER_KEYS, type KeyValue, type MapChange, type MapView } from "./keys.ts";
+import { type Database, firstValue, type Sql } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
-import { Memtable } from "./memtable.ts";
 import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
 import { type CopyTarget, PageTable } from "./page-table.ts";
-
-export interface MapOptions {
-  /** The largest page with more than one key. */
-  readonly pageBytes: number;
-  /** A step ends once it has read or written about this much. */
-  readonly stepBytes: number;
-}
 
 /** The pages have all changes up to `complete`, some up to `begun`, and no later one. */
 export interface CheckpointIndexes {
@@ -33,6 +28,10 @@ export interface CheckpointIndexes {
 }
 
 const indexesCodec = tuple<CheckpointIndexes>({ complete: toRaftIndex, begun: toRaftIndex });
+
+/** Throws `StorageError`. */
+export const readCheckpoint = (sql: Sql): CheckpointIndexes =>
+  readChecked(indexesCodec, firstValue(sql, "SELECT data FROM checkpoint"), "the checkpoint");
 
 /**
  * The most places that one step rewrites. Scattered pages take the longest for their bytes, and a step can
@@ -48,26 +47,29 @@ interface Checkpoint {
 
 export class OrderedMap implements MapView {
   readonly #database: Pick<Database, "sql" | "transactionSync">;
-  readonly #options: MapOptions;
+  readonly #options: StoreOptions;
   readonly #pages: PageTable;
   #recent: Memtable;
   #checkpoint: Checkpoint | null = null;
   #indexes: CheckpointIndexes;
 
   /** The caller must apply the changes after `indexes.complete` up to `indexes.begun` before any read. */
-  constructor(database: Pick<Database, "sql" | "transactionSync">, memory: StoreMemory, options: MapOptions) {
+  constructor(
+    database: Pick<Database, "sql" | "transactionSync">,
+    memory: StoreMemory,
+    options: StoreOptions,
+  ) {
     this.#database = database;
     this.#options = options;
     this.#pages = new PageTable(database.sql, memory);
     this.#recent = new Memtable(this.#pages);
-    const stored = firstValue(database.sql, "SELECT data FROM checkpoint");
-    this.#indexes = readChecked(indexesCodec, stored, "the checkpoint");
+    this.#indexes = readCheckpoint(database.sql);
   }
 
   static create(sql: Sql): void {
     const none = { complete: toIndex(0), begun: toIndex(0) };
     PageTable.create(sql);
-    sql.exec("CREATE TABLE checkpoint (data BLOB)");
+    sql.exec("CREATE TABLE IF NOT EXISTS checkpoint (data BLOB)");
     sql.exec("INSERT INTO checkpoint VALUES (?)", withChecksum(indexesCodec, none));
   }
 
@@ -122,6 +124,17 @@ export class OrderedMap implements MapView {
       this.#recent.base = this.#pages;
       this.#checkpoint = null;
     });
+  }
+
+  /** About how much the pages have of a range. A few pages count as nothing: they may have other keys. */
+  bytesIn(range: KeyRange): number {
+    const bytes = this.#pages.bytesAround(range);
+    return bytes > 3 * this.#options.pageBytes ? bytes : 0;
+  }
+
+  /** See `PageTable.scrub`. */
+  scrub(seed: number): number {
+    return this.#pages.scrub(seed);
   }
 
   get copyTarget(): CopyTarget {

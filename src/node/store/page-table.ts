@@ -5,20 +5,26 @@
  * is lost. It never means that the key is absent.
  */
 
+import type { KeyRange } from "../../core/log/map-change.ts";
+import { keyTree } from "../../core/map/key-tree.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import { invariant } from "../../core/raft/types.ts";
-import type { Sql, SqlValue } from "../storage/database.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
-import { AFTER_KEYS, type KeyValue, keyTree, type MapView } from "./keys.ts";
+import { firstValue, type Sql, type SqlValue } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
 import { MapPage, pageCodec, paginate } from "./page.ts";
 
 /** What the receiver of a copy does with its pages. */
 export type CopyTarget = Pick<PageTable, "isEmpty" | "dropSome" | "append">;
 
+/** A larger range counts as this many pages, so that measuring it stays short. */
+const MEASURED_PAGES_MAX = 4_096;
+
 export class PageTable implements MapView {
   readonly #sql: Sql;
   readonly #memory: StoreMemory;
   readonly #cached = keyTree<MapPage>();
+  #scrubbedFrom: string | null = null;
 
   constructor(sql: Sql, memory: StoreMemory) {
     this.#sql = sql;
@@ -27,7 +33,7 @@ export class PageTable implements MapView {
 
   static create(sql: Sql): void {
     // `WITHOUT ROWID` would save a row for each new page, but a search would read whole pages on its way.
-    sql.exec("CREATE TABLE pages (start TEXT PRIMARY KEY, data BLOB)");
+    sql.exec("CREATE TABLE IF NOT EXISTS pages (start TEXT PRIMARY KEY, data BLOB)");
     insert(sql, MapPage.of("", AFTER_KEYS, []));
   }
 
@@ -116,12 +122,39 @@ export class PageTable implements MapView {
     this.replace([last], paginate(last.from, last.until, [...kept, ...items], pageBytes));
   }
 
+  /** The size of the pages that overlap a range. SQLite knows it without reading their data. */
+  bytesAround({ from, until }: KeyRange): number {
+    const query = `SELECT total(bytes) FROM (SELECT length(data) AS bytes FROM pages
+      WHERE start >= (SELECT max(start) FROM pages WHERE start <= ?) AND start < ?
+      LIMIT ${MEASURED_PAGES_MAX})`;
+    return firstValue<number>(this.#sql, query, from, until) ?? 0;
+  }
+
+  /**
+   * Verifies a page on the disk, and returns its size. `seed` chooses where to begin. It goes backwards, so
+   * that even the first call can find a lost page.
+   */
+  scrub(seed: number): number {
+    const query =
+      "SELECT start FROM pages WHERE rowid > ? % (SELECT max(rowid) FROM pages) ORDER BY rowid LIMIT 1";
+    const end = (this.#scrubbedFrom ?? firstValue<string>(this.#sql, query, seed)) || AFTER_KEYS;
+    const { from, until, bytes } = this.#readUncached("<", end);
+    if (until < end) throw damage("a page is missing");
+    this.#scrubbedFrom = from;
+    return bytes;
+  }
+
   #read(comparison: "<" | "<=", key: string): MapPage {
+    const page = this.#readUncached(comparison, key);
+    this.#cache(page);
+    return page;
+  }
+
+  #readUncached(comparison: "<" | "<=", key: string): MapPage {
     const query = `SELECT start, data FROM pages WHERE start ${comparison} ? ORDER BY start DESC LIMIT 1`;
     const [row] = this.#sql.exec<{ start: SqlValue; data: SqlValue }>(query, key).toArray();
     const page = new MapPage(readChecked(pageCodec, row?.data, "a page"));
     if (page.from !== row?.start) throw damage("a page is in the wrong row");
-    this.#cache(page);
     return page;
   }
 

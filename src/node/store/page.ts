@@ -2,7 +2,7 @@
 
 import { ByteWriter, viewOf } from "../../core/log/bytes.ts";
 import { toBytes, toText, tuple } from "../../core/log/packed.ts";
-import type { KeyValue, MapView } from "./keys.ts";
+import type { KeyValue, MapView } from "../../core/map/keys.ts";
 
 /** The stored form. Its checksum covers both bounds, so a page proves that a key between them is absent. */
 export interface StoredPage {
@@ -141,23 +141,31 @@ export function paginate(
   return [...pages, MapPage.of(pages.at(-1)?.until ?? from, until, items.slice(first))];
 }
 
-/**
- * Where the page that begins at `first` should end: at the shortest separator that leaves neither side small
- * (Bayer and Unterauer, "Prefix B-trees", 1977). Keys with a common prefix, such as those of one log, then
- * tend to share a page. So a change to several of them writes one row.
- */
+/** Where the page that begins at `first` should end: at the best separator that leaves neither side small. */
 function bestCut(items: readonly KeyValue[], first: number, restBytes: number, bytesMax: number): number {
-  let best = { at: first + 1, length: Infinity };
+  let best = { at: first + 1, cost: Infinity };
   let bytes = 0;
   for (let at = first + 1; at < items.length; at += 1) {
     const item = items[at - 1];
     bytes += item ? itemBytes(item) : 0;
     if (bytes > bytesMax) break;
     const isBalanced = Math.min(bytes, restBytes - bytes) >= SMALL_SHARE * bytesMax;
-    const length = isBalanced ? separatorAt(items, at).length : Infinity;
-    if (length <= best.length) best = { at, length };
+    const cost = isBalanced ? costOfCut(separatorAt(items, at)) : Infinity;
+    if (cost <= best.cost) best = { at, cost };
   }
   return best.at;
+}
+
+/**
+ * Keys are paths, and those under the same two names change together, such as a log's under `l/13/`. So a cut
+ * between two such groups is best, at a short separator (Bayer and Unterauer, "Prefix B-trees", 1977).
+ *
+ * Inside a group it is the other way round. The shortest separators there lie between its families, such as
+ * a log's newest batch and its tail. With a cut there, each append would change two pages from then on.
+ */
+function costOfCut(separator: string): number {
+  const isInsideGroup = separator.indexOf("/") !== separator.lastIndexOf("/");
+  return isInsideGroup ? Number.MAX_SAFE_INTEGER - separator.length : separator.length;
 }
 
 /** The shortest prefix of a key that sorts after the key before it. */

@@ -16,11 +16,15 @@ import {
 } from "../../core/log/packed.ts";
 import type { IncomingCopy } from "../../core/raft/copy.ts";
 import type { Entry, HardState, Index, SleepState } from "../../core/raft/types.ts";
+import { readChecked } from "./checksums.ts";
+import { firstValue, type Sql } from "./database.ts";
 
 /** What changes often. Each row of the log repeats it, so it costs no row of its own. */
 export interface RowState {
   readonly hardState: HardState;
   readonly sleepState: SleepState | null;
+  /** What a sleeping leader wants to know when it wakes. Null while the node is awake. */
+  readonly hints: string | null;
 }
 
 const hardStateCodec = tuple<Omit<HardState, "isRemoved"> & { readonly isRemoved: boolean }>({
@@ -39,17 +43,22 @@ const sleepStateCodec: Codec<Required<SleepState> | null> = nullable(
   }),
 );
 
-export const encodeRowState = ({ hardState, sleepState }: RowState): Uint8Array =>
+export const encodeRowState = ({ hardState, sleepState, hints }: RowState): Uint8Array =>
   pack([
     hardStateCodec.write({ isRemoved: false, ...hardState }),
     sleepStateCodec.write(sleepState && { absent: [], ...sleepState }),
+    hints,
   ]);
 
 /** Throws `CodecError`. */
 export function decodeRowState(bytes: Uint8Array): RowState {
-  const [hard, sleep] = unpack(bytes);
+  const [hard, sleep, hints] = unpack(bytes);
   const { isRemoved, ...vote } = hardStateCodec.read(hard);
-  return { hardState: isRemoved ? { ...vote, isRemoved } : vote, sleepState: sleepStateCodec.read(sleep) };
+  return {
+    hardState: isRemoved ? { ...vote, isRemoved } : vote,
+    sleepState: sleepStateCodec.read(sleep),
+    hints: nullable(toText).read(hints),
+  };
 }
 
 /** What changes only with the members, or during a copy. It has a row of its own. */
@@ -71,3 +80,7 @@ export const raftMetadataCodec = tuple<RaftMetadata>({
   ),
   readableIndex: toRaftIndex,
 });
+
+/** Throws `StorageError`. */
+export const readRaftMetadata = (sql: Sql): RaftMetadata =>
+  readChecked(raftMetadataCodec, firstValue(sql, "SELECT data FROM raft_metadata"), "Raft's metadata");

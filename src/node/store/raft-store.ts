@@ -5,32 +5,45 @@
  * `commit`. In the background, it calls `step`. If one of them throws, it opens this and the core again.
  */
 
+import type { MapView } from "../../core/map/keys.ts";
 import type { RaftInit } from "../../core/raft/boot.ts";
 import { type CopyWrite, type MapReader, SCAN_START } from "../../core/raft/copy.ts";
 import type { Progress } from "../../core/raft/progress.ts";
 import { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import { type Entry, type Index, type LogReader, toIndex } from "../../core/raft/types.ts";
-import { type Database, firstValue } from "../storage/database.ts";
-import { readChecked, withChecksum } from "./checksums.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../core/store-options.ts";
+import { BackupPins } from "./backup-pins.ts";
+import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
-import type { MapView } from "./keys.ts";
+import { column, type Database, type Sql } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
-import { type CopyOptions, PulledCopy } from "./pulled-copy.ts";
-import { decodeRowState, encodeRowState, type RaftMetadata, raftMetadataCodec } from "./raft-state.ts";
-import { defaultStoreOptions, type StateMachine, Store, type StoreOptions } from "./store.ts";
+import {
+  decodeRowState,
+  encodeRowState,
+  type RaftMetadata,
+  type RowState,
+  raftMetadataCodec,
+  readRaftMetadata,
+} from "./raft-state.ts";
+import { type ErasureWait, type MemberPin, type StateMachine, Store } from "./store.ts";
 
-export type RaftStoreOptions = StoreOptions & CopyOptions;
+/** What a node knows about Raft when it starts. */
+export interface StoredRaft extends RowState, Pick<RaftInit, "lastIndex" | "lastTerm" | "snapshot"> {
+  readonly incomingCopy: RaftMetadata["incomingCopy"];
+}
 
-export const defaultRaftStoreOptions: RaftStoreOptions = {
-  ...defaultStoreOptions,
-  chunkBytes: defaultStoreOptions.stepBytes,
-  pinBytesMax: 268_435_456,
-  pinIdleMsMax: 60_000,
-};
+/** The writes that consensus asks for, and the hints that the node keeps with a sleep state. */
+export interface Write extends Persist {
+  readonly hints?: string;
+}
 
-/** What the core needs besides its storage. */
-type RaftSettings = Pick<RaftInit, "id" | "options" | "base" | "continues" | "random" | "trace">;
+/** How many rows of a table one `deleteSome` deletes. Each may hold a megabyte. */
+const DELETED_ROWS_MAX = 500;
+
+/** What the core needs besides its storage. A tombstone overrides the stored `hardState`. */
+type RaftSettings = Pick<RaftInit, "id" | "options" | "base" | "continues" | "random" | "trace"> &
+  Partial<Pick<RaftInit, "hardState">>;
 
 type Consensus = Pick<Raft, "state" | "compact">;
 
@@ -42,47 +55,63 @@ const isUp = ({ isAbsent, fault }: Progress): boolean => !isAbsent && fault === 
 
 export class RaftStore {
   readonly #database: Database;
-  readonly #options: RaftStoreOptions;
+  readonly #options: StoreOptions;
   readonly #store: Store;
+  readonly #backups = new BackupPins();
   #metadata: RaftMetadata;
-  #pulled: readonly PulledCopy[] = [];
+  #slowest: Index | null = null;
+  #heldIndex = (): Index | null => null;
 
   /** Writes nothing. Throws `StorageError`. */
-  constructor(
-    database: Database,
-    machine: StateMachine,
-    memory: StoreMemory,
-    options = defaultRaftStoreOptions,
-  ) {
+  constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
     this.#database = database;
     this.#options = options;
     this.#store = new Store(database, machine, memory, options);
-    const stored = firstValue(database.sql, "SELECT data FROM raft_metadata");
-    this.#metadata = readChecked(raftMetadataCodec, stored, "Raft's metadata");
+    this.#metadata = readRaftMetadata(database.sql);
   }
 
   static create(database: Database): void {
     const metadata = { configurations: [], incomingCopy: null, readableIndex: toIndex(0) };
-    const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null };
+    const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
     database.transactionSync(() => {
       Store.create(database, encodeRowState(state));
-      database.sql.exec("CREATE TABLE raft_metadata (data BLOB)");
+      database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
       database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
     });
   }
 
-  /** Starts the core from what is stored. */
-  boot(settings: RaftSettings, now: number): Raft {
+  /** Deletes some rows without reading them. Returns false once none are left, and `create` may follow. */
+  static deleteSome(sql: Sql): boolean {
+    return ["wal", "pages", "wal_directory", "checkpoint", "raft_metadata"].some((table) => {
+      const some = `SELECT rowid FROM ${table} LIMIT ${DELETED_ROWS_MAX}`;
+      return (
+        column(sql, `DELETE FROM ${table} WHERE rowid IN (${some}) RETURNING 1`).length === DELETED_ROWS_MAX
+      );
+    });
+  }
+
+  get stored(): StoredRaft {
     const { log } = this.#store;
     const { incomingCopy, readableIndex } = this.#metadata;
-    const stored = {
+    return {
       ...decodeRowState(log.state),
       lastIndex: log.lastIndex,
       lastTerm: log.term(log.lastIndex) ?? 0,
       snapshot: { ...log.compacted, readableIndex },
       incomingCopy,
     };
-    return new Raft({ ...settings, ...stored, log: this.logReader, map: this.#mapReader() }, now);
+  }
+
+  /** Starts the core from what is stored. A host that delays writes passes a `log` that shows them. */
+  boot(settings: RaftSettings, now: number, log = this.logReader): Raft {
+    const { hints: _, ...stored } = this.stored;
+    return new Raft({ ...stored, ...settings, log, map: this.#mapReader() }, now);
+  }
+
+  /** Like `map`, for a reader who applies the rest of the log on top. So the log only has to reach E. */
+  get baseMap(): MapView | null {
+    const { incomingCopy, readableIndex } = this.#metadata;
+    return incomingCopy === null && this.#store.log.lastIndex >= readableIndex ? this.#store.map : null;
   }
 
   /** Null from the first chunk of a copy until E is applied. No read and no task may run meanwhile. */
@@ -96,13 +125,39 @@ export class RaftStore {
     return this.#metadata.incomingCopy === null && this.#store.lacksMemory;
   }
 
-  /** The rest of the store's interface, which is the same during a copy. */
-  get store(): Omit<Store, "map" | "lacksMemory" | "write" | "commit" | "step" | "copyTarget" | "restartAt"> {
+  get isBacklogged(): boolean {
+    return this.#metadata.incomingCopy === null && this.#store.isBacklogged;
+  }
+
+  /** A map that is half dropped has gaps. */
+  scrub(pages: number, rows: number, seed: number): void {
+    if (this.#metadata.incomingCopy === null) this.#store.scrub(pages, rows, seed);
+  }
+
+  // These are the same as in `Store`, even during a copy.
+
+  get log(): Store["log"] {
+    return this.#store.log;
+  }
+
+  get appliedIndex(): Index {
+    return this.#store.appliedIndex;
+  }
+
+  get isErasing(): boolean {
+    return this.#store.isErasing;
+  }
+
+  get space(): Pick<Store, "roomBytes" | "obsoleteBytes" | "trailingBytes" | "deletions" | "replaySize"> {
     return this.#store;
   }
 
+  readonly requestCheckpoint = (): void => this.#store.requestCheckpoint();
+  readonly requestErasure = (): void => this.#store.requestErasure();
+  readonly prepareSleep = (): void => this.#store.prepareSleep();
+
   /** Stores all of it or none of it. */
-  write(persist: Persist): void {
+  write(persist: Write): void {
     const { copy } = persist;
     const configurations = this.#configurationsAfter(persist);
     if (copy === undefined && configurations === null) {
@@ -125,20 +180,63 @@ export class RaftStore {
    * Does a bounded part of the background work, and returns false if there was none. This is an input to the
    * core, which learns how far the log is compacted.
    */
-  step(raft: Consensus, now: number, isErasureOverdue = false): boolean {
-    this.#closePulledCopies(raft, now);
+  step(raft: Consensus, now: number, erasureWaitsFor: ErasureWait = "members-up"): boolean {
+    this.#backups.expire(now, (index) => index < this.log.compacted.index || this.#isFull(index));
     const { incomingCopy } = this.#metadata;
     const { stepBytes } = this.#options;
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
     if (incomingCopy !== null)
       return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
-    // A leader that was just elected or woken does not know what an absent member has. It may need all.
-    const oldest = this.#store.log.compacted.index;
-    const members = peersOf(raft).map((peer) => ({ index: peer.matchIndex || oldest, isUp: isUp(peer) }));
-    const copy = toIndex(Math.min(this.#store.appliedIndex, ...this.#pins(raft)));
-    const hasWorked = this.#store.step({ copy, members, isErasureOverdue });
+    const members = this.#members(raft);
+    const copy = toIndex(Math.min(this.#store.appliedIndex, this.#backups.index, ...this.#pins(raft)));
+    const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
     raft.compact(this.#store.log.compacted.index);
     return hasWorked;
+  }
+
+  /** The last entry that all members have, as far as this node knows. */
+  slowestIndex(raft: Consensus): Index {
+    return toIndex(Math.min(raft.state.lastIndex, ...this.#members(raft).map(({ index }) => index)));
+  }
+
+  /**
+   * Takes the leader's `slowestIndex`. Suppose that a member returns after some minutes, and the leader dies
+   * just then. If only that leader had kept the entries, nothing could commit until a whole copy had ended.
+   */
+  heardSlowest(index: Index): void {
+    this.#slowest = index;
+  }
+
+  #members(raft: Consensus): readonly MemberPin[] {
+    if (raft.state.role.name !== "leader")
+      return this.#slowest === null ? [] : [{ index: this.#slowest, isUp: false }];
+    // A leader that was just elected or woken does not know what an absent member has. It may need all.
+    const oldest = this.#store.log.compacted.index;
+    return peersOf(raft).map((peer) => ({ index: peer.matchIndex || oldest, isUp: isUp(peer) }));
+  }
+
+  /** Like `step`, for a node that has a copy but is no member yet. Nobody needs its entries. */
+  stepAlone(): void {
+    this.#store.step();
+  }
+
+  /**
+   * Adds a pin that follows from the replicated state, and so outlasts restarts and elections. Copies to
+   * members begin there too. Otherwise the held entries could be lost, as each member in turn got a copy.
+   */
+  holdFrom(index: () => Index | null): void {
+    this.#heldIndex = index;
+  }
+
+  /** A restart can go back to before the end of a hold, when the log is compacted already. */
+  get #held(): readonly Index[] {
+    const index = this.#heldIndex();
+    return index === null || index < this.#store.log.compacted.index ? [] : [index];
+  }
+
+  /** Whether a leader may propose. Otherwise its log, or its view of that log, would grow without a limit. */
+  takesEntries(raft: Consensus): boolean {
+    return !this.isBacklogged && !this.waitsForCopy(raft);
   }
 
   /**
@@ -149,26 +247,19 @@ export class RaftStore {
     return this.#pins(raft).some((index) => this.#isFull(index));
   }
 
-  /** Begins a copy for a reader outside the Raft group. Null while this node's own map is not right. */
-  openCopy(now: number): PulledCopy | null {
-    if (this.map === null) return null;
-    const copy = new PulledCopy(this.#store, this.#options, now);
-    this.#pulled = [...this.#pulled, copy];
-    return copy;
+  /** Keeps the entries after `index` for a while, for a backup. */
+  pinLog(index: Index, now: number): void {
+    this.#backups.add(index, now, this.#options.pinIdleMsMax);
   }
 
-  /** When `step` is next due to end the pin of such a reader, even in a sleep. Infinity if there is none. */
+  /** When `step` is next due to end such a pin, even in a sleep. Infinity if there is none. */
   get pinExpiresAt(): number {
-    return Math.min(...this.#openCopies.map(({ expiresAt }) => expiresAt));
-  }
-
-  get #openCopies(): readonly PulledCopy[] {
-    return this.#pulled.filter(({ isClosed }) => !isClosed);
+    return this.#backups.expiresAt;
   }
 
   #pins(raft: Consensus): readonly Index[] {
     const sent = peersOf(raft).flatMap(({ copy }) => copy ?? []);
-    return [...sent, ...this.#openCopies].map(({ baseIndex }) => baseIndex);
+    return sent.map(({ baseIndex }) => baseIndex).concat(this.#held);
   }
 
   #isFull(pin: Index): boolean {
@@ -176,26 +267,22 @@ export class RaftStore {
     return log.sizeOf(pin, log.lastIndex).bytes >= this.#options.pinBytesMax;
   }
 
-  /** Only a leader can slow the log down. So only there is a copy sure to end under any load. */
-  #closePulledCopies({ state }: Consensus, now: number): void {
-    for (const copy of this.#openCopies) {
-      const isOutrun = state.role.name !== "leader" && this.#isFull(copy.baseIndex);
-      if (isOutrun || now >= copy.expiresAt) copy.close();
-    }
-    this.#pulled = this.#openCopies;
-  }
-
-  #writeLog({ hardState, sleep, truncateFrom, append: entries }: Persist): void {
+  #writeLog(write: Write): void {
+    const { hardState, sleep, truncateFrom, append: entries } = write;
     const hasState = hardState !== null || sleep !== null;
     if (!hasState && truncateFrom === null && entries.length === 0) return;
-    const state = hasState ? this.#rowStateAfter({ hardState, sleep }) : this.#store.log.state;
+    const state = hasState ? this.#rowStateAfter(write) : this.#store.log.state;
     this.#store.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
   }
 
-  #rowStateAfter({ hardState, sleep }: Pick<Persist, "hardState" | "sleep">): Uint8Array {
+  #rowStateAfter({ hardState, sleep, hints }: Write): Uint8Array {
     const before = decodeRowState(this.#store.log.state);
     const sleepState = sleep === "awake" ? null : (sleep ?? before.sleepState);
-    return encodeRowState({ hardState: hardState ?? before.hardState, sleepState });
+    return encodeRowState({
+      hardState: hardState ?? before.hardState,
+      sleepState,
+      hints: sleep === null ? before.hints : (hints ?? null),
+    });
   }
 
   /** Null if the write neither adds a configuration nor removes one. */
@@ -213,7 +300,6 @@ export class RaftStore {
   }
 
   #writeCopy(write: CopyWrite): void {
-    for (const copy of this.#pulled) copy.close();
     if (write.data !== null) this.#store.copyTarget.append(itemsOfChunk(write.data), this.#options.pageBytes);
     if (write.kind === "progress") {
       this.#writeMetadata({ incomingCopy: write.copy });
@@ -238,14 +324,13 @@ export class RaftStore {
       term: (index) => log.term(index),
       entries: (from, to, bytesMax) => firstEntries(log.entries(from, to), bytesMax),
       configuration: (upTo) => this.#configuration(upTo),
-      // Compaction leaves no entries behind.
-      rows: () => [],
     };
   }
 
   #mapReader(): MapReader {
     return {
       appliedIndex: () => this.#store.appliedIndex,
+      baseIndex: () => toIndex(Math.min(this.#store.appliedIndex, ...this.#held)),
       isEmpty: () => this.#store.copyTarget.isEmpty(),
       chunkAt: (start) => scanChunk(this.#store, start, this.#options.chunkBytes),
     };

@@ -10,15 +10,18 @@
  * If a write throws, as on a full disk, the rows are consistent but the memory is not. Open the store again.
  */
 
+import type { MapChange } from "../../core/log/map-change.ts";
+import type { MapView } from "../../core/map/keys.ts";
 import { type Entry, type Index, invariant, toIndex } from "../../core/raft/types.ts";
-import { type Database, withFixedPlans } from "../storage/database.ts";
+import { defaultStoreOptions, type LogSize, type StoreOptions } from "../../core/store-options.ts";
 import { damage } from "./checksums.ts";
-import type { MapChange, MapView } from "./keys.ts";
+import { type Database, withFixedPlans } from "./database.ts";
+import { Deletions } from "./deletions.ts";
 import type { CompactionPoint } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
-import { type MapOptions, OrderedMap } from "./ordered-map.ts";
+import { OrderedMap } from "./ordered-map.ts";
 import type { CopyTarget } from "./page-table.ts";
-import { type LogSize, type LogWrite, type WalOptions, WriteAheadLog } from "./write-ahead-log.ts";
+import { type LogWrite, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** What entries mean. Both functions must depend on nothing but the entry. */
 export interface StateMachine {
@@ -27,34 +30,17 @@ export interface StateMachine {
   continues(entry: Entry): boolean;
 }
 
-export interface StoreOptions extends MapOptions, WalOptions {
-  /** A checkpoint begins once a restart would replay this much. */
-  readonly replayMax: LogSize;
-  /** The same before a sleep. It is less, because a request waits for each wake. */
-  readonly replayAsleepMax: LogSize;
-  /** How much the log keeps beyond a checkpoint for a member that is behind. */
-  readonly catchUpMax: LogSize;
-}
-
-export const defaultStoreOptions: StoreOptions = {
-  pageBytes: 32_768,
-  stepBytes: 524_288,
-  rowBytes: 1_950_000,
-  spareRows: 5_120,
-  replayMax: { rows: 4_096, bytes: 8_388_608 },
-  replayAsleepMax: { rows: 128, bytes: 262_144 },
-  catchUpMax: { rows: 16_384, bytes: 67_108_864 },
-};
-
 /** Who still needs the entries after an index. */
 export interface LogPins {
   /** Where the oldest running copy began. The log always waits for it, so the copy must limit itself. */
   readonly copy?: Index;
   /** The other members. One that is too far behind needs a copy instead. */
   readonly members?: readonly MemberPin[];
-  /** The erasure's time has run out, so it waits for no member. One that is up may still be very slow. */
-  readonly isErasureOverdue?: boolean;
+  readonly erasureWaitsFor?: ErasureWait;
 }
+
+/** For which members an erasure keeps the log. It can't wait for ever: one that is up may be very slow. */
+export type ErasureWait = "everybody" | "members-up" | "nobody";
 
 export interface MemberPin {
   /** The last entry that the member has. */
@@ -79,6 +65,9 @@ export class Store {
   #appliedIndex: Index;
   /** A checkpoint must reach this index, even if it is not due. */
   #wantedIndex: Index;
+  #deletions = new Deletions();
+  /** The deleted bytes that the running checkpoint or erasure will free. */
+  #freeingBytes = 0;
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
@@ -110,7 +99,7 @@ export class Store {
     });
   }
 
-  get log(): Pick<WriteAheadLog, "state" | "compacted" | "lastIndex" | "term" | "entries" | "sizeOf"> {
+  get log(): Omit<WriteAheadLog, "write" | "compact" | "restartAt" | "requestErasure"> {
     return this.#log;
   }
 
@@ -130,7 +119,27 @@ export class Store {
   }
 
   get isErasing(): boolean {
-    return this.#log.erasureEnd !== null;
+    return this.#log.erasureEnd !== null || this.#deletions.isErasureAsked;
+  }
+
+  /** Those that no checkpoint and no erasure has taken yet. */
+  get deletions(): Readonly<Pick<Deletions, "hasRanges" | "bytes">> {
+    return this.#deletions;
+  }
+
+  /** About how much is deleted, and still takes space. */
+  get obsoleteBytes(): number {
+    return this.#deletions.bytes + this.#freeingBytes;
+  }
+
+  /** The size of the entries that the log keeps, although the pages have their changes. */
+  get trailingBytes(): number {
+    return this.#log.sizeOf(this.#log.compacted.index, this.#map.indexes.complete).bytes;
+  }
+
+  /** Whether so many committed entries wait for memory that the node must take no new ones. */
+  get isBacklogged(): boolean {
+    return reaches(this.#log.sizeOf(this.#appliedIndex, this.#commitIndex), this.#options.replayMax);
   }
 
   /**
@@ -167,7 +176,7 @@ export class Store {
 
   /** Requests a checkpoint only if the next wake would replay too much. So a lone append pays for none. */
   prepareSleep(): void {
-    if (reaches(this.#replaySize, this.#options.replayAsleepMax)) this.requestCheckpoint();
+    if (reaches(this.replaySize, this.#options.replayAsleepMax)) this.requestCheckpoint();
   }
 
   /**
@@ -175,23 +184,37 @@ export class Store {
    * full node frees all the space that it can. The request costs a row, and survives a restart.
    */
   requestErasure(): void {
-    this.requestCheckpoint();
+    // Requests during an erasure share the next one, and its checkpoint.
+    if (this.#log.erasureEnd === null) this.requestCheckpoint();
     this.#log.requestErasure(this.#commitIndex);
+    this.#takeDeletions();
   }
 
   /** Does a bounded part of the background work. Returns false if there was nothing that it could do. */
   step(pins: LogPins = {}): boolean {
+    // A restart only applies the entry again until a checkpoint has passed it. So this must come first.
+    if (this.#deletions.isErasureAsked) this.requestErasure();
     if (this.#applySome()) return true;
     if (this.#map.isCheckpointing) {
       this.#map.continueCheckpoint();
       return true;
     }
+    if (!this.isErasing) this.#freeingBytes = 0;
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
     if (this.#log.compact(this.#unneededIndex(pins))) return true;
+    if (this.#deletions.measureSome((range) => this.#map.bytesIn(range))) return true;
     if (!this.#isCheckpointDue) return false;
+    this.#takeDeletions();
     this.#map.beginCheckpoint(this.#appliedIndex);
     this.#memory.reserve(this.#id, 0);
     return true;
+  }
+
+  /** Verifies the next pages and rows of the log, past the cache. A large one counts as several. */
+  scrub(pages: number, rows: number, seed: number): void {
+    const countOf = (bytes: number): number => Math.max(1, bytes / this.#options.pageBytes);
+    for (let left = pages; left > 0; ) left -= countOf(this.#map.scrub(seed));
+    for (let left = rows; left > 0; ) left -= countOf(this.#log.scrub(seed));
   }
 
   /** Whoever changes these pages must not read the map, commit or step until `restartAt`. */
@@ -210,6 +233,11 @@ export class Store {
     this.requestErasure();
   }
 
+  #takeDeletions(): void {
+    this.#freeingBytes += this.#deletions.bytes;
+    this.#deletions = new Deletions();
+  }
+
   #continuesAt(index: Index): boolean {
     const [entry] = this.#log.entries(index, index);
     return entry !== undefined && this.#machine.continues(entry);
@@ -226,12 +254,17 @@ export class Store {
   }
 
   #apply(entry: Entry): void {
-    for (const change of this.#machine.apply(entry)) this.#map.apply(change);
+    for (const change of this.#machine.apply(entry)) {
+      const before = this.#map.recentBytes;
+      this.#map.apply(change);
+      this.#deletions.note(change, before - this.#map.recentBytes);
+    }
     this.#appliedIndex = entry.index;
     this.#memory.reserve(this.#id, this.#map.recentBytes);
   }
 
-  get #replaySize(): LogSize {
+  /** What a restart would apply again, once a running checkpoint has ended. */
+  get replaySize(): LogSize {
     return this.#log.sizeOf(this.#map.indexes.begun, this.#appliedIndex);
   }
 
@@ -241,21 +274,22 @@ export class Store {
     const erasureEnd = this.#log.erasureEnd ?? 0;
     if (complete < erasureEnd && erasureEnd <= this.#appliedIndex) return true;
     return (
-      complete < this.#wantedIndex || this.lacksMemory || reaches(this.#replaySize, this.#options.replayMax)
+      complete < this.#wantedIndex || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax)
     );
   }
 
   /** The last entry that the pages have, and that nobody waits for. */
-  #unneededIndex({ copy, members = [], isErasureOverdue = false }: LogPins): Index {
+  #unneededIndex({ copy, members = [], erasureWaitsFor = "members-up" }: LogPins): Index {
     const { complete } = this.#map.indexes;
     const erasureEnd = this.#log.erasureEnd ?? 0;
+    if (erasureEnd > 0 && erasureWaitsFor === "everybody") return this.#log.compacted.index;
     const canCatchUp = ({ index }: MemberPin): boolean =>
       index >= this.#log.compacted.index &&
       !reaches(this.#log.sizeOf(index, complete), this.#options.catchUpMax);
     // The slower follower is always a few entries behind. If an erasure did not wait for it, each would cost
     // it a copy of the whole map. But a member that is down may stay away for days.
     const isAwaited = ({ index, isUp }: MemberPin): boolean =>
-      index >= erasureEnd || (isUp && !isErasureOverdue);
+      index >= erasureEnd || (isUp && erasureWaitsFor !== "nobody");
     const needed = members.filter((member) => canCatchUp(member) && isAwaited(member));
     const indexes = [Math.max(erasureEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
     return toIndex(Math.min(complete, copy ?? complete, ...indexes));

@@ -16,8 +16,9 @@ import {
   unpackEntry,
 } from "../../core/log/packed.ts";
 import { type Entry, type Index, invariant, type Term, toIndex } from "../../core/raft/types.ts";
-import type { Database, Sql } from "../storage/database.ts";
+import type { LogSize, StoreOptions } from "../../core/store-options.ts";
 import { damage } from "./checksums.ts";
+import type { Database, Sql } from "./database.ts";
 import { type CompactionPoint, EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
 
@@ -28,20 +29,6 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
   /** The encoded term, vote and sleep state. Without it, they stay. Each row repeats it, so keep it small. */
   readonly state?: Uint8Array;
-}
-
-export interface LogSize {
-  readonly rows: number;
-  readonly bytes: number;
-}
-
-export interface WalOptions {
-  /** A larger write takes several rows. An entry is never cut. */
-  readonly rowBytes: number;
-  /** How many unused rows are kept, so that they can be overwritten. */
-  readonly spareRows: number;
-  /** A step of a compaction frees about this much. */
-  readonly stepBytes: number;
 }
 
 interface RowData {
@@ -55,6 +42,8 @@ const dataCodec = tuple<RowData>({
   state: nullable(toBytes),
 });
 
+export const decodeRow = (data: Uint8Array): RowData => dataCodec.read(unpack(data));
+
 /** What an entry takes besides its data: at most this in a row, and about this in memory. */
 const FRAMING_BYTES = 32;
 const OVERHEAD_BYTES = 300;
@@ -66,13 +55,17 @@ const STEP_EXTENTS = 16;
 export class WriteAheadLog {
   readonly #database: Pick<Database, "sql" | "transactionSync">;
   readonly #memory: StoreMemory;
-  readonly #options: WalOptions;
+  readonly #options: StoreOptions;
   readonly #rows: LogRows;
   readonly #cached = new Map<number, RowData>();
   #state: Uint8Array;
 
   /** Reads the end of the log, and writes nothing. */
-  constructor(database: Pick<Database, "sql" | "transactionSync">, memory: StoreMemory, options: WalOptions) {
+  constructor(
+    database: Pick<Database, "sql" | "transactionSync">,
+    memory: StoreMemory,
+    options: StoreOptions,
+  ) {
     this.#database = database;
     this.#memory = memory;
     this.#options = options;
@@ -172,7 +165,7 @@ export class WriteAheadLog {
     }
     const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
     // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
-    if (rows < EXTENT_ROWS && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
+    if (rows < Math.min(EXTENT_ROWS, this.#options.replayMax.rows) && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
       return this.#dropSpares(erasureEnd === null ? this.#options.spareRows : 0);
     this.#shift(index);
     return true;
@@ -187,8 +180,25 @@ export class WriteAheadLog {
   /** Makes `compact` remove the bytes of the committed entries up to `index`, from unused rows too. */
   requestErasure(index: Index): void {
     // If each request moved the running erasure, it might never end. So later ones share the next erasure.
-    const { erasures } = this.#rows;
-    if (erasures.every((other) => other < index)) this.#rows.setErasures([...erasures.slice(0, 1), index]);
+    const { erasures, erasureDueAt } = this.#rows;
+    const isNew = erasures.every((other) => other < index);
+    if (isNew) this.#rows.setErasures([...erasures.slice(0, 1), index], null);
+    else if (erasureDueAt !== null) this.#rows.setErasures(erasures, null);
+  }
+
+  /** The time of `scheduleErasure`, until the next `requestErasure`. */
+  get erasureDueAt(): number | null {
+    return this.#rows.erasureDueAt;
+  }
+
+  /** Stores when the node wants to request an erasure, unless it has stored an earlier time. */
+  scheduleErasure(at: number): void {
+    if (at < (this.erasureDueAt ?? Infinity)) this.#rows.setErasures(this.#rows.erasures, Math.floor(at));
+  }
+
+  /** See `LogRows.scrub`. */
+  scrub(seed: number): number {
+    return this.#rows.scrub(seed);
   }
 
   /**
@@ -248,7 +258,7 @@ export class WriteAheadLog {
   /** Even a new row is decoded, because the caller's entries may be parts of a much larger buffer. */
   #cache({ number, count }: RowHeader, data: Uint8Array): RowData {
     const cached = this.#cached;
-    const row = dataCodec.read(unpack(data));
+    const row = decodeRow(data);
     cached.set(number, row);
     this.#memory.cache(row, data.length + (count + 2) * OVERHEAD_BYTES, () => cached.delete(number));
     return row;

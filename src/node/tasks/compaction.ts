@@ -1,194 +1,128 @@
-// Log compaction and garbage collection, which each node runs independently.
+// Drives the store's background work: checkpoints, the compaction of the log (paper §7), and erasures. Each
+// node does that on its own, one small step after each cycle.
 //
-// Records stay in the rows of their Raft entries, so compaction copies nothing. It advances the snapshot
-// index, and garbage collection then removes the obsolete rows up to that index, a few in each cycle. A
-// bounded number of trailing entries is left uncompacted, so that a slow follower can catch up without a
-// snapshot. They are compacted early if that frees space: after a trim or a deletion, or once a lot of state
-// and metadata has been overwritten.
+// An erasure removes what is deleted from every row, and so frees all the space that can be freed. It costs
+// a checkpoint, and two writes for each row of the log. A shard with retention trims all the time, and can't
+// pay that for each trim. So a node erases:
+//
+// - at once, if an entry asks for it (`store/deletions.ts`), or if it is almost full;
+// - if much is deleted, as soon as no member is behind;
+// - otherwise a day after a trim or a deletion.
 
-import type { Persist } from "../../core/raft/ready.ts";
-import { type Index, toIndex } from "../../core/raft/types.ts";
+import type { Index } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
+import type { ErasureWait } from "../store/store.ts";
 import type { StorageLimit } from "./storage-limit.ts";
 import type { BackgroundTask } from "./task.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "splits" | "options" | "write" | "enter" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options" | "enter" | "now">;
 
-/** How often a node looks for entries that have made rows obsolete. */
-const CHECK_EVERY_MS = 10_000;
+/** The pause between two steps on an idle node, as a fraction of the heartbeat interval. */
+const STEP_PAUSE = 1 / 50;
 
-/**
- * The pause between two rounds of garbage collection on an idle node, as a fraction of the heartbeat
- * interval.
- */
-const REMOVAL_PAUSE = 1 / 50;
+/** How long deleted bytes may stay, if nothing calls for an erasure sooner. */
+const ERASE_AFTER_MS = 86_400_000;
+
+/** What a large deletion frees. On a busy shard it must also pay for the rows since the last checkpoint. */
+const LARGE_BYTES = 131_072;
+const LARGE_BYTES_PER_ROW = 4_096;
+
+/** How long an erasure keeps the log for all members, and then once more for those that are up. */
+const ERASURE_WAIT_MS = 5_000;
 
 export class Compaction implements BackgroundTask {
   readonly #deps: Deps;
   readonly #limit: StorageLimit;
-  readonly #trailing: TrailingEntries;
-  /** The index up to which no obsolete rows are left. */
-  #cleanTo = toIndex(0);
-  /** The last entry that made rows obsolete, as of the last check. */
-  #freeing = toIndex(0);
-  #checkAt = 0;
-  /** Whether a timer is set for the next round of garbage collection. */
-  #isRemoving = false;
+  /** The running erasure, and when this instance first saw it. */
+  #erasure: { readonly end: Index; readonly since: number } | null = null;
+  #timer: { readonly at: number; readonly cancel: () => void } | null = null;
+  /** Whether the leader would have let its shard sleep in this cycle. */
+  #maySleep = false;
+  #hasLargeDeletion = false;
 
   constructor(deps: Deps, limit: StorageLimit) {
     this.#deps = deps;
     this.#limit = limit;
-    this.#trailing = new TrailingEntries(deps.options.trailingBytes);
-  }
-
-  /** Called with each write. */
-  written(persist: Persist): void {
-    this.#trailing.written(persist);
   }
 
   tick(isLast: boolean): void {
-    const { raft, write } = this.#deps;
-    this.check(isLast);
-    if (this.#freeing !== raft.state.lastIndex) return;
-    // The last entry is never compacted. If it is a trim and nothing follows, its space would never be freed.
-    raft.appendNoop();
-    write();
+    this.#maySleep = isLast;
   }
 
-  /**
-   * Looks for obsolete rows if a check is due or `atOnce` is set. When the storage is almost full, no
-   * trailing entries are kept for slow followers.
-   */
-  check(atOnce: boolean): void {
-    const now = this.#deps.now();
-    const { isShort } = this.#limit;
-    const { snapshot, lastIndex, sleepState } = this.#deps.raft.state;
-    const isDue = now >= this.#checkAt || atOnce || isShort;
-    if (sleepState !== null || !isDue) return;
-    this.#checkAt = now + CHECK_EVERY_MS;
-    // After a partial snapshot, garbage collection is blocked until compaction reaches `readableIndex`.
-    const freeing = Math.max(
-      snapshot.readableIndex,
-      this.#deps.storage.lastFreeing(snapshot.index, lastIndex) ?? 0,
-    );
-    this.#freeing = toIndex(isShort ? Math.max(freeing, lastIndex - 1) : freeing);
-  }
-
-  /**
-   * Compacts everything before the trailing entries. The caller must take Raft's `Ready` afterwards. Most
-   * calls have nothing to do and are cheap.
-   */
-  advance(): void {
-    const { snapshot, commitIndex } = this.#deps.raft.state;
-    const index = this.#trailingStart(commitIndex);
-    if (index <= snapshot.index) return;
-    this.#deps.raft.compact(index);
-    this.#trailing.forget(index);
-  }
-
-  /**
-   * The index to compact up to, given a commit index. Compaction covers the last entry that made rows
-   * obsolete. It also cuts the trailing entries back to their limit once they reach twice that, in number or
-   * in bytes. Two rules hold it back:
-   *
-   * - One committed entry always stays, however large. A restarted node learns from it what is committed.
-   * - Nothing after a `split` step is compacted until the split is released. The new nodes copy the rows as
-   *   of that step, and would miss any that a later entry has made obsolete.
-   */
-  #trailingStart(commitIndex: Index): Index {
-    const { snapshot } = this.#deps.raft.state;
-    const { trailingEntries, trailingBytes } = this.#deps.options;
-    const isLong = commitIndex - snapshot.index > 2 * trailingEntries;
-    const byEntries = isLong ? commitIndex - trailingEntries : 0;
-    const byBytes = this.#trailing.bytes > 2 * trailingBytes ? this.#trailing.before(trailingBytes) : 0;
-    const held = this.#deps.splits.openAt(commitIndex)?.steps.split ?? commitIndex;
-    return toIndex(Math.min(commitIndex - 1, held, Math.max(byEntries, byBytes, this.#freeing)));
-  }
-
-  /** Whether anything is left to compact or to remove, once the whole log is committed. */
   get isBusy(): boolean {
-    const { snapshot, lastIndex } = this.#deps.raft.state;
-    return !this.isClean || this.#trailingStart(lastIndex) > snapshot.index;
+    return this.#deps.storage.store.isErasing;
   }
 
-  /** Removes a bounded number of obsolete rows. Returns false if there was nothing to do. */
-  collectGarbage(): boolean {
-    if (this.isClean) return false;
-    const { index } = this.#deps.raft.state.snapshot;
-    if (this.#deps.storage.collectGarbage(this.#deps.options.obsoleteRowsMax)) this.#cleanTo = index;
-    this.#limit.gauge.removed();
-    if (!this.isClean && !this.#isRemoving) this.#removeMoreSoon();
-    return true;
+  /** A follower may be told to sleep in the middle of an erasure. If it then restarts, its timer is gone. */
+  get alarmAt(): number | null {
+    const { host, raft, storage } = this.#deps;
+    const dueAt = storage.store.isErasing ? 0 : storage.store.log.erasureDueAt;
+    if (dueAt === null || raft.state.isRemoved) return null;
+    return Math.max(dueAt, host.now() + ERASURE_WAIT_MS);
+  }
+
+  /** A step comes after the cycle's messages and answers, so that they don't wait for its write. */
+  afterCycle(): void {
+    const { raft, storage, options, now } = this.#deps;
+    const { store } = storage;
+    const isIdle = this.#maySleep || raft.state.sleepState !== null;
+    this.#maySleep = false;
+    if (raft.state.sleepState !== null) store.prepareSleep();
+    if (this.#limit.needsCheckpoint) store.requestCheckpoint();
+    this.#planErasure(isIdle);
+    const hasWorked = store.step(raft, now(), this.#erasureWait(isIdle));
+    if (hasWorked) this.#limit.stepped(now());
+    const pauseMs = store.lacksMemory ? 0 : options.heartbeatMs * STEP_PAUSE;
+    this.#continueAt(hasWorked ? now() + pauseMs : store.pinExpiresAt);
+  }
+
+  #planErasure(isIdle: boolean): void {
+    const { host, raft, storage } = this.#deps;
+    const { store } = storage;
+    const { deletions } = store.space;
+    const { erasureDueAt } = store.log;
+    // A node that has just started is back at its last checkpoint. Its erasure would miss later deletions.
+    const isDue = erasureDueAt !== null && host.now() >= erasureDueAt && storage.readableIndex !== null;
+    const spareBytes = deletions.bytes - LARGE_BYTES;
+    const isLarge =
+      spareBytes >= 0 && (isIdle || spareBytes >= LARGE_BYTES_PER_ROW * store.space.replaySize.rows);
+    // A checkpoint frees the pages. The log's own bytes are not worth a whole copy for a member that is down
+    // for a few seconds. So they wait until all members have every entry.
+    if (isLarge) store.requestCheckpoint();
+    this.#hasLargeDeletion ||= isLarge;
+    const freesSpace = this.#hasLargeDeletion && store.slowestIndex(raft) === raft.state.lastIndex;
+    if (freesSpace) this.#hasLargeDeletion = false;
+    if (isDue || freesSpace || (this.#limit.needsErasure && !store.isErasing)) store.requestErasure();
+    // A time that is set already stays, unless it came from a clock that was ahead.
+    else if (deletions.hasRanges || erasureDueAt !== null)
+      store.log.scheduleErasure(host.now() + ERASE_AFTER_MS);
   }
 
   /**
-   * Schedules a cycle, so that an idle node keeps freeing space. If the timer is lost, the next event
-   * resumes.
+   * Only a leader knows what the others have. Suppose that a follower dropped its log at once, and is elected
+   * while the third member lacks one entry. That member would need a whole copy. In an idle shard, all
+   * members that are present have the whole log.
    */
-  #removeMoreSoon(): void {
-    const { host, options, enter } = this.#deps;
-    this.#isRemoving = true;
-    host.after(options.heartbeatMs * REMOVAL_PAUSE, () => {
-      this.#isRemoving = false;
+  #erasureWait(isIdle: boolean): ErasureWait {
+    const { storage, now } = this.#deps;
+    const end = storage.store.log.erasureEnd;
+    if (end !== this.#erasure?.end) this.#erasure = end === null ? null : { end, since: now() };
+    const ageMs = this.#erasure === null ? 0 : now() - this.#erasure.since;
+    if (ageMs >= 2 * ERASURE_WAIT_MS) return "nobody";
+    return ageMs >= ERASURE_WAIT_MS || isIdle || this.#limit.needsErasure ? "members-up" : "everybody";
+  }
+
+  /** A timer keeps the object in memory, so it is cancelled once nothing is left to do. */
+  #continueAt(at: number): void {
+    const { host, enter, now } = this.#deps;
+    if (this.#timer !== null && this.#timer.at <= at && at < Infinity) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+    if (at === Infinity) return;
+    const cancel = host.after(Math.max(0, at - now()), () => {
+      this.#timer = null;
       enter(() => {});
     });
-  }
-
-  /**
-   * Whether garbage collection has nothing to do. It must not run during a partial snapshot: the node may
-   * have received the deletion of a log, but not yet the state of a fork that still needs the log's records.
-   */
-  get isClean(): boolean {
-    const { index, readableIndex } = this.#deps.raft.state.snapshot;
-    return index === this.#cleanTo || index < readableIndex;
-  }
-}
-
-/** The number of parts in which the trailing entries are measured. They are cut only between two parts. */
-const PARTS = 8;
-
-/**
- * Tracks the size of the entries at the end of the log. It only sees what this instance of the object has
- * written. That is enough to bound the garbage between two checks, because an instance's first check finds
- * all older garbage in the rows.
- */
-export class TrailingEntries {
-  readonly #partBytes: number;
-  /** The last index and the size of each completed part, oldest first. */
-  #checkpoints: { readonly index: Index; readonly bytes: number }[] = [];
-  #open = 0;
-
-  constructor(bytesMax: number) {
-    this.#partBytes = bytesMax / PARTS;
-  }
-
-  /** The total size of the completed parts. */
-  get bytes(): number {
-    return this.#checkpoints.reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
-  /** Called with each write. Truncated entries still count, which does no harm. */
-  written({ append }: Persist): void {
-    for (const { index, data } of append) {
-      this.#open += data.byteLength;
-      if (this.#open < this.#partBytes) continue;
-      this.#checkpoints.push({ index, bytes: this.#open });
-      this.#open = 0;
-    }
-  }
-
-  /** The last index before the newest `bytesMax` bytes, or 0 if the entries are smaller than that. */
-  before(bytesMax: number): Index {
-    let bytes = 0;
-    const at = this.#checkpoints.findLastIndex((checkpoint) => {
-      bytes += checkpoint.bytes;
-      return bytes > bytesMax;
-    });
-    return this.#checkpoints[at]?.index ?? toIndex(0);
-  }
-
-  /** Forgets the entries up to `index`, which were compacted. */
-  forget(index: Index): void {
-    this.#checkpoints = this.#checkpoints.filter((checkpoint) => checkpoint.index > index);
+    this.#timer = { at, cancel };
   }
 }

@@ -1,4 +1,14 @@
-import type { DueRange, ScheduledLog } from "../storage/sweep-index.ts";
+import type { KeyRange } from "../../core/log/map-change.ts";
+import type { LogId } from "../../core/log/types.ts";
+import type { MapView } from "../../core/map/keys.ts";
+import { toIndex } from "../../core/raft/types.ts";
+import { schema } from "../../core/state-machine/schema.ts";
+import { take } from "../../core/state-machine/typed-keys.ts";
+
+/** The keys that a pass has yet to read. None of them has a time before `at`. */
+interface DueRange extends KeyRange {
+  readonly at: number;
+}
 
 /** The logs that were due and could not be swept. The earliest of their times in the index is `at`. */
 export interface Postponed {
@@ -17,16 +27,13 @@ const POSTPONED_MS_MAX = 600_000;
 /**
  * The sweeper's position in the index by due time. A pass checks the logs that were due when it began.
  *
- * Suppose that 30,000 logs of one tenant expire at midnight. That pass takes a while, so a second one takes
- * turns with it, and checks the logs that have come due since.
+ * Suppose that 30,000 logs of one tenant expire at midnight. That pass takes a while, so a second one runs
+ * beside it, and checks the logs that have come due since.
  */
 export class DuePasses {
-  /** What is left of each pass. The first one has the next turn. */
+  /** What is left of each pass. */
   readonly #ranges: DueRange[] = [];
-  /**
-   * No log has an earlier time, except in `#ranges`. Replaced states stay in the index until garbage
-   * collection, so a pass that began at 0 would read them again and again.
-   */
+  /** Where the next pass begins. The logs before it are postponed, in `#ranges`, or known to the caller. */
   #floor: number;
   /** When the last pass began. */
   #begunAt = 0;
@@ -57,7 +64,12 @@ export class DuePasses {
     const at = Math.min(now, this.isRunning ? this.#begunAt : this.#floor);
     if (!this.isRunning) this.#floor = now;
     this.#begunAt = now;
-    this.#ranges.push({ at, index: 0, until: now });
+    this.#ranges.push({ at, ...schema.sweeps().between([at, toIndex(0)], [now + 1, toIndex(0)]) });
+  }
+
+  /** Whether the next pass may begin after the time `at`. */
+  hasPassed(at: number): boolean {
+    return at < Math.max(this.#floor, this.#begunAt);
   }
 
   /** Makes sure that a later pass covers the time `at`. */
@@ -87,13 +99,14 @@ export class DuePasses {
     this.#postponed = null;
   }
 
-  /** The next page. The caller must `include` or `postpone` each log that it leaves in the index. */
-  next(limit: number, read: (range: DueRange) => readonly ScheduledLog[]): readonly ScheduledLog[] {
-    const range = this.#ranges.shift();
-    if (range === undefined) return [];
-    const page = read(range);
-    const last = page[limit - 1];
-    if (last !== undefined) this.#ranges.push({ ...range, at: last.at, index: last.incarnation.index });
-    return page;
+  /** A page of each pass. The caller must remember, include or postpone each log that it leaves. */
+  next(map: MapView, limit: number): readonly LogId[] {
+    const sweeps = schema.sweeps();
+    return this.#ranges.splice(0).flatMap((range) => {
+      const page = take(sweeps.ids(map, range), limit);
+      const last = page[limit - 1];
+      if (last !== undefined) this.#ranges.push({ ...range, at: last[0], from: sweeps.after(last).from });
+      return page.map(([, log]) => log);
+    });
   }
 }

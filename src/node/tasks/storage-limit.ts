@@ -13,12 +13,18 @@ import type { Raft } from "../../core/raft/raft.ts";
 import type { Persist } from "../../core/raft/ready.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import type { NodeDeps } from "../host.ts";
-import type { Storage } from "../storage/contract.ts";
-import type { Ballast } from "../storage/database.ts";
-import { ROW_BYTES } from "../storage/row.ts";
+import { BallastKeeper, ballastBytesMax } from "../storage/ballast.ts";
+import type { Storage } from "../storage/storage.ts";
+import type { RaftStore } from "../store/raft-store.ts";
 import type { BackgroundTask } from "./task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "options">;
+
+/** About what an entry takes in the log besides its data. */
+const FRAMING_BYTES = 32;
+
+/** How long the log of a node that is almost full may grow. It is a quarter of the smallest ballast. */
+const FULL_LOG_BYTES = 32_768;
 
 /** The reserve's share of the storage. */
 const RESERVE_SHARE = 0.25;
@@ -40,6 +46,7 @@ export class StorageLimit implements BackgroundTask {
   /** The size in bytes above which new records are refused. */
   readonly highWaterMark: number;
   readonly #raft: Raft;
+  readonly #store: RaftStore;
   readonly #reserveBytes: number;
   readonly #keeper: BallastKeeper | null;
   /**
@@ -55,9 +62,10 @@ export class StorageLimit implements BackgroundTask {
   constructor({ raft, storage, host: { ballast }, options }: Deps, hints: Hints) {
     this.#exhausted = new Set(hints.exhausted);
     this.#raft = raft;
+    this.#store = storage.store;
     this.#reserveBytes = Math.min(options.storageBytesMax * RESERVE_SHARE, RESERVE_BYTES_MAX);
     this.highWaterMark = options.storageBytesMax - this.#reserveBytes;
-    this.#keeper = ballast && new BallastKeeper(ballast, this.#reserveBytes);
+    this.#keeper = ballast && new BallastKeeper(ballast, ballastBytesMax(this.#reserveBytes));
     this.gauge = new Gauge(storage, this.#reserveBytes / 16);
   }
 
@@ -68,7 +76,10 @@ export class StorageLimit implements BackgroundTask {
 
   /** The size that this node reports to its leader. An exhausted node reports itself as full. */
   get bytes(): number {
-    return Math.max(this.gauge.bytes, this.isExhausted ? this.#exhaustedBytes : 0);
+    // Records are in the pages and in the log for a moment. If both counted, a shard would refuse an append
+    // as full, and take the next. But a pin can keep the log for long, so only so much is left out.
+    const twice = this.isShort ? Math.min(this.#store.space.trailingBytes, this.#reserveBytes / 4) : 0;
+    return Math.max(this.gauge.bytes - twice, this.isExhausted ? this.#exhaustedBytes : 0);
   }
 
   /**
@@ -79,9 +90,15 @@ export class StorageLimit implements BackgroundTask {
     const before = this.gauge.bytes;
     this.gauge.review();
     this.#freedBytes += Math.max(0, before - this.gauge.bytes);
-    if (this.#keeper?.review(this.gauge.bytes, now) !== true) return;
-    this.gauge.removed();
+    if (this.#keeper?.review(this.gauge.bytes, this.#store.space.roomBytes, now) !== true) return;
+    this.gauge.changed();
     this.gauge.review();
+  }
+
+  /** Called after each of the store's steps, which may have written or freed any amount. */
+  stepped(now: number): void {
+    this.gauge.changed();
+    this.review(now);
   }
 
   /** Called with each alarm. */
@@ -115,8 +132,8 @@ export class StorageLimit implements BackgroundTask {
   takes(entry: LogEntry, bytes: number, logs: LogView): boolean {
     if (freesSpace(entry)) return true;
     const after = this.#usedBytes + bytes;
-    // A consumer's position, a fencing token or a close only replaces an older row, which will soon be
-    // removed. Such entries may use half of the reserve.
+    // A consumer's position, a fencing token or a close only replaces a value. Such entries may use half of
+    // the reserve.
     if (after > this.#limit && !isGrowth(entry, logs))
       return after <= this.highWaterMark + this.#reserveBytes / 2;
     this.#isFull = after > this.#limit;
@@ -135,7 +152,26 @@ export class StorageLimit implements BackgroundTask {
 
   /** Whether this node is close to refusing records. */
   get isShort(): boolean {
-    return this.bytes > this.highWaterMark - this.#reserveBytes;
+    return this.isExhausted || this.gauge.bytes > this.highWaterMark - this.#reserveBytes;
+  }
+
+  /** Whether this node's size may be a reason to refuse records. */
+  get #isAlmostFull(): boolean {
+    return this.bytes > this.highWaterMark - this.#reserveBytes / 8;
+  }
+
+  /** Whether this node can't afford to keep its deleted data, or so long a log. */
+  get needsErasure(): boolean {
+    if (!this.isShort) return false;
+    const { log, space, appliedIndex } = this.#store;
+    const { bytes } = log.sizeOf(log.compacted.index, appliedIndex);
+    if (!this.#isAlmostFull) return bytes > this.#reserveBytes / 8;
+    return space.deletions.hasRanges || bytes > FULL_LOG_BYTES;
+  }
+
+  /** Whether the next checkpoint would soon need more room than the reserve or the ballast has for it. */
+  get needsCheckpoint(): boolean {
+    return this.#store.space.roomBytes > ballastBytesMax(this.#reserveBytes);
   }
 
   /**
@@ -149,7 +185,7 @@ export class StorageLimit implements BackgroundTask {
   get #usedBytes(): number {
     const { role } = this.#raft.state;
     const peers = role.name === "leader" ? [...role.peers] : [];
-    // Ignore peers that aren't keeping up. A member that is silent, or is receiving a snapshot, must not stop
+    // Ignore peers that aren't keeping up. A member that is silent, or is receiving a copy, must not stop
     // the others from accepting records (decision 14).
     const present = peers.filter(([, { mode }]) => mode === "replicate");
     return Math.max(
@@ -202,7 +238,7 @@ class Gauge {
   readonly #stepBytes: number;
   #readBytes: number;
   #writtenBytes = 0;
-  #hasShrunk = false;
+  #isStale = false;
 
   /** The real size is read again each time `stepBytes` have been written. */
   constructor(storage: Pick<Storage, "size">, stepBytes: number) {
@@ -216,96 +252,21 @@ class Gauge {
   }
 
   /** Called with each write. */
-  written({ truncateFrom, snapshot, append }: Persist): void {
-    if (truncateFrom !== null) this.#hasShrunk = true;
-    for (const { data } of append) this.#writtenBytes += data.byteLength + ROW_BYTES;
-    for (const { data } of snapshot?.rows ?? []) this.#writtenBytes += data.byteLength + ROW_BYTES;
+  written({ copy, append }: Persist): void {
+    if (copy !== undefined) this.changed();
+    for (const { data } of append) this.#writtenBytes += data.byteLength + FRAMING_BYTES;
   }
 
-  /** Called when rows may have been removed. */
-  removed(): void {
-    this.#hasShrunk = true;
+  /** Called when the size has changed by an unknown amount. */
+  changed(): void {
+    this.#isStale = true;
   }
 
   /** Called after each cycle, once its writes have been flushed. */
   review(): void {
-    if (!this.#hasShrunk && this.#writtenBytes < this.#stepBytes) return;
+    if (!this.#isStale && this.#writtenBytes < this.#stepBytes) return;
     this.#readBytes = this.#storage.size();
     this.#writtenBytes = 0;
-    this.#hasShrunk = false;
-  }
-}
-
-/** The ballast's approximate size, as a share of the data. */
-const BALLAST_SHARE = 1 / 8;
-const BALLAST_BYTES_MIN = 131_072;
-/**
- * Up to this size, the ballast is twice as large as the data. Dropping it must free more than one batch,
- * which can be 1 MiB.
- */
-const BATCH_SPACE_BYTES = 2_097_152;
-/** The ballast never needs to be larger than what a leader can have in flight. */
-const BALLAST_BYTES_MAX = 16_777_216;
-
-/** How often an exhausted node checks whether the platform has space again. */
-const RETRY_MS = 60_000;
-
-/**
- * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then
- * drops its ballast, and counts as full until it can write the ballast again.
- */
-class BallastKeeper {
-  readonly #ballast: Ballast;
-  readonly #bytesMax: number;
-  /** The size of the ballast, or null if it has been dropped. */
-  #held: number | null;
-  /** When this instance last found the platform out of space, and how much data it had then. */
-  #refused: { readonly at: number; readonly dataBytes: number } | null = null;
-  #mustWait: boolean;
-
-  /** The ballast is at most a quarter of `reserveBytes`. */
-  constructor(ballast: Ballast, reserveBytes: number) {
-    this.#ballast = ballast;
-    this.#bytesMax = Math.min(BALLAST_BYTES_MAX, reserveBytes / 4);
-    this.#mustWait = ballast.wasFull;
-    if (ballast.wasFull) ballast.drop();
-    this.#held = ballast.read();
-  }
-
-  get isInUse(): boolean {
-    return this.#held === null;
-  }
-
-  /**
-   * Probes for space with a write. Suppose that the platform is full, and the other nodes can't store their
-   * votes. Without a leader this node writes nothing, so it would never notice, and never drop the ballast
-   * whose space they need.
-   */
-  leaderless(): void {
-    if (this.#held !== null) this.#ballast.touch();
-  }
-
-  /**
-   * Resizes the ballast to suit the storage, in powers of two so that this is rare. Returns whether it wrote.
-   */
-  review(storageBytes: number, now: number): boolean {
-    const dataBytes = storageBytes - (this.#held ?? 0);
-    if (this.#mustWait) this.#refused = { at: now, dataBytes };
-    this.#mustWait = false;
-    const enough = Math.max(
-      BALLAST_BYTES_MIN,
-      Math.min(BATCH_SPACE_BYTES, 2 * dataBytes),
-      dataBytes * BALLAST_SHARE,
-    );
-    const wanted = 2 ** Math.floor(Math.log2(Math.min(this.#bytesMax, enough)));
-    if (this.#held !== null && this.#held >= wanted && this.#held <= 2 * wanted) return false;
-    const refused = this.#refused;
-    const isProbablyStillFull =
-      refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted;
-    if (isProbablyStillFull) return false;
-    this.#ballast.take(wanted);
-    this.#held = this.#ballast.read();
-    this.#refused = this.#held === null ? { at: now, dataBytes } : null;
-    return true;
+    this.#isStale = false;
   }
 }

@@ -1,19 +1,15 @@
 // Deletes expired logs, and trims records that are past their retention, while the shard is awake
-// (decision 45). It finds its work in two places: the index by due time, and the entries after a watermark,
-// because an append can make a log due sooner than the index says. Followers propose nothing, but they keep
-// their own index nearly up to date, so that a new leader has little to catch up on.
-//
-// Invariants:
-// - A log's time in the index is never too late, unless the log has an append after the watermark.
-// - A log is moved only because of committed entries, and its new time never comes from this node's clock.
+// (decision 45). Each entry keeps its log's due key exact, so the leader only reads the keys that are due.
 
 import { expiryTime } from "../../core/log/state.ts";
-import { sweep, sweepTime } from "../../core/log/sweep.ts";
+import { sweep } from "../../core/log/sweep.ts";
+import type { LogEntry, LogId } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
-import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import type { Term } from "../../core/raft/types.ts";
+import { schema } from "../../core/state-machine/schema.ts";
+import { take } from "../../core/state-machine/typed-keys.ts";
 import type { NodeDeps } from "../host.ts";
 import { mustProposeAgain } from "../propose.ts";
-import type { ScheduledLog } from "../storage/sweep-index.ts";
 import { DuePasses, type Postponed } from "./due-passes.ts";
 import type { BackgroundTask } from "./task.ts";
 
@@ -24,27 +20,21 @@ type Deps = Pick<NodeDeps, "host" | "raft" | "storage" | "propose" | "enter" | "
   readonly permitted: TrimPermit;
 };
 
-/** The time between two sweeps. */
+/** The time between two sweeps, and the shorter one if the second can share the row of other entries. */
 const INTERVAL_MS = 1_000;
-const FOLLOWER_INTERVAL_MS = 10_000;
+const SHARED_INTERVAL_MS = 100;
 
-/** A step takes at most this many new entries, and this many logs from the index. */
+/** A step takes at most this many logs from each pass, and this many that the passes have missed. */
 const STEP_SIZE = 200;
 
 /** The pause between two steps, in which requests have their turn. */
 const PAUSE_MS = 5;
 
-/**
- * The watermark is stored once it has advanced by this many entries. A follower also stays this far behind:
- * the leader is about to trim the logs of the newest entries, so moving them would be a wasted write.
- */
-const LAG = 500;
-
 interface Hints {
   readonly sweeper?: {
-    readonly watermark: Index;
     readonly floor: number;
     readonly postponed: Postponed | null;
+    readonly missed: readonly LogId[];
   };
 }
 
@@ -52,29 +42,32 @@ export class Sweeper implements BackgroundTask {
   readonly #deps: Deps;
   #term: Term;
   #passes: DuePasses;
-  #watermark: Index;
-  #savedWatermark: Index;
-  /** The entry that the watermark must reach in this sweep. */
-  #target = toIndex(0);
-  /** The watermark and the passes rely on the entries up to this one, so the next step awaits its commit. */
-  #proposed = toIndex(0);
+  /**
+   * The logs whose keys were put behind the passes, as by an append beyond a limit. Going back for them would
+   * also read all the logs that a handler holds back.
+   */
+  readonly #missed: Set<LogId>;
+  /** How many of them this sweep has yet to check. */
+  #missedLeft = 0;
+  /** The next step of a backlog waits for the commit of this entry. */
+  #awaited = 0;
+  #hasFoundWork = false;
   /** Whether Raft has refused an entry in this sweep. The rest then waits, and the shard may sleep. */
   #isRefused = false;
   #isPausing = false;
   #dueAt = 0;
-  #followerDueAt = FOLLOWER_INTERVAL_MS;
 
   constructor(deps: Deps, { sweeper }: Hints) {
     this.#deps = deps;
     this.#term = deps.raft.state.currentTerm;
     this.#passes = new DuePasses(sweeper?.floor, sweeper?.postponed);
-    this.#savedWatermark = deps.storage.sweeps().watermark();
-    this.#watermark = sweeper?.watermark ?? this.#savedWatermark;
+    this.#missed = new Set(sweeper?.missed);
   }
 
+  /** Without hints, the next instance reads all keys that are due. */
   sleep(): Hints {
     const { floor, postponed } = this.#passes;
-    return { sweeper: { watermark: this.#watermark, floor, postponed } };
+    return this.#missed.size > STEP_SIZE ? {} : { sweeper: { floor, postponed, missed: [...this.#missed] } };
   }
 
   /**
@@ -86,131 +79,95 @@ export class Sweeper implements BackgroundTask {
   }
 
   get isBusy(): boolean {
-    return !this.#isRefused && (this.#passes.isRunning || this.#watermark < this.#target);
+    return !this.#isRefused && (this.#passes.isRunning || this.#missedLeft > 0);
+  }
+
+  /** Called for each entry that this leader proposes. */
+  proposed({ derived = [] }: LogEntry): void {
+    for (const [[at, log], change] of schema.sweeps().changedBy(derived))
+      if (change.kind === "put" && this.#passes.hasPassed(at)) this.#missed.add(log);
   }
 
   tick(isLast: boolean): void {
-    const { role, sleepState, commitIndex } = this.#deps.raft.state;
+    const { role, sleepState } = this.#deps.raft.state;
     const now = this.#deps.now();
-    // Sweep a burst before the shard sleeps. The next lone request would otherwise have to read all of it.
-    const endsBurst = isLast && commitIndex - Math.max(this.#watermark, this.#target) >= STEP_SIZE;
+    // Sweep a burst before the shard sleeps. The next lone request would otherwise have to pay for it.
+    const endsBurst = isLast && !this.#isRefused && this.#missed.size - this.#missedLeft >= STEP_SIZE;
     if (role.name !== "leader" || sleepState !== null || (now < this.#dueAt && !endsBurst)) return;
     // Once the followers are told to sleep, `isBusy` no longer keeps the shard awake. Suppose that the first
-    // step only moves logs. The second would then propose its entries in a leader that is asleep.
+    // step only finds logs that are held back. The second would propose in a leader that is asleep.
     if (role.sleepRound !== null) return;
-    this.#dueAt = now + INTERVAL_MS;
     this.#checkTerm();
-    this.#begin(commitIndex);
-    this.#step();
+    this.#begin();
   }
 
+  /**
+   * Suppose that each append makes a trim due. Those trims would cost a row on each node every second. So
+   * once a leader has found work, it sweeps early, in cycles that write anyway.
+   */
   beforeReplication(): void {
-    const { role, sleepState } = this.#deps.raft.state;
+    const { storage, now } = this.#deps;
     this.#checkTerm();
-    if (role.name !== "leader" && sleepState === null && !this.isBusy) this.#follow();
-    if (this.isBusy && !this.#isPausing) this.#step();
+    if (this.#isPausing) return;
+    const mayShare = this.#hasFoundWork && storage.hasUnwritten;
+    if (this.isBusy) this.#step();
+    else if (mayShare && now() >= this.#dueAt - INTERVAL_MS + SHARED_INTERVAL_MS) this.#begin();
+  }
+
+  #begin(): void {
+    const { host, now } = this.#deps;
+    // Only a backlog waits for commits. This cycle's row would be gone by then.
+    if (!this.isBusy) this.#awaited = 0;
+    this.#dueAt = now() + INTERVAL_MS;
+    this.#isRefused = false;
+    this.#missedLeft = this.#missed.size;
+    this.#passes.begin(Math.floor(host.now()));
+    this.#step();
   }
 
   /**
    * Suppose that this node proposed a trim and went on, and then a new leader dropped that entry. The log is
-   * still due, so a new term goes back to the stored watermark.
+   * still due, so a new term begins at the first key.
    */
   #checkTerm(): void {
     const { currentTerm } = this.#deps.raft.state;
     if (currentTerm === this.#term) return;
     this.#term = currentTerm;
-    this.#watermark = this.#savedWatermark;
     this.#passes = new DuePasses();
-    this.#target = toIndex(0);
-    this.#proposed = toIndex(0);
-  }
-
-  #follow(): void {
-    const now = this.#deps.now();
-    const target = toIndex(Math.max(0, this.#deps.raft.state.commitIndex - LAG));
-    if (now < this.#followerDueAt && target - this.#watermark < LAG) return;
-    this.#followerDueAt = now + FOLLOWER_INTERVAL_MS;
-    this.#begin(target);
-  }
-
-  #begin(target: Index): void {
-    this.#target = target;
-    this.#isRefused = false;
-    this.#passes.begin(Math.floor(this.#deps.host.now()));
+    this.#missed.clear();
+    this.#missedLeft = 0;
   }
 
   #step(): void {
     const { raft, storage } = this.#deps;
-    const { commitIndex, snapshot } = raft.state;
-    // Before `readableIndex`, the rows may be only part of a snapshot. After a restart, the commit index may
-    // be behind the watermark, and a log would look empty although its append has been dealt with.
-    if (commitIndex < Math.max(snapshot.readableIndex, this.#watermark, this.#proposed)) return;
-    this.#saveWatermark();
-    const due = this.#passes.next(STEP_SIZE, (range) => storage.sweeps().due(range, STEP_SIZE, commitIndex));
-    for (const log of due) this.#sweepOrMove(log, "pass");
-    if (this.#watermark < this.#target) this.#scanChanged();
-    this.#saveWatermark();
+    if (raft.state.role.name !== "leader" || raft.state.commitIndex < this.#awaited) return;
+    const missed = take(this.#missed, Math.min(STEP_SIZE, this.#missedLeft));
+    this.#missedLeft -= missed.length;
+    for (const log of missed) this.#missed.delete(log);
+    for (const log of this.#passes.next(storage.latest.map, STEP_SIZE)) this.#sweep(log, "pass");
+    for (const log of missed) this.#sweep(log, "entry");
     if (this.isBusy && !this.#isPausing) this.#pause();
   }
 
-  #scanChanged(): void {
-    const { raft, storage } = this.#deps;
-    const until = storage.sweeps().pageEnd(this.#watermark, STEP_SIZE, this.#target);
-    for (const log of storage.sweeps().changed(this.#watermark, until, raft.state.commitIndex))
-      this.#sweepOrMove(log, "entry");
-    this.#watermark = until;
-  }
-
-  /** Sweeps a log if it is due. Otherwise moves it, if its time in the index is too late or has passed. */
-  #sweepOrMove({ incarnation, at }: ScheduledLog, foundBy: "pass" | "entry"): void {
-    const { raft, storage, host } = this.#deps;
-    const view = storage.view(raft.state.commitIndex);
-    const now = host.now();
-    const isCollected = () => storage.sweeps().isCollected(incarnation.index);
-    const tail = view.tail(incarnation.id);
-    const time = sweepTime({ incarnation, tail, view }, isCollected);
-    if (time <= now && this.#sweep(incarnation)) return;
-    const mustMove = at <= now ? time > now : time < at;
-    if (mustMove) storage.sweeps().move(incarnation, time);
-    const indexedAt = mustMove ? time : at;
-    if (time > now || this.#isRefused) {
-      this.#passes.include(indexedAt);
-      return;
-    }
-    // The log waits for a handler, or at a follower for the leader. Its appends must not count it again.
-    const until = expiryTime(incarnation.state, tail);
-    this.#passes.postpone({ at: indexedAt, logs: Number(foundBy === "pass"), until }, now);
-  }
-
-  /** Returns whether the log has a newer state now, which has its own time in the index. */
-  #sweep({ id, name, index }: Incarnation): boolean {
+  #sweep(log: LogId, foundBy: "pass" | "entry"): void {
     const { raft, storage, host, propose, permitted } = this.#deps;
-    if (raft.state.role.name !== "leader" || this.#isRefused) return false;
-    const view = storage.view(raft.state.lastIndex);
-    const incarnation = view.incarnation(name);
-    const isPresent = incarnation?.id === id && !incarnation.deleted;
-    const entry = isPresent
-      ? sweep({ incarnation, tail: view.tail(id), view, now: host.now() }, (before) =>
-          permitted(incarnation, before),
-        )
-      : null;
-    if (entry === null && incarnation?.index === index) return false;
-    const result = entry && propose({ by: "task", name, entry });
-    if (typeof result === "string") {
-      this.#isRefused = mustProposeAgain(result);
-      return false;
-    }
-    this.#proposed = raft.state.lastIndex;
-    return true;
-  }
-
-  #saveWatermark(): void {
-    const { raft, storage } = this.#deps;
-    if (this.#watermark - this.#savedWatermark < LAG || raft.state.commitIndex < this.#proposed) return;
-    // Near the end of a burst, wait for that end. The next leader would otherwise read the rest again.
-    if (this.#watermark < this.#target && this.#target - this.#watermark < LAG) return;
-    storage.sweeps().saveWatermark(this.#watermark);
-    this.#savedWatermark = this.#watermark;
+    const [view, now] = [storage.latest, host.now()];
+    const at = schema.sweepTime(log).get(view.map);
+    const incarnation = view.incarnationOf(log);
+    if (at === null || incarnation === null) return;
+    const tail = view.tail(log);
+    const entry = sweep({ incarnation, tail, view, now }, (before) => permitted(incarnation, before));
+    if (entry !== null) {
+      this.#isRefused ||= mustProposeAgain(propose({ by: "task", name: incarnation.name, entry }));
+      // It goes to the back of the queue. If the passes went back for it, later keys might never have a turn.
+      if (this.#isRefused) this.#missed.add(log);
+      this.#hasFoundWork = true;
+      this.#awaited = raft.state.lastIndex;
+    } else if (at <= now) {
+      // The log waits for a handler. Its appends must not count it again.
+      const until = expiryTime(incarnation.state, tail);
+      this.#passes.postpone({ at, logs: Number(foundBy === "pass"), until }, now);
+    } else this.#passes.include(at);
   }
 
   #pause(): void {

@@ -1,5 +1,5 @@
 import { logOnce } from "../../isolate/logging.ts";
-import { NoSqliteError } from "../transport/classes.ts";
+import { UnusableStorageError } from "../transport/classes.ts";
 import type { ProblemOutput } from "./openapi.ts";
 import { type ProblemDefinition, type ProblemName, problemTable } from "./problem-table.ts";
 
@@ -35,7 +35,7 @@ export class ProblemError extends Error {
 
 /** Wraps an unexpected error. Its cause goes to the Worker's log, and is never shown to the client. */
 export function internalProblem(cause: unknown): ProblemError {
-  if (cause instanceof NoSqliteError) return new ProblemError("misconfigured", cause.message);
+  if (cause instanceof UnusableStorageError) return new ProblemError("misconfigured", cause.message);
   console.error(cause);
   return new ProblemError("internal", "An internal error occurred.", { cause });
 }

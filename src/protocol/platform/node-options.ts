@@ -5,6 +5,7 @@ import { PRODUCER_MEMORY_MS } from "../../core/log/limits.ts";
 import type { ArchiveRule } from "../../core/log/settings.ts";
 import { SHARDS_MAX } from "../../core/log/slot.ts";
 import type { Options } from "../../core/raft/types.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../core/store-options.ts";
 import { ELECTION_TIMEOUT_MS, isDistant } from "../../isolate/time.ts";
 import { ProblemError } from "../http/problem.ts";
 
@@ -70,15 +71,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
    * The fraction of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`.
    */
   readonly tenantQuota: number;
-  /**
-   * How many committed entries are kept for slow followers. The log is compacted when there are twice as
-   * many.
-   */
-  readonly trailingEntries: number;
-  /** The same bound in bytes. */
-  readonly trailingBytes: number;
-  /** The maximum number of obsolete rows that one cycle checks or removes. */
-  readonly obsoleteRowsMax: number;
+  readonly store: StoreOptions;
   /** How large the storage of a node can get, including a reserve that records don't use. */
   readonly storageBytesMax: number;
   readonly forgetting: ForgettingOptions;
@@ -93,13 +86,11 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
 export const defaultHeldBackMax = { records: 100_000, bytes: 33_554_432 };
 
 export const defaultDiscovery: DiscoveryOptions = {
-  rowsMax: 500,
+  keysMax: 500,
   queuedMax: 20_000,
   loadedMax: 5_000,
   loadedBytesMax: 8_388_608,
   timersMax: 50_000,
-  progressBytesMax: 32_768,
-  checkpointRows: 256,
 };
 
 /**
@@ -162,9 +153,7 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     inflightMax: 8,
     appendBytesMax: 524_288,
     uncommittedBytesMax: 16_777_216,
-    trailingEntries: 10_000,
-    trailingBytes: 67_108_864,
-    obsoleteRowsMax: 250,
+    store: defaultStoreOptions,
     forgetting: defaultForgetting,
     storageBytesMax: Math.min(
       planBytes,
@@ -257,20 +246,20 @@ function listOf(value: string): readonly string[] {
   return names.filter((name) => name !== "");
 }
 
-/** When tombstones are dropped (decision 46). */
+/** When the cleanup drops tombstones (decision 46). */
 export interface ForgettingOptions {
   /** How long a deleted log, consumer or snapshot keeps its tombstone, in ms. */
   readonly afterMs: number;
   /** The time between two passes, in ms. */
   readonly everyMs: number;
-  /** The most rows that a page of the manifest lists. */
-  readonly pageRows: number;
+  /** About how many keys a step of a pass looks at. */
+  readonly stepKeys: number;
 }
 
 export const defaultForgetting: ForgettingOptions = {
   afterMs: PRODUCER_MEMORY_MS,
-  everyMs: 3 * 3_600_000,
-  pageRows: 512,
+  everyMs: 24 * 3_600_000,
+  stepKeys: 1_024,
 };
 
 /** When records are archived, and in which sizes. */
@@ -308,20 +297,16 @@ export interface WriterOptions {
 
 /** How a leader finds the logs that have work for a handler. */
 export interface DiscoveryOptions {
-  /** The maximum number of rows that one step reads. Meanwhile the node does nothing else. */
-  readonly rowsMax: number;
+  /** The maximum number of keys that one step reads. Meanwhile the node does nothing else. */
+  readonly keysMax: number;
   /** The maximum number of logs in a queue. Further ones are found when there is room. */
   readonly queuedMax: number;
   /** How many cursors a leader keeps in memory. Further ones wait in the index by due time. */
   readonly loadedMax: number;
-  /** The same limit for the bytes of large cursors, which carry outputs or a state that is being rebuilt. */
+  /** The same limit for the bytes of large cursors, which carry outputs. */
   readonly loadedBytesMax: number;
   /** How many due timers a leader reads ahead. Tenants take turns among those. */
   readonly timersMax: number;
-  /** The maximum size of the cursors in a handler's progress. Further ones get keys of their own. */
-  readonly progressBytesMax: number;
-  /** An idle handler's watermark is stored once that saves the next leader this many rows. */
-  readonly checkpointRows: number;
 }
 
 /** The runners of each handler in each shard. */

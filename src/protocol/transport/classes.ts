@@ -25,8 +25,8 @@ export const NO_SQLITE =
   '{ "tag": "timberline", "new_sqlite_classes": ["TimberlineNode", "TimberlineRunner"] }, ' +
   'not "new_classes". If you use exports instead, it needs "storage": "sqlite" for both.';
 
-/** A call has reached a node without SQLite. Unlike a `TransportError`, this is never retried. */
-export class NoSqliteError extends Error {}
+/** A call has reached a node that can't start. Unlike a `TransportError`, this is never retried. */
+export class UnusableStorageError extends Error {}
 
 export function assertSqlite({ storage }: { storage: { sql: { databaseSize: number } } }): void {
   try {

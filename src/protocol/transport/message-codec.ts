@@ -56,6 +56,10 @@ const layouts: Layouts = {
     entries,
     configurationIndex: index,
     sleep: flag,
+    slowestIndex: {
+      write: (given) => given ?? null,
+      read: (field) => nullable(index).read(field) ?? undefined,
+    },
   },
   AppendEntriesAccepted: {
     round: number,
@@ -73,16 +77,6 @@ const layouts: Layouts = {
     commitIndex: index,
   },
   TimeoutNow: { lastIndex: index },
-  InstallSnapshot: {
-    prevIndex: index,
-    lastIndex: index,
-    lastTerm: number,
-    snapshotIndex: index,
-    checksum: number,
-    configurationIndex: index,
-    entries,
-  },
-  InstallSnapshotResponse: { prevIndex: index, commitIndex: index },
   Removed: {},
   Faulty: { fault },
   LeaderDurable: { index },

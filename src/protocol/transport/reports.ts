@@ -1,7 +1,8 @@
 /** How a runner's reports reach the leader. Each is a frame in the response body, behind its length. */
 
 import type { Invocation, JobResult, Report } from "../../core/handlers/invocation.ts";
-import { decodeValue, encodeValue } from "../../core/handlers/state.ts";
+import { encodeValue } from "../../core/handlers/typed-metadata.ts";
+import { unpack } from "../../core/log/packed.ts";
 
 const LENGTH_BYTES = 4;
 
@@ -27,7 +28,7 @@ export async function* reportsIn(body: AsyncIterable<Uint8Array>): AsyncGenerato
       at += piece.length;
       filled += piece.length;
       if (filled < part.length) break;
-      if (part !== length) reports.push(decodeValue(part));
+      if (part !== length) reports.push(unpack(part)[0] as Report);
       part = part === length ? new Uint8Array(new DataView(length.buffer).getUint32(0)) : length;
       filled = 0;
     }

@@ -6,16 +6,23 @@
 
 import type { Quota, StoredAppSnapshot, TenantLimits, Usage } from "../../core/log/metadata.ts";
 import type { Outcome } from "../../core/log/outcome.ts";
-import type { Slots } from "../../core/log/slot.ts";
 import type { SplitPoint } from "../../core/log/splits.ts";
 import type { Command, LogId, LogState, ProducerTuple, Seq, StoredBatch } from "../../core/log/types.ts";
 import type { MetadataEntry } from "../../core/log/view.ts";
 import type { Configuration, Identity, Members, Origin } from "../../core/raft/configuration.ts";
 import type { ChangeRefusal, ConfigurationChange } from "../../core/raft/membership.ts";
-import type { LeaderDurable } from "../../core/raft/messages.ts";
+import type { CopyChunk, LeaderDurable } from "../../core/raft/messages.ts";
 import type { Asker } from "../../core/raft/state.ts";
-import type { Entry, Index, NodeId } from "../../core/raft/types.ts";
+import type { Entry, Index, NodeId, Term } from "../../core/raft/types.ts";
 import type { AccountLimitName } from "./account-limit.ts";
+import type {
+  Archived,
+  ArchivedQuery,
+  BackupQuery,
+  BackupResult,
+  SalvageAnswer,
+  SalvageRequest,
+} from "./backup.ts";
 import type { EraseAnswer, EraseRequest } from "./erasure.ts";
 import type {
   CallOutcome,
@@ -29,7 +36,6 @@ import type {
   StateAnswer,
   StateRequest,
 } from "./handlers.ts";
-import type { SalvageBlockRequest, Salvaged, SalvagedBlock, SalvageRequest } from "./salvage.ts";
 
 /**
  * The address of a node: object `shard/id`, placed by `region` (a location hint) when it is first reached.
@@ -67,7 +73,6 @@ export type Request = RequestHeader &
     | SetStateRequest
     | BootstrapRequest
     | SalvageRequest
-    | SalvageBlockRequest
     | JoinRequest
     | DecommissionRequest
     | QueryRequest
@@ -168,8 +173,8 @@ export interface SplitRequest {
 }
 
 /**
- * The leader of a shard that splits calls a node of the new shard. The node answers once it has the rows up
- * to `index`.
+ * The leader of a shard that splits calls a node of the new shard. The node answers once it has the entries
+ * up to `index`.
  */
 export interface BootstrapRequest {
   readonly kind: "bootstrap";
@@ -214,7 +219,7 @@ interface DecommissionAnswer {
   readonly isDone: boolean;
 }
 
-/** A query, which any node answers from its own rows. */
+/** A query, which any node answers from its own map. */
 export interface QueryRequest<Q extends Query = Query> {
   readonly kind: "query";
   readonly query: Q;
@@ -235,7 +240,7 @@ export type Query =
   | ({ readonly kind: "names" } & Listing)
   | LogsQuery
   | MetadataQuery
-  | RowsQuery
+  | BackupQuery
   | PullQuery
   | ArchivedQuery
   | ExportQuery
@@ -293,34 +298,12 @@ export interface MetadataQuery extends Listing {
   readonly name: string;
 }
 
-/** The rows of all logs after an index, for a backup. */
-export interface RowsQuery {
-  readonly kind: "rows";
-  readonly after: Index;
-  /** Stop before the row that exceeds this many bytes of data. Returns at least one row, if there is one. */
-  readonly bytesMax: number;
-  readonly countMax: number;
-}
-
-/** The rows after an index that the new shard of the split at a slot needs. */
-export interface PullQuery extends Pick<RowsQuery, "after" | "bytesMax"> {
+/** Asks for the next part of the copy with which the new shard of the split at a slot begins. */
+export interface PullQuery {
   readonly kind: "pull";
   readonly at: number;
-  /**
-   * Set if the new node normally copies from another member. A follower then serves it only after the step
-   * `split`, when the moved logs are waiting for the new shard.
-   */
-  readonly isSpare?: boolean;
-}
-
-/** Batches of one incarnation of a log that are in segments, for a backup. */
-export interface ArchivedQuery {
-  readonly kind: "archived";
-  readonly log: LogId;
-  readonly from: Seq;
-  readonly until: Seq;
-  /** As in `PageQuery`. */
-  readonly bytesMax: number;
+  /** The key at which the scan goes on. After the scan, the last entry that the new node has. */
+  readonly place: string | Index;
 }
 
 /** Batches of one log with their producers, from a record on. */
@@ -384,8 +367,7 @@ export type Answer = AnswerHeader &
     | StateAnswer
     | SetStateAnswer
     | BootstrapAnswer
-    | Salvaged
-    | SalvagedBlock
+    | SalvageAnswer
     | JoinAnswer
     | DecommissionAnswer
     | QueryAnswer
@@ -416,8 +398,10 @@ export interface BootstrapAnswer {
    * storage.
    */
   readonly state: "pulling" | "initialized" | "abandoned" | "absent";
-  /** While the node is pulling, the index up to which it has the rows. */
+  /** While the node is pulling, its last entry. 0 until its scan has ended. */
   readonly upTo: number;
+  /** During the scan, the key at which it goes on. */
+  readonly scannedTo?: string;
   /** Once the node is initialized, the members of its committed configuration. */
   readonly members?: readonly NodeId[];
 }
@@ -466,7 +450,7 @@ export type QueryResult =
   | Names
   | LogsResult
   | MetadataList
-  | Rows
+  | BackupResult
   | Pulled
   | Archived
   | Exported
@@ -477,7 +461,7 @@ export type QueryResult =
 
 export interface UsagePart extends Usage {
   readonly kind: "usage";
-  /** How many logs and metadata entries were looked at. */
+  /** How many counters were added up. */
   readonly rows: number;
   /** The position to continue after, or null if the count is complete. */
   readonly next: string | null;
@@ -548,8 +532,6 @@ export interface MetadataList {
   readonly kind: "metadata-list";
   readonly log: LogId;
   readonly entries: readonly MetadataEntry[];
-  /** How many removed metadata entries the node stepped over, if any. */
-  readonly removed?: number;
 }
 
 export interface Names {
@@ -564,37 +546,19 @@ export interface LogsResult {
   readonly next: string | null;
 }
 
-/** The rows that are not obsolete, and maybe some rows that later rows replace. */
-export interface Rows {
-  readonly kind: "rows";
-  readonly entries: readonly Entry[];
-  /** `entries` has all rows from the query's `after` up to this index. */
-  readonly upTo: Index;
-  /** Whether some records are in the archive, and therefore not in any row. */
-  readonly isArchived: boolean;
-  /**
-   * The slots of the shard as of the answer's index. Rows of logs with other slots are left over from a
-   * split.
-   */
-  readonly slots: Slots;
-}
-
-/** The next rows for a node of a new shard. */
-export interface Pulled extends Pick<Rows, "entries" | "upTo"> {
+export interface Pulled {
   readonly kind: "pulled";
-  /** The first leader of the new shard, if the last row is the step `split`; else null. */
-  readonly leader: NodeId | null;
-  /** The split is cancelled or released. Or the node begins too late to be initialized. */
-  readonly isOver: boolean;
+  readonly part: PulledPart;
 }
 
-/** Archived batches, except those that no reader can ask for any more. */
-export interface Archived {
-  readonly kind: "archived";
-  readonly entries: readonly Entry[];
-  /** Where the next batches begin. */
-  readonly next: Seq;
-}
+export type PulledPart =
+  | ({ readonly kind: "chunk" } & Pick<CopyChunk, "base" | "chunk" | "checksum">)
+  /** There may be none yet. If the last is the step `split`, `leader` is the new shard's first leader. */
+  | { readonly kind: "entries"; readonly entries: readonly Entry[]; readonly leader: NodeId | null }
+  /** A majority of the new shard has started without this node. `term` is the source's. */
+  | { readonly kind: "released"; readonly term: Term }
+  /** The split is cancelled, or the node scans too late to be initialized. */
+  | { readonly kind: "over" };
 
 export interface Exported {
   readonly kind: "exported";
@@ -659,7 +623,7 @@ export const failureReasons = [
   "too-many-calls",
   /** A read was not confirmed in time. */
   "timeout",
-  /** This node can't find the records in its rows. Another node may. */
+  /** This node can't find the records in its map. Another node may. */
   "unreadable",
   /** The records are in the archive, which can't be read now. */
   "archive-unavailable",

@@ -61,7 +61,7 @@ export interface Status {
 /** A split that is in progress. */
 export interface SplitStatus extends Pick<SplitPoint, "at" | "regions"> {
   /**
-   * `copying`: the new shard's nodes copy rows, and the old shard serves all logs. `bootstrapping`: the logs
+   * `copying`: the new shard's nodes copy keys, and the old shard serves all logs. `bootstrapping`: the logs
    * have moved, and not all new nodes have started. `clearing`: the shard deletes its copies of the other
    * shard's logs.
    */
@@ -118,7 +118,7 @@ export interface Counters {
   readonly alarms: number;
   /** Calls to peers: messages, and requests that were forwarded. */
   readonly calls: number;
-  /** Written rows. Removed rows and alarms are not counted. */
+  /** Raft's writes, which usually take one row each. Checkpoints and alarms are not counted. */
   readonly rows: number;
 }
 

@@ -1,10 +1,11 @@
 // Classifies the errors of a call to a Durable Object. What matters is whether the object may have begun the
 // request. An error only counts as a refusal if it certainly did not, because callers repeat a refused write.
 
+import { OTHER_FORMAT } from "../../core/raft/format.ts";
 import { logRarely } from "../../isolate/logging.ts";
 import { type After, inTime, type SpareController, within } from "../../isolate/time.ts";
 import { type AccountLimitName, accountLimitIn } from "./account-limit.ts";
-import { NO_SQLITE, NoSqliteError } from "./classes.ts";
+import { NO_SQLITE, UnusableStorageError } from "./classes.ts";
 import type { FailureReason } from "./requests.ts";
 
 interface TransportErrorOptions extends ErrorOptions {
@@ -70,7 +71,7 @@ export interface CallLimits {
 const timedOut = (): Error => new DOMException("The time is over.", "AbortError");
 
 /**
- * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `NoSqliteError` if no
+ * Makes a call to an object, as `inTime` does. Throws `TransportError`, or `UnusableStorageError` if no
  * node can ever start. `callee` names the object in messages, such as "node main/1".
  */
 export async function reach<T>(
@@ -83,7 +84,8 @@ export async function reach<T>(
     if (endsWithRequest) return await within(timeoutMs, use(null), timedOut, after);
     return await inTime(timeoutMs, use, after, spares);
   } catch (error) {
-    if (String(error).includes(NO_SQLITE)) throw new NoSqliteError(NO_SQLITE);
+    const reason = [NO_SQLITE, OTHER_FORMAT].find((text) => String(error).includes(text));
+    if (reason !== undefined) throw new UnusableStorageError(reason);
     throw toTransportError(error, callee);
   }
 }

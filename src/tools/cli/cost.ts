@@ -4,7 +4,38 @@
  */
 import { optionsFrom, pools } from "../../protocol/platform/node-options.ts";
 import { OBJECT_GB } from "../strict/rules.ts";
-import { entriesOf, entryRowsOf, type Workload } from "./cost-rows.ts";
+
+/** A steady load: appends at a constant rate. */
+export interface Workload {
+  readonly appendsPerS: number;
+  /** Whether they come at random times, and not at equal intervals. */
+  readonly areRandom?: boolean;
+  /** Clients that follow a log over WebSockets, spread over the nodes. */
+  readonly readers: number;
+  readonly nodes: number;
+  /** The round trip from the leader to its farthest follower. */
+  readonly roundTripMs: number;
+  /** The round trip from the leader to its nearest majority. @default roundTripMs */
+  readonly commitMs?: number;
+  /** The round trip to the leader from each region with producers. It is 0 if no follower is nearer. */
+  readonly forwardMs?: readonly number[];
+  /** How many logs the appends are spread over, round-robin. @default 1 */
+  readonly logs?: number;
+  /** How many handlers process each record. @default 0 */
+  readonly handlers?: number;
+  /** How long the last handler waits for I/O, for each record. @default 0 */
+  readonly waitMs?: number;
+  /** How many of the handlers emit a record for each one that they get. @default 0 */
+  readonly emitting?: number;
+  /** Whether each handler sets a timer for each record. */
+  readonly setsTimers?: boolean | undefined;
+  /** Whether each record changes each handler's state. */
+  readonly hasState?: boolean | undefined;
+  /** Whether each append is a call to the first handler. */
+  readonly areCalls?: boolean | undefined;
+  /** Further writes of clients, which no handler gets. @default 0 */
+  readonly otherWritesPerS?: number;
+}
 
 /** How long an object spends on a request, not counting the calls that it waits for. */
 const HANDLED_S = 0.002;
@@ -17,31 +48,57 @@ const LINGER_S = 0.1;
 /** A follower draws a new election timeout with each message, and sets its alarm again if that is earlier. */
 const SETS_OF_ELECTION_ALARM = 2.5;
 
-/** The billed work per second of a cluster with production settings. It excludes `deferredRowsOf`. */
+/** How long progress without effects waits for its entry, and how many transactions can be in flight. */
+const PROGRESS_S = 0.5;
+const TRANSACTIONS_MAX = 4;
+
+/** From this rate of writes on, handlers' commits wait for one of them: see `node/shared-cycles.ts`. */
+const BUSY_PER_S = 8 / 1.5;
+const SHARING_S = 0.25;
+
+/** What happens per second. A cycle with entries costs a row on each node, and a round of messages. */
+export function cyclesOf(load: Workload) {
+  const { appendsPerS, logs = 1, handlers = 0, waitMs = 0, commitMs = load.roundTripMs } = load;
+  const writes = appendsPerS + (load.otherWritesPerS ?? 0);
+  const hasEffects = Boolean(load.emitting || load.setsTimers || load.hasState || load.areCalls);
+  // A log has one job at a time, and the next one waits until the effects are committed.
+  const jobs = Math.min(appendsPerS, (logs * 1_000) / (waitMs + (hasEffects ? commitMs : 0)));
+  const prompt = Math.min(jobs, (TRANSACTIONS_MAX * 1_000) / commitMs);
+  const lingering = jobs / (1 + Math.floor(jobs * PROGRESS_S));
+  // Handlers that end together commit together.
+  const isOneLater = handlers > 1 && waitMs > 0;
+  const commits = handlers === 0 ? 0 : (hasEffects ? prompt : lingering) + (isOneLater ? lingering : 0);
+  // A commit does not wait if a caller does, or if its log has the next record already.
+  const isUrgent = load.areCalls || (hasEffects && jobs < appendsPerS);
+  const waitsInVain = load.areRandom ? Math.exp(-writes * SHARING_S) : 0;
+  const alone = writes < BUSY_PER_S ? commits : isUrgent ? prompt : commits * waitsInVain;
+  // Trims share the cycles of appends.
+  const background = alone + (load.setsTimers ? prompt : 0);
+  return { writes, background, invocations: handlers * jobs, sleeps: 1_000 / writes > sleepAfterMs };
+}
+
+/** The billed work per second of a cluster with production settings, between two checkpoints. */
 export function workOf(load: Workload): Work {
   const { appendsPerS, nodes, roundTripMs, forwardMs = [0] } = load;
-  const sleeps = 1_000 / appendsPerS > sleepAfterMs;
-  const base = sleeps ? asleepBetween(load) : awake(load);
+  const { writes, background: rounds, invocations, sleeps } = cyclesOf(load);
+  const base = (sleeps ? asleepBetween : awake)({ ...load, appendsPerS: writes });
   // A follower that forwards an append wakes first, which costs a row.
   const forwards = nodes === 3 ? forwardMs.filter((ms) => ms > 0) : [];
-  const regionPerS = appendsPerS / forwardMs.length;
+  const regionPerS = writes / forwardMs.length;
   const forwarded = forwards.length * regionPerS;
-  // Each transaction is a round of messages. The trims of one pass of the sweeper share a round.
-  const { invocations, commits, trims } = entriesOf(load);
-  const rounds = commits + Math.min(1, trims);
   const requests = base.requests + forwarded + invocations + rounds * (nodes - 1);
   // Concurrent calls overlap, so a node is active for at most one second in each second.
   const waitedS = (calls: number, events: number): number =>
     Math.min(1, (calls * roundTripMs) / 1_000 + events * LINGER_S);
   const waitingJobs = (appendsPerS * (load.waitMs ?? 0)) / 1_000;
-  const leaderS = Math.min(1, waitedS(base.calls + rounds, appendsPerS) + waitingJobs);
+  const leaderS = Math.min(1, waitedS(base.calls + rounds, writes) + waitingJobs);
   const forwardingS = forwards.reduce((sum, ms) => sum + Math.min(1, (regionPerS * ms) / 1_000), 0);
   // A follower that has just woken has a timer in place of its alarm, until it sleeps again.
-  const followersS = sleeps ? (nodes - 1) * waitedS(appendsPerS + rounds, 0) : forwardingS;
+  const followersS = sleeps ? (nodes - 1) * waitedS(writes + rounds, 0) : forwardingS;
   return {
     requests,
-    rows: base.rows + nodes * entryRowsOf(load, sleeps) + (sleeps ? forwarded : 0),
-    activeS: leaderS + followersS + (load.handlers ?? 0) * runnersFor(waitingJobs) + requests * HANDLED_S,
+    rows: base.rows + nodes * (writes + rounds) + (sleeps ? forwarded : 0),
+    activeS: leaderS + followersS + runnersFor(waitingJobs) + requests * HANDLED_S,
   };
 }
 

@@ -29,6 +29,7 @@ const unused = () => ({
   requests: 0,
   rowsRead: 0,
   rowsWritten: 0,
+  rowsInserted: 0,
   activeS: 0,
   depth: 0,
   subrequests: 0,

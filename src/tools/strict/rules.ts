@@ -17,6 +17,8 @@ export interface Billed {
 
 /** What has happened since the runtime started, or since its day began. */
 export interface BilledUsage extends Billed {
+  /** The written rows that are new. */
+  readonly rowsInserted: number;
   /** The longest chain of calls. The Worker's call to an object has depth 1. */
   readonly depth: number;
   /** The highest number of subrequests made by one invocation. */

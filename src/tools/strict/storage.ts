@@ -74,6 +74,7 @@ class Meter {
     if (writes) account.assertBudget("rowsWritten");
     if (writes && growing.test(query)) this.checkRoom(...rowsOf(query, values));
     const cursor = this.#sql.exec(query, ...values);
+    if (query.startsWith("INSERT")) account.used.rowsInserted += cursor.rowsWritten;
     if (this.#cursors.push(cursor) === 1) queueMicrotask(() => this.#bill());
     if (writes) this.#measure();
     return cursor;

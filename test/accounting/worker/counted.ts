@@ -2,10 +2,12 @@
  * Timberline, or the yardstick that the variable `YARDSTICK` names, in a runtime that counts. On one machine
  * a Worker and its objects share an isolate, and so these counters.
  */
+
 import naive, * as ofNaive from "../../../scripts/bench/worker/naive.ts";
 import skeleton, * as ofSkeleton from "../../../scripts/bench/worker/skeleton.ts";
 import { serveOwn } from "../../../src/worker/own-client.ts";
 import timberline, * as ofTimberline from "../../../src/worker.ts";
+import { addsLogRow } from "../../node/storage/tables.ts";
 import { type Counts, countsPath, noCounts, payloadBytes } from "../counts.ts";
 
 export { TimberlineCache, TimberlineRunner } from "../../../src/worker.ts";
@@ -81,7 +83,10 @@ function counted<T extends new (...parameters: never) => object>(objects: T): T 
   return new Proxy(objects, {
     construct(target, parameters) {
       const [{ storage, id }, env] = parameters;
-      observe(storage.sql, ["exec", "databaseSize"], count("statements"));
+      observe(storage.sql, ["exec", "databaseSize"], (_, [query]) => {
+        // Only a young log adds rows. The table is about one that has its length.
+        if (!addsLogRow(String(query))) counts.statements += 1;
+      });
       observe(storage.kv, ["get", "put"], count("statements"));
       observe(storage, ["transactionSync"], count("transactions"));
       observe(env.TIMBERLINE_NODES.get(id), ["fetch"], countCall);

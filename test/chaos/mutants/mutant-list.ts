@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "the scrubber checks no row",
     file: "src/node/tasks/scrubber.ts",
-    original: "if (sleepState !== null || commitIndex === 0) return;",
+    original: "if (sleepState !== null || now() < this.#dueAt) return;",
     fault: "return;",
   },
   {
@@ -51,8 +51,9 @@ export const mutants: readonly Mutant[] = [
 export const processMutants: readonly Mutant[] = [
   {
     name: "a stored checksum depends on the memory of the process",
-    file: "src/node/storage/sqlite-header.ts",
-    original: "table.str(value) + 0.5 : 0.25;",
-    fault: "table.str(value) + 0.5 : (globalThis.nullWord ??= Math.random());",
+    file: "src/node/store/checksums.ts",
+    original: 'import { crc32c } from "../../core/raft/crc32c.ts";',
+    fault: `import { crc32c as plain } from "../../core/raft/crc32c.ts";
+      const crc32c = (bytes) => (plain(bytes) ^ (globalThis.salt ??= Math.random() * 2 ** 31)) >>> 0;`,
   },
 ];

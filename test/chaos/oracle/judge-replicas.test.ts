@@ -1,29 +1,20 @@
 import { expect, test } from "vitest";
-import { judgeReplicas, type Row } from "./judge-replicas.ts";
+import { judgeReplicas, type Replica } from "./judge-replicas.ts";
 
-const row = (idx: number, data = "00"): Row => ({
-  idx,
-  term: 1,
-  kind: "append",
-  log: 1,
-  start: idx,
-  count: 1,
-  checksum: 0,
-  data,
-});
-const replica = (node: number, judged: number, ...rows: readonly Row[]) => ({ node, judged, rows });
+const first: Replica = { node: 1, compacted: 0, entries: ["1", "2", "3"], items: ["a 00", "b 00"] };
+const judged = (other: Partial<Replica>) => judgeReplicas([first, { ...first, node: 2, ...other }]);
 
-test("replicas with the same rows are equal, whatever they have tidied up", () => {
-  const replicas = [replica(1, 0, row(1), row(2), row(3)), replica(2, 2, row(3))];
-  expect(judgeReplicas(replicas)).toEqual([]);
+test("replicas are equal, however far they have compacted their logs", () => {
+  expect(judged({ compacted: 2, entries: ["3"] })).toEqual([]);
 });
 
-test("a row that another replica does not have is a finding", () => {
-  const replicas = [replica(1, 0, row(1), row(2)), replica(2, 0, row(1))];
-  expect(judgeReplicas(replicas)).toEqual([expect.stringContaining("node 2 has no more row")]);
-});
-
-test("a row that differs in one bit is a finding", () => {
-  const replicas = [replica(1, 0, row(1)), replica(2, 0, row(1)), replica(3, 0, row(1, "01"))];
-  expect(judgeReplicas(replicas)).toEqual([expect.stringContaining("node 3")]);
+test.each<[string, Partial<Replica>]>([
+  ["a missing entry", { entries: ["1", "2"] }],
+  ["another entry", { entries: ["1", "two", "3"] }],
+  ["an additional entry that is compacted", { compacted: 4, entries: [] }],
+  ["a missing key", { items: ["a 00"] }],
+  ["an additional key", { items: [...first.items, "c 00"] }],
+  ["a value that differs in one bit", { items: ["a 00", "b 01"] }],
+])("%s is a finding", (_, other) => {
+  expect(judged(other)).toEqual([expect.stringContaining("node 2 has")]);
 });

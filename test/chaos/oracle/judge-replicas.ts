@@ -1,42 +1,26 @@
-/** A row of a node's log. */
-export interface Row {
-  readonly idx: number;
-  readonly term: number;
-  readonly kind: string;
-  readonly log: number | null;
-  readonly start: number | null;
-  readonly count: number | null;
-  readonly checksum: number;
-  /** In hexadecimal. */
-  readonly data: string;
-}
-
 export interface Replica {
   readonly node: number;
-  /** Up to this row, rows that nobody needs may be removed, or reduced. */
-  readonly judged: number;
-  /** By index. */
-  readonly rows: readonly Row[];
+  /** The entries up to this index have left its log. */
+  readonly compacted: number;
+  /** The later ones, as text. */
+  readonly entries: readonly string[];
+  /** The keys and values of its map after all entries, as text and in order. */
+  readonly items: readonly string[];
 }
 
-/**
- * Checks the databases of a cluster that came to rest: beyond what a node has tidied up, all have the same
- * rows.
- */
+/** Checks the databases of a cluster that came to rest: all have the same map, and their logs end alike. */
 export function judgeReplicas(replicas: readonly Replica[]): readonly string[] {
-  const tidied = Math.max(...replicas.map(({ judged }) => judged));
-  const [first, ...others] = replicas.map(({ node, rows }) => ({
+  const common = Math.max(...replicas.map(({ compacted }) => compacted));
+  const [first, ...others] = replicas.map(({ node, compacted, entries, items }) => ({
     node,
-    rows: rows.filter(({ idx }) => idx > tidied).map((row) => JSON.stringify(row)),
+    lines: [...entries.slice(common - compacted), ...items, `its end at ${compacted + entries.length}`],
   }));
   if (first === undefined) return ["there is no replica"];
-  return others.flatMap(({ node, rows }) => {
-    const at = Array.from({ length: Math.max(rows.length, first.rows.length) }).findIndex(
-      (_, nth) => rows[nth] !== first.rows[nth],
-    );
+  return others.flatMap(({ node, lines }) => {
+    const at = lines.findIndex((line, nth) => line !== first.lines[nth]);
     if (at === -1) return [];
-    return [`node ${first.node} has ${brief(first.rows[at])}, and node ${node} has ${brief(rows[at])}`];
+    return [`node ${first.node} has ${brief(first.lines[at])}, and node ${node} has ${brief(lines[at])}`];
   });
 }
 
-const brief = (row = "no more row"): string => row.slice(0, 120);
+const brief = (line = ""): string => line.slice(0, 120);

@@ -4,6 +4,7 @@
  */
 
 import { firstSlotOf, shardNameAt } from "../../../src/core/log/slot.ts";
+import { readNodeRow } from "../../../src/node/storage/node-row.ts";
 import { paths } from "../../../src/protocol/transport/calls.ts";
 import { type CallFaultCounts, type Network, OTHER_SHARDS } from "./network.ts";
 
@@ -91,8 +92,9 @@ export function reachedFromObject(
 
 /** An object that an alarm wakes does not know its name, but has stored its identity. */
 function nameOf({ id, storage }: DurableObjectState): string {
-  const query = "SELECT (identity ->> 'shard') || '/' || (identity ->> 'id') AS name FROM node";
-  return id.name ?? storage.sql.exec<{ name: string }>(query).one().name;
+  if (id.name !== undefined) return id.name;
+  const { identity } = readNodeRow(storage.sql);
+  return `${identity.shard}/${identity.id}`;
 }
 
 /** The place of an end, as the cuts name it. */

@@ -1,7 +1,8 @@
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import type { Identity } from "../../../src/core/raft/configuration.ts";
+import { readNodeRow } from "../../../src/node/storage/node-row.ts";
+import { diskOf, holdsEntries } from "../../node/storage/files.ts";
 import { shardName } from "./shards.ts";
 
 /** How long to wait for a database that a starting node has locked. */
@@ -21,12 +22,11 @@ export function useDatabases<T>(
   return ofNodes.flatMap((file) => {
     const database = new DatabaseSync(file, { timeout: lockedMs, readOnly: true });
     try {
-      // A split may be cancelled before a node of the new shard has its tables.
-      if (database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'node'").get() === undefined) return [];
-      const node = database.prepare("SELECT identity FROM node").get();
-      // Its database was deleted.
-      if (node === undefined) return [];
-      const { id, shard: name } = JSON.parse(String(node.identity)) as Identity;
+      // All reads must see the same moment, although the node goes on writing.
+      database.exec("BEGIN");
+      // A split may be cancelled before a node of the new shard has its tables, or it was wiped.
+      if (!holdsEntries(database)) return [];
+      const { id, shard: name } = readNodeRow(diskOf(database).sql).identity;
       return shard === null || name === shardName(shard) ? [use(database, id, name)] : [];
     } finally {
       database.close();

@@ -1,25 +1,34 @@
-import { dumpReplica } from "../../node/storage/files.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
+import { readNodeRow } from "../../../src/node/storage/node-row.ts";
+import { diskOf } from "../../node/storage/files.ts";
+import { openStore, storedEntries, storedMap } from "../../node/storage/stored.ts";
 import type { Replica } from "../oracle/judge-replicas.ts";
 import { useDatabases } from "./databases.ts";
 
-/** The rows of the databases of a shard's nodes, read beside the running process. */
-export function readReplicas(directory: string, shard = "0"): readonly Replica[] {
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+
+/** What the databases of a shard's nodes hold, read beside the running process. */
+export function readReplicas(directory: string, shard = "0", among?: readonly number[]): readonly Replica[] {
   return useDatabases(directory, shard, (database, node) => {
-    // The nodes of a new shard pull from different replicas, which may have removed different obsolete rows.
-    const pulled = "iif(identity ->> 'origin' IS NULL, 0, snapshot_index)";
-    const row = database.prepare(`SELECT max(collected_index, ${pulled}) AS judged FROM node`).get();
-    const { judged } = row as { readonly judged: number };
-    return { node, judged, rows: dumpReplica(database) };
-  });
+    if (among?.includes(node) === false) return [];
+    const disk = diskOf(database);
+    return {
+      node,
+      compacted: openStore(disk).log.compacted.index,
+      entries: storedEntries(disk).map(
+        ({ index, term, kind, data }) => `${index} ${term} ${kind} ${hex(data)}`,
+      ),
+      items: Array.from(storedMap(disk).scan("", AFTER_KEYS), ([key, value]) => `${key} ${hex(value)}`),
+    };
+  }).flat();
 }
 
 /** The nodes of new shards that are not initialized, and not abandoned either. */
 export function readPullers(directory: string): readonly string[] {
-  const isPulling = "phase = 'prepared' AND identity ->> 'origin' IS NOT NULL AND is_removed = 0";
-  return useDatabases(directory, null, (database, node, shard) =>
-    database
-      .prepare(`SELECT 1 FROM node WHERE ${isPulling}`)
-      .all()
-      .map(() => `${shard}/${node}`),
-  ).flat();
+  return useDatabases(directory, null, (database, node, shard) => {
+    const disk = diskOf(database);
+    const { identity, isStarted, isEmptying, damage } = readNodeRow(disk.sql);
+    if (isStarted || identity.origin === undefined || damage !== null) return [];
+    return !isEmptying && openStore(disk).stored.hardState.isRemoved ? [] : `${shard}/${node}`;
+  }).flat();
 }

@@ -49,7 +49,7 @@ export default {
       case "/origin":
         return Response.json(originOf(node.id));
       case "/open-storage":
-        return Response.json(await Reflect.get(node, "openStorage")().size().catch(String));
+        return Response.json(await Reflect.get(node, "openStorage")({}).size().catch(String));
       default: {
         const routed = (await routeAgentRequest(request, env)) ?? (await routePartykitRequest(request, env));
         return routed ?? new Response(null, { status: 404 });

@@ -3,30 +3,26 @@ import type { Connection } from "../../../src/client/connection.ts";
 import { contentsOf } from "../../../src/core/backup/contents.ts";
 import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import type { Declaration } from "../../../src/core/handlers/invocation.ts";
+import { handlerKeys } from "../../../src/core/handlers/keys.ts";
 import { firstControl } from "../../../src/core/handlers/plan.ts";
 import { controlAt, restoredControl } from "../../../src/core/handlers/restore.ts";
-import {
-  blankCursor,
-  type Cursor,
-  decodeValue,
-  encodeValue,
-  keys,
-} from "../../../src/core/handlers/state.ts";
+import { blankCursor } from "../../../src/core/handlers/state.ts";
+import { encodeValue } from "../../../src/core/handlers/typed-metadata.ts";
 import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
 import { pack, unpack } from "../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command, RestoreCommand } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
 import { sendSteps } from "../../../src/tools/cli/backup/send-steps.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
-import { appendTo, begun, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo } from "../../node/storage/fixture.ts";
+import { run } from "../state-machine/machine.ts";
 import { fileOf, nameIn, stepsIn } from "./files.ts";
 import { backUp, inPieces, stepsFrom } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { SmallShard } from "./small-shard.ts";
 
 const handler = { name: "h", pattern: "*", from: 0, hasState: false } as Declaration;
 const control = firstControl(handler, "secret", 0);
@@ -53,29 +49,39 @@ function set(key: string, value: object): Command {
   return { kind: "metadata", name: HANDLERS_LOG, key, value: encodeValue(value), expectedVersion: null };
 }
 
-/** The cursor for the first log of `shardWith`. */
-const cursorOf = (log: string, fields: Partial<Cursor>): Command =>
-  set(keys.cursor("h", log), { cursor: { ...blankCursor, log: 3, ...fields }, due: null });
+/** Sets the cursor in the first log of `shardWith`. */
+function move({ map }: SmallShard, position: number): void {
+  map.apply(
+    schema
+      .cursors(toIndex(3))
+      .at("h")
+      .put({ ...blankCursor, position }),
+  );
+}
 
-function shardWith(...commands: readonly Command[]): Storage {
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand(HANDLERS_LOG), set(keys.control("h"), control), ...commands]);
-  return storage;
+const counts = { failing: 0, stopped: 0, replaying: 0 };
+const withOutbox = set(handlerKeys.pending("h").at("a").key, { outbox, redrives: [], due: "", counts });
+
+function shardWith(...commands: readonly Command[]): SmallShard {
+  const machine = new SmallShard();
+  run(machine, [createCommand(HANDLERS_LOG), set(handlerKeys.controls().at("h").key, control), ...commands]);
+  return machine;
 }
 
 test("letters and timers are restored before the cursor with its outbox", async () => {
   const original = shardWith(createCommand("a"), appendTo("a", { count: 2 }));
   const later = [
     appendTo("a", { count: 2 }),
-    set(keys.letters("h", "a 0"), [letter, { ...letter, seq: 3 }]),
-    ...[1, 2].map((seq) => set(keys.timer("h", `a ${seq}`), { ...timer, output: { ...output, seq } })),
-    cursorOf("a", { position: 4, outbox }),
+    ...[0, 3].map((seq) => set(handlerKeys.letters("h").at(`a ${seq}`).key, { ...letter, seq })),
+    ...[1, 2].map((seq) =>
+      set(handlerKeys.timers("h").at(`a ${seq}`).key, { ...timer, output: { ...output, seq } }),
+    ),
+    withOutbox,
   ];
   run(original, later, { now: 2_000 });
-  const file = await backUp(new SmallArchive(original));
-  const values = (await stepsFrom(file)).flatMap(({ step }) =>
-    "handler" in step ? [decodeValue(step.value)] : [],
-  );
+  move(original, 4);
+  const file = await backUp(original);
+  const values = (await stepsFrom(file)).flatMap(({ step }) => ("handler" in step ? unpack(step.value) : []));
   const [first, second] = [{ output: { seq: 1 } }, { output: { seq: 2 } }];
   const cursor = { position: 4, outbox: { producer } };
   expect(values).toMatchObject([[{ seq: 0 }, { seq: 3 }], first, second, cursor]);
@@ -86,19 +92,20 @@ test.each([
   ["a", "h:h novelty"],
 ])("an unknown key in %s is an error", async (name, key) => {
   const original = shardWith(createCommand("a"), { ...set(key, {}), name });
-  await expect(stepsFrom(await backUp(new SmallArchive(original)))).rejects.toThrow("newer version");
+  await expect(stepsFrom(await backUp(original))).rejects.toThrow("newer version");
 });
 
 test.each([0, 1])("after a split, only the cursor and the keys in a log's own half %i count", async (own) => {
   const name = nameIn(2 * own, "a");
   const halves = ["main", "main~8"].map((shard, half) => {
     const secrets = [0, 0x4000].map((slot) => [slot, `${half} ${slot}`]);
-    const storage = shardWith(createCommand(name), appendTo(name), cursorOf(name, { position: half }));
-    run(storage, [set(keys.control("h"), { ...control, secrets })]);
-    return backUp(new SmallArchive(storage), undefined, toIndex(0), { shard: { name: shard, shards: 2 } });
+    const machine = shardWith(createCommand(name), appendTo(name));
+    move(machine, half);
+    run(machine, [set(handlerKeys.controls().at("h").key, { ...control, secrets })]);
+    return backUp(machine, { shard: { name: shard, shards: 2 } });
   });
   const { logs, controls } = await contentsOf(sectionsOf(inPieces((await Promise.all(halves)).flat())));
-  expect(logs.map(({ handlers }) => handlers[0]?.cursor?.position)).toEqual([own]);
+  expect(logs.map(({ handlers }) => handlers[0]?.cursor.position)).toEqual([own]);
   expect(controls.get("h")?.secrets).toEqual([
     [0, "0 0"],
     [0x4000, "0 16384"],
@@ -120,9 +127,9 @@ test.each([false, true])(
 );
 
 test("all logs have begun before a request brings a timer or an outbox", async () => {
-  const original = shardWith(createCommand("a"), cursorOf("a", { outbox }), createCommand("out"));
-  run(original, [set(keys.timer("h", "a 1"), timer)]);
-  const file = fileOf(Buffer.concat(await backUp(new SmallArchive(original))));
+  const original = shardWith(createCommand("a"), withOutbox, createCommand("out"));
+  run(original, [set(handlerKeys.timers("h").at("a 1").key, timer)]);
+  const file = fileOf(Buffer.concat(await backUp(original)));
   const requests: string[] = [];
   const json = ({ body }: { body: Uint8Array }) => {
     requests.push((unpack(body) as RestoreCommand[]).map(({ step }) => step.kind).join(" "));

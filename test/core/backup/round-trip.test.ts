@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { copyStart } from "../../../src/core/backup/changes.ts";
 import { decide } from "../../../src/core/log/decide.ts";
 import { fingerprintOf } from "../../../src/core/log/fingerprint.ts";
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
@@ -7,14 +8,13 @@ import { APP_SNAPSHOT_KEY, appSnapshotOf, decodeConsumer } from "../../../src/co
 import { decodeRecords, encodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { type Command, type CreateCommand, toSeq } from "../../../src/core/log/types.ts";
-import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import { toLogEntry } from "../../../src/node/storage/row.ts";
-import { appendTo, begun, everything, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { toIndex } from "../../../src/core/raft/types.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
 import { searchSize } from "../../suite/nightly.ts";
-import { backUp, compact, stepsFrom, take } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { run } from "../state-machine/machine.ts";
+import { backUp, stepsFrom, take } from "./rounds.ts";
+import { SmallShard } from "./small-shard.ts";
 
 const names = ["a", "b", "c", "d"];
 const name = fc.constantFrom(...names);
@@ -94,19 +94,18 @@ const actions = (max: number): fc.Arbitrary<Action[]> =>
     { maxLength: max },
   );
 
-function act(archive: SmallArchive, todo: readonly Action[], now: number): void {
+function act(archive: SmallShard, todo: readonly Action[], now: number): void {
   for (const each of todo)
-    if (each === "compact") compact(archive.storage);
+    if (each === "compact") archive.compact();
     else if ("archive" in each) archive.take(each.archive, now);
-    else run(archive.storage, [each], { now });
+    else run(archive, [each], { now });
 }
 
 /**
  * All that clients can learn of a log, and what a retry of each producer's batches gets. Those with records
  * before `forgotten` may be unknown.
  */
-function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
-  const { storage } = archive;
+function seen(archive: SmallShard, it: string, forgotten: number): unknown {
   const range = {
     from: { at: "earliest" },
     until: null,
@@ -114,7 +113,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
     bytesMax: 1e9,
     waitMs: 0,
   } as const;
-  const page = archive.ask({ kind: "page", name: it, ...range }, everything);
+  const page = archive.ask({ kind: "page", name: it, ...range });
   if (page.kind !== "page") return page.kind;
   const { next, tail, earliest, log, state, timestamp: changedAt } = page;
   const records = page.batches.flatMap(({ start, count, timestamp, records: bytes }) =>
@@ -122,7 +121,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
       .slice(0, count)
       .flatMap(({ value }, at) => (start + at < earliest ? [] : { seq: start + at, timestamp, value })),
   );
-  const view = storage.view(everything);
+  const { view } = archive;
   const retries = ["p", "q"].flatMap((id) => {
     const tuples = [0, 1].flatMap((epoch) => [0, 1, 2, 3].map((seq) => ({ epoch, seq })));
     const batches = tuples.map(({ epoch, seq }) => view.batch(log, id, epoch, seq));
@@ -141,7 +140,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
     });
   });
   const metadata = { kind: "metadata-list", name: it, prefix: "c:", after: null, limit: 9 } as const;
-  const consumers = archive.ask(metadata, everything);
+  const consumers = archive.ask(metadata);
   const positions =
     consumers.kind === "metadata-list"
       ? consumers.entries.map(({ key, value }) => [key, decodeConsumer(value).position])
@@ -156,7 +155,7 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
     isAutoCreated: ______,
     ...rest
   } = state;
-  const described = archive.ask({ kind: "describe", name: it }, everything);
+  const described = archive.ask({ kind: "describe", name: it });
   const bytes = described.kind === "description" ? described.bytes : null;
   const source = from && { ...from, source: 0, lineage: from.lineage.map(({ until }) => until) };
   const saved = appSnapshotOf(log, view);
@@ -165,11 +164,11 @@ function seen(archive: SmallArchive, it: string, forgotten: number): unknown {
 }
 
 /** Records before this one are in the archive of a cluster. */
-const archivedIn = ({ storage }: SmallArchive, it: string): number =>
-  storage.view(everything).incarnation(it)?.state.archived ?? 0;
+const archivedIn = (machine: SmallShard, it: string): number =>
+  machine.view.incarnation(it)?.state.archived ?? 0;
 
 /** What is the same in both clusters. */
-function expectSame(original: SmallArchive, restored: SmallArchive): void {
+function expectSame(original: SmallShard, restored: SmallShard): void {
   for (const it of names) {
     const forgotten = Math.max(archivedIn(original, it), archivedIn(restored, it));
     expect(seen(restored, it, forgotten), it).toEqual(seen(original, it, forgotten));
@@ -177,9 +176,9 @@ function expectSame(original: SmallArchive, restored: SmallArchive): void {
 }
 
 /** Where the next incarnation of a name begins. */
-function nextStart(storage: Storage, it: string): unknown {
-  run(storage, [{ kind: "delete", name: it }, createCommand(it)]);
-  return storage.view(everything).incarnation(it)?.state.start;
+function nextStart(machine: SmallShard, it: string): unknown {
+  run(machine, [{ kind: "delete", name: it }, createCommand(it)]);
+  return machine.view.incarnation(it)?.state.start;
 }
 
 /** A batch is there only for its producer. Chance hardly finds it. */
@@ -193,11 +192,11 @@ const emptied: Action[] = [
 /** Its producer has a later one by now. */
 const replaced: Action[] = [...emptied, appendTo("a", { producer: { id: "p", epoch: 0, seq: 1 } })];
 
-/** The newest record is read while the older ones are rows. They come from the archive, after it. */
+/** The newest record is read while the older ones are in the map. They come from the archive, after it. */
 const overtaken: Action[] = Array.from({ length: 6 }, () => appendTo("a"));
 const meanwhile: Action[] = [{ archive: "a" }, { archive: "a" }, { archive: "a" }, "compact"];
 
-/** One page has the rows of a source, and then a segment of its fork. */
+/** One part has the batches of a source, and then a segment of its fork. */
 const archivedFork: Action[] = [
   appendTo("a"),
   forkOf("a", "b"),
@@ -220,47 +219,44 @@ const begunAgain: Action[][] = [
 ];
 
 it("a restored cluster is what was backed up, whatever happened meanwhile", async () => {
-  const pages = fc.constantFrom(3, 3, 10, 100);
+  const parts = fc.constantFrom(300, 300, 1_000, 10_000);
   await fc.assert(
     fc.asyncProperty(
       actions(40),
       fc.array(actions(4), { maxLength: 10 }),
-      pages,
-      async (before, during, pageRows) => {
-        const storage = begun(memoryStorage());
-        const original = new SmallArchive(storage);
+      parts,
+      async (before, during, bytesMax) => {
+        const original = new SmallShard();
         act(original, [createCommand("a"), ...before], 1_000);
         const rounds = during.values();
         const between = (): void => act(original, rounds.next().value ?? [], 2_000);
-        const file = await backUp(original, between, toIndex(0), { pageRows });
-        const copy = begun(memoryStorage());
-        const restored = new SmallArchive(copy);
+        const file = await backUp(original, { between, bytesMax });
+        const restored = new SmallShard();
         const steps = await stepsFrom(file);
         const archiveAll = (): void => {
           for (const it of names) restored.take(it, 9_000);
         };
-        take(copy, steps, { between: archiveAll });
-        // What is obsolete may be gone at one of them, and still there at the other.
-        compact(storage);
-        compact(copy);
+        take(restored, steps, { between: archiveAll });
         expectSame(original, restored);
-        take(copy, steps);
+        take(restored, steps);
         expectSame(original, restored);
         // The last log of this one is not whole, although its source may be, and be archived.
-        const partly = new SmallArchive(begun(memoryStorage()));
-        take(partly.storage, steps.slice(0, -1));
+        const partly = new SmallShard();
+        take(partly, steps.slice(0, -1));
         for (const it of names) partly.take(it, 9_000);
         await stepsFrom(await backUp(partly));
-        expect(names.map((it) => nextStart(copy, it))).toEqual(names.map((it) => nextStart(storage, it)));
+        expect(names.map((it) => nextStart(restored, it))).toEqual(
+          names.map((it) => nextStart(original, it)),
+        );
       },
     ),
     {
       numRuns: searchSize({ usual: 60, nightly: 300 }),
       examples: [
-        [emptied, [], 3],
-        [replaced, [], 3],
-        [overtaken, [meanwhile], 3],
-        [archivedFork, [], 100],
+        [emptied, [], 300],
+        [replaced, [], 300],
+        [overtaken, [meanwhile], 300],
+        [archivedFork, [], 10_000],
       ],
     },
   );
@@ -274,21 +270,19 @@ it("a backup that is resumed days later has the cluster as it is by then, whatev
       async (days, isSlow) => {
         // Then a producer is forgotten in between, and may begin again.
         const dayMs = isSlow ? PRODUCER_MEMORY_MS + 1 : 1_000;
-        const original = new SmallArchive(begun(memoryStorage()));
+        const original = new SmallShard();
         const files: (readonly Uint8Array[])[] = [];
-        let reached = toIndex(0);
+        let from = copyStart;
         for (const [day, todo] of days.entries()) {
           act(original, [createCommand("a"), ...todo], dayMs * (day + 1));
-          files.push(await backUp(original, undefined, reached));
-          reached = lastIndex(original.storage);
+          files.push(await backUp(original, { from }));
+          from = { index: original.lastIndex, key: null };
         }
         const joined = files.flatMap((file, at) =>
           file.slice(at === 0 ? 0 : 1, at < files.length - 1 ? -1 : undefined),
         );
-        const restored = new SmallArchive(begun(memoryStorage()));
-        take(restored.storage, await stepsFrom(joined), { now: dayMs * 5 });
-        compact(original.storage);
-        compact(restored.storage);
+        const restored = new SmallShard();
+        take(restored, await stepsFrom(joined), { now: dayMs * 5 });
         expectSame(original, restored);
       },
     ),
@@ -305,17 +299,16 @@ it("a backup that is resumed days later has the cluster as it is by then, whatev
 it("a retry is recognized years later, in the cluster and in the restored one, while the log has the record", async () => {
   const years = 100 * PRODUCER_MEMORY_MS;
   const once = appendTo("a", { producer: { id: "p", epoch: 0, seq: 0 } });
-  const original = new SmallArchive(begun(memoryStorage()));
+  const original = new SmallShard();
   act(original, [createCommand("a"), once], 1_000);
   act(original, [appendTo("a"), appendTo("a"), { archive: "a" }, "compact"], years);
-  const copy = new SmallArchive(begun(memoryStorage()));
-  take(copy.storage, await stepsFrom(await backUp(original)), { now: years });
+  const copy = new SmallShard();
+  take(copy, await stepsFrom(await backUp(original)), { now: years });
   copy.take("a", 2 * years);
-  compact(copy.storage);
+  copy.cleanUp(100);
   for (const archive of [original, copy]) {
-    const { storage } = archive;
     expect(archivedIn(archive, "a")).toBeGreaterThan(0);
-    expect(decide(once, storage.view(everything), 2 * years)).toMatchObject({
+    expect(decide(once, archive.view, 2 * years)).toMatchObject({
       outcome: { kind: "appended", start: 0, end: 1, duplicate: true },
     });
   }
@@ -324,25 +317,24 @@ it("a retry is recognized years later, in the cluster and in the restored one, w
 it("a retry of the batch that sealed a log is recognized even if its records were trimmed years ago", () => {
   const years = 100 * PRODUCER_MEMORY_MS;
   const last = appendTo("a", { producer: { id: "p", epoch: 0, seq: 0 }, closes: true });
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand("a"), last], { now: 1_000 });
-  run(storage, [{ kind: "trim", name: "a", before: 1 }], { now: years });
-  compact(storage);
-  expect(decide(last, storage.view(everything), years)).toMatchObject({
+  const machine = new SmallShard();
+  run(machine, [createCommand("a"), last], { now: 1_000 });
+  run(machine, [{ kind: "trim", name: "a", before: 1 }], { now: years });
+  machine.cleanUp(100);
+  expect(decide(last, machine.view, years)).toMatchObject({
     outcome: { refusal: { reason: "batch-trimmed", closed: true } },
   });
 });
 
-it("a trim frees no bytes of a segment that has records left, even if one of its batches has kept a row for its producer", () => {
-  const archive = new SmallArchive(begun(memoryStorage()));
+it("a trim frees no bytes of a segment that has records left, even if one of its batches has kept a key for its producer", () => {
+  const archive = new SmallShard();
   const ofProducer = appendTo("a", { count: 2, producer: { id: "p", epoch: 0, seq: 0 } });
   const appends = [appendTo("a"), ofProducer, ...Array.from({ length: 5 }, () => appendTo("a"))];
   act(archive, [createCommand("a"), ...appends], 1_000);
   archive.take("a", 1_000, 40);
-  compact(archive.storage);
   expect(archivedIn(archive, "a")).toBeGreaterThan(3);
   act(archive, [{ kind: "trim", name: "a", before: 2 }], 1_000);
-  expect(archive.storage.view(everything).incarnation("a")?.state).toMatchObject({
+  expect(archive.view.incarnation("a")?.state).toMatchObject({
     earliest: 2,
     trimmedBytes: 0,
   });
@@ -357,24 +349,38 @@ it.each([
   ["after records that the backup has caught before their trim", null],
 ] as const)("a trimmed log is archived while it is restored, with a gap %s", async (_, forks) => {
   const appends = (length: number): Action[] => Array.from({ length }, (_, fill) => appendTo("a", { fill }));
-  const original = new SmallArchive(begun(memoryStorage()));
+  const original = new SmallShard();
   act(original, [createCommand("a"), ...appends(8), ...(forks ?? [])], 1_000);
   const later: Action[][] = [[...appends(40), { kind: "trim", name: "a", before: 10 }, "compact"]];
   const trim = (): void => act(original, later.pop() ?? [], 2_000);
   if (forks !== null) trim();
-  const steps = await stepsFrom(await backUp(original, trim));
-  const restored = new SmallArchive(begun(memoryStorage()));
-  let rowsMax = 0;
+  const steps = await stepsFrom(await backUp(original, { between: trim, bytesMax: 600 }));
+  const restored = new SmallShard();
+  let storedMax = 0;
   const between = (): void => {
     act(restored, [{ archive: "a" }, "compact"], 9_000);
-    rowsMax = Math.max(
-      rowsMax,
-      restored.storage.rows(toIndex(1), everything, 1e9, 1e9).filter(isBatch).length,
-    );
+    storedMax = Math.max(storedMax, [...schema.batches(toIndex(1)).ids(restored.map)].length);
   };
-  take(restored.storage, steps, { between });
-  expect(rowsMax).toBeLessThan(10);
+  take(restored, steps, { between });
+  expect(storedMax).toBeLessThan(10);
   expectSame(original, restored);
 });
 
-const isBatch = (row: Entry): boolean => toLogEntry(row)?.kind === "append";
+it("the producers of trimmed batches come back, in however many passes they are sorted", async () => {
+  const appends = [..."zaybxcw"].map((id) => appendTo("a", { producer: { id, epoch: 0, seq: 0 } }));
+  const [original, copy] = [new SmallShard(), new SmallShard()];
+  run(original, [createCommand("a"), ...appends, { kind: "trim", name: "a", before: 7 }]);
+  take(copy, await stepsFrom(await backUp(original)));
+  expect(appends.map((again) => copy.run(again))).toMatchObject(
+    appends.map((_, start) => ({ start, duplicate: true })),
+  );
+});
+
+it("a new backup has no trace of what was deleted, although the log still has it", async () => {
+  const original = new SmallShard();
+  const hasRecord = async () => Buffer.concat(await backUp(original)).includes("x".repeat(20));
+  run(original, [createCommand("a"), appendTo("a", { fill: 0x78, bytes: 20 })]);
+  expect(await hasRecord()).toBe(true);
+  run(original, [{ kind: "delete", name: "a" }]);
+  expect(await hasRecord()).toBe(false);
+});

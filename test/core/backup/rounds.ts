@@ -1,28 +1,28 @@
+import { copyStart } from "../../../src/core/backup/changes.ts";
 import { allLogs, type Contents, contentsOf, type Selection } from "../../../src/core/backup/contents.ts";
 import { type BackupReplayOptions, stepsOf } from "../../../src/core/backup/replay.ts";
 import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts";
-import { decide } from "../../../src/core/log/decide.ts";
 import { pack } from "../../../src/core/log/packed.ts";
-import { firstSlotsOf, SLOTS } from "../../../src/core/log/slot.ts";
+import { firstSlotsOf, SLOTS, type Slots } from "../../../src/core/log/slot.ts";
+import { isIncomplete } from "../../../src/core/log/state.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
-import { type Index, toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import type { QueryRequest } from "../../../src/protocol/transport/requests.ts";
+import type { Index } from "../../../src/core/raft/types.ts";
+import type { Query, QueryRequest } from "../../../src/protocol/transport/requests.ts";
 import type { RequestContext } from "../../../src/routing/context.ts";
 import { BackupSource } from "../../../src/worker/api/cluster/backup-source.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
-import { command, lastIndex, persist } from "../../node/storage/fixture.ts";
-import type { SmallArchive } from "./small-archive.ts";
+import { checkBookkeeping } from "../../simulation/checks/recount.ts";
+import type { Machine } from "../state-machine/machine.ts";
 
-/**
- * Backs up a storage, `pageRows` rows at a time: those after an index. `between` may change it after each
- * section.
- */
+/** Backs up a shard in parts of `bytesMax`. `between` may change it after each. */
 export async function backUp(
-  archive: SmallArchive,
-  between: () => void = () => undefined,
-  after: Index = toIndex(0),
-  { shard = { name: "main", shards: 1 }, pageRows = 3 } = {},
+  node: { readonly lastIndex: Index; ask(query: Query, slots: Slots): unknown },
+  {
+    between = (): void => undefined,
+    from = copyStart,
+    shard = { name: "main", shards: 1 },
+    bytesMax = 300,
+  } = {},
 ): Promise<readonly Uint8Array[]> {
   const slots = firstSlotsOf({ shard: shard.name, shards: shard.shards });
   let isFirst = true;
@@ -30,18 +30,18 @@ export async function backUp(
     const { query: asked } = request();
     if (!isFirst) between();
     isFirst = false;
-    const index = lastIndex(archive.storage);
-    const small = asked.kind === "rows" ? { ...asked, bytesMax: 400 * pageRows, countMax: pageRows } : asked;
-    return { kind: "result", result: archive.ask(small, index, slots), index };
+    const result = node.ask(asked.kind === "backup" ? { ...asked, bytesMax } : asked, slots);
+    return { kind: "result", result, index: node.lastIndex };
   };
   const api = {
     router: { query },
+    membership: { present: () => ({ members: [] }) },
     world: { now: () => 5_000 },
   };
   const source = new BackupSource(() => ({ api, shard }) as unknown as RequestContext);
-  const first = await source.firstAfter(after);
+  const first = await source.firstPart(from);
   const sections: Uint8Array[] = [];
-  for await (const section of source.sectionsAfter(after, first, { since: 1 })) sections.push(section);
+  for await (const section of source.sections(first, { since: 1 })) sections.push(section);
   if (slots.from > 0 && slots.until === SLOTS) sections.push(encodeSection({ kind: "seal" }));
   return sections;
 }
@@ -52,7 +52,7 @@ export async function* inPieces(sections: readonly Uint8Array[], size = 1_000): 
   for (let at = 0; at < whole.length; at += size) yield whole.subarray(at, at + size);
 }
 
-/** The steps that bring back all logs, or those that `select` chooses. */
+/** The steps that bring back all logs, or those that `select` chooses. It sorts two batches at a time. */
 export async function stepsFrom(
   file: readonly Uint8Array[],
   options: Partial<BackupReplayOptions> = {},
@@ -61,33 +61,25 @@ export async function stepsFrom(
   const contents = await contentsOf(sectionsOf(inPieces(file)));
   const all = { from: "file", keepsAll: false, tails: new Map<string, number>(), ...options };
   const steps: RestoreCommand[] = [];
-  for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all)) steps.push(step);
+  for await (const step of stepsOf(() => sectionsOf(inPieces(file)), select(contents), all, 2))
+    steps.push(step);
   return steps;
 }
 
 /** Does each step as the server reads it. None may be refused. */
 export function take(
-  storage: Storage,
+  machine: Machine,
   steps: readonly RestoreCommand[],
   { now = 9_000, between = (): void => undefined } = {},
 ): void {
   for (const step of restoreCommands(new Uint8Array(pack(steps))) as RestoreCommand[]) {
     between();
-    const last = lastIndex(storage);
-    const decision = decide(step, storage.view(last), now);
-    if (decision.kind === "propose") storage.write(persist({ append: [command(last + 1, decision.entry)] }));
-    else if (decision.outcome.kind !== "restored")
-      throw new Error(`${JSON.stringify(step)} got ${JSON.stringify(decision.outcome)}`);
+    machine.now = now;
+    const outcome = machine.run(step);
+    if (outcome.kind !== "restored")
+      throw new Error(`${JSON.stringify(step)} got ${JSON.stringify(outcome)}`);
   }
-}
-
-/** Removes the rows that are obsolete now. */
-export function compact(storage: Storage): void {
-  const index = lastIndex(storage);
-  const before = storage.load()?.snapshot.index ?? 0;
-  if (index > before)
-    storage.write(
-      persist({ snapshot: { metadata: { index, term: 1, readableIndex: toIndex(0) }, rows: [] } }),
-    );
-  while (!storage.collectGarbage(100));
+  // An incomplete log keeps the batches before its gaps, which a recount would not expect.
+  const logs = machine.view.heads(steps.map(({ name }) => name));
+  if (!logs.some(({ incarnation }) => isIncomplete(incarnation))) checkBookkeeping(machine.map);
 }

@@ -2,7 +2,10 @@ import { describe, expect, test } from "vitest";
 import { Connection } from "../../../src/client/connection.ts";
 import { download } from "../../../src/client/download-backup.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import type { LogId } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Request } from "../../../src/protocol/transport/requests.ts";
 import { BackupFile } from "../../../src/tools/cli/backup/back-up.ts";
@@ -15,10 +18,10 @@ import { appendTo, persist } from "../../node/storage/fixture.ts";
 import {
   type Change,
   containing,
-  type Stored,
-  storedEntries,
+  lostRow,
+  storedMap,
   wipedData,
-  withName,
+  withKey,
 } from "../../node/storage/stored.ts";
 import { beginSplit, loseMajority, newIsolate, splitShard } from "../../routing/running-nodes.ts";
 import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
@@ -29,14 +32,15 @@ const [low, high] = [nameIn(0, "low"), nameIn(3, "high")];
 /** A fork of `high` whose name belongs to the other half. */
 const fork = nameIn(0, "fork");
 
+/** Each key has a page of its own. */
+const store = { ...defaultStoreOptions, pageBytes: 1 };
+
 /** Nodes with an archive, which a test damages and salvages. Each request goes to a new isolate. */
 class ArchivingNodes extends ScriptedNodes {
   readonly bucket: MemoryBucket;
 
   constructor(others: Partial<NodeOptions> = {}, bucket = new MemoryBucket()) {
-    super(
-      new ScriptedCluster({ options: { sleepAfterMs: 200, trailingEntries: 2, ...others }, archive: bucket }),
-    );
+    super(new ScriptedCluster({ options: { sleepAfterMs: 200, store, ...others }, archive: bucket }));
     this.bucket = bucket;
   }
 
@@ -48,17 +52,17 @@ class ArchivingNodes extends ScriptedNodes {
     for (const id of ids) this.cluster.wipe(`${shard}/${id}`);
   }
 
-  /** Runs `happen` before the second page that a survivor gives. */
+  /** Runs `happen` before the second part that a survivor gives. */
   inTheMiddle(happen: () => void): void {
-    const matches = (request: Request): boolean => request.kind === "salvage" && request.after > 0;
+    const matches = (request: Request): boolean => request.kind === "salvage" && request.from.key !== "";
     this.events.push({ when: "before", matches, happen });
   }
 
-  /** Salvages in pages of three rows, and restores the file into a new cluster. */
+  /** Salvages in parts of a few keys, and restores the file into a new cluster. */
   async salvage() {
     const ask = this.ask.bind(this);
     this.ask = (to, request, terms) =>
-      ask(to, request.kind === "salvage" ? { ...request, countMax: 3 } : request, terms);
+      ask(to, request.kind === "salvage" ? { ...request, bytesMax: 300 } : request, terms);
     const url = "http://timberline.localhost";
     const fetch = (to: string) => newIsolate(this).request("GET", to.slice(url.length), {});
     const path = fileOf();
@@ -72,9 +76,15 @@ class ArchivingNodes extends ScriptedNodes {
     return { shards: facts.salvaged, text, logs };
   }
 
-  /** Changes a column of the row that has this text. The node then restarts, and may notice. */
-  damage(node: string, text: string, change: Change = wipedData): void {
-    this.cluster.damageEntries(node, containing(text), change);
+  /** Damages the page or the row of the log that has this text. The node then restarts, and may notice. */
+  damage(node: string, text: string, place: "page" | "log", change: Change = wipedData): void {
+    if (place === "page") this.cluster.compact(node);
+    this.cluster.damageRows(node, containing(text), change);
+    this.cluster.restart(node);
+  }
+
+  markDamaged(node: string): void {
+    this.cluster.damage(node, "UPDATE node SET damage = 'found'");
     this.cluster.restart(node);
   }
 }
@@ -119,22 +129,21 @@ describe("a salvage of one shard", () => {
   test("reads the newest log although it has a damaged row, and reports the gap", async () => {
     const nodes = await lived({ sleepAfterMs: 0 });
     nodes.down.add("main/2");
-    await nodes.append(low, "l2");
+    await nodes.append(low, "rotten", "l2");
     nodes.wipe("main", 3);
-    nodes.damage("main/1", "l1");
-    nodes.cluster.damage("main/1", "UPDATE node SET damage = 'found'");
-    nodes.cluster.restart("main/1");
+    nodes.damage("main/1", "rotten", "page");
+    nodes.markDamaged("main/1");
     nodes.down.clear();
     expect(await nodes.salvage()).toMatchObject({
       logs: { ...all, [low]: ["l2"] },
-      shards: [{ from: 1, losses: [{ log: low }], gaps: [{ log: low, earliest: 2 }] }],
+      shards: [{ from: 1, losses: [{ logs: [low] }], gaps: [{ log: low, earliest: 3 }] }],
     });
   });
 
   test("names a silent node, which may be newer than a survivor that was replaced long ago", async () => {
     loseDecommissions();
     const nodes = await lived({ sleepAfterMs: 0 });
-    nodes.damage("main/3", "h0");
+    nodes.markDamaged("main/3");
     nodes.cluster.pass(3_000);
     await nodes.append(low, "l2");
     nodes.bootstrapRecords.set("main", { shards: 1, lastId: 4 });
@@ -179,12 +188,13 @@ describe("a salvage of one shard", () => {
 
   test("goes on if the survivor restarts, or gets a trim and compacts", async () => {
     const nodes = await lived({ sleepAfterMs: 0 });
+    nodes.cluster.compact("main/1");
     nodes.leaderless.add("main");
-    const matches = (request: Request): boolean => request.kind === "salvage";
+    const matches = (request: Request): boolean => request.kind === "salvage-summary";
     nodes.events.push({ when: "before", matches, happen: () => nodes.leaderless.clear() });
     nodes.inTheMiddle(() => {
       nodes.cluster.ask("main/1", { kind: "command", command: { kind: "trim", name: low, before: 1 } });
-      nodes.cluster.pass(11_000);
+      nodes.cluster.compact("main/1");
       nodes.cluster.restart("main/1");
       nodes.cluster.network.passes = () => false;
     });
@@ -214,17 +224,25 @@ describe("a salvage of one shard", () => {
     expect(json.type).toContain("no-leader");
   });
 
-  test("names a log with an unreadable row, and saves what follows that row and all other logs", async () => {
-    const nodes = await lived();
-    await nodes.append(high, "rotten", "h2");
-    nodes.wipe("main", 1, 2);
-    nodes.damage("main/3", "rotten");
-    const { logs, text } = await nodes.salvage();
-    expect(logs).toEqual({ ...all, [high]: ["h2"], [fork]: ["f1"] });
-    expect(text).toContain(`${high} has an unreadable row`);
-    expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
-    expect(text).not.toContain(low);
-  });
+  test.each([
+    ["a damaged page", "page", wipedData, `may be missing or incomplete: ${high}.`],
+    ["a missing page", "page", lostRow, `may be missing or incomplete: ${high}.`],
+    ["a damaged row of the log", "log", wipedData, "on are unreadable"],
+  ] as const)(
+    "reports %s, and saves what follows it and all other logs",
+    async (_, place, change, report) => {
+      const nodes = await lived();
+      await nodes.append(high, "rotten", "h2");
+      nodes.cluster.pass(1_000);
+      nodes.wipe("main", 1, 2);
+      nodes.damage("main/3", "rotten", place, change);
+      const { logs, text } = await nodes.salvage();
+      expect(logs).toEqual({ ...all, [high]: ["h2"], [fork]: ["f1"] });
+      expect(text).toContain(report);
+      expect(text).toContain(`${high} has a gap. Restored, it begins at record 2.`);
+      expect(text).not.toContain(low);
+    },
+  );
 
   test.each([
     [
@@ -233,54 +251,73 @@ describe("a salvage of one shard", () => {
       { from: 3, losses: [] },
       ["h0", "rotten", "h2"],
     ],
-    ["reads a node that knows that it is damaged", [1, 3], { from: 2, losses: [{ log: high }] }, ["h2"]],
+    ["reads a node that knows that it is damaged", [1, 3], { from: 2, losses: [{ logs: [high] }] }, ["h2"]],
   ])("%s", async (_, lost, shard, records) => {
     const nodes = await lived();
     await nodes.append(high, "rotten", "h2");
     nodes.cluster.pass(1_000);
     nodes.wipe("main", ...lost);
-    nodes.damage("main/2", "rotten", () => ({ term: 77 }));
+    nodes.damage("main/2", "rotten", "page");
+    nodes.markDamaged("main/2");
     expect(nodes.cluster.node("main/2").status()?.damage).toBeDefined();
     expect(await nodes.salvage()).toMatchObject({ logs: { [high]: records }, shards: [shard] });
   });
 
-  test("names the log of a last row whose term is damaged", async () => {
-    const nodes = await lived();
+  test("reads a node whose last row is damaged, so that its store can't be opened, and writes nothing", async () => {
+    const nodes = await lived({ sleepAfterMs: 0 });
     await nodes.append(high, "rotten");
     nodes.cluster.pass(1_000);
     nodes.wipe("main", 1, 2);
-    nodes.damage("main/3", "rotten", () => ({ term: 77 }));
-    expect(await nodes.salvage()).toMatchObject({ logs: all, shards: [{ losses: [{ log: high }] }] });
+    nodes.damage("main/3", "rotten", "log");
+    expect(nodes.cluster.node("main/3").status()?.lastIndex).toBe(0);
+    const written = () => nodes.cluster.machine("main/3").database.sql.exec("SELECT total_changes()").one();
+    const before = written();
+    expect(await nodes.salvage()).toMatchObject({
+      logs: all,
+      shards: [{ losses: [{ cause: "damaged-log" }] }],
+    });
+    expect(written()).toEqual(before);
   });
 
   test.each([
-    [
-      "the last batch of its source",
-      ({ kind, count }: Stored) => kind === "append" && Number(count) > 0,
-      { [high]: [] },
-    ],
-    ["the state of its source", ({ kind }: Stored) => kind === "create", {}],
-  ])("saves a fork's own records without %s", async (_, isRow, source) => {
+    ["checkpoint", []],
+    ["raft_metadata", []],
+    ["wal_directory", [{ cause: "damaged-log" }]],
+  ])("reads the pages although the table %s is damaged", async (table, losses) => {
     const nodes = await lived();
     nodes.wipe("main", 1, 2);
-    const [created] = storedEntries(nodes.cluster.machine("main/3").database, withName(high));
-    nodes.cluster.damageEntries(
-      "main/3",
-      (entry) => entry.log === created?.log && isRow(entry),
-      ({ checksum }) => ({ checksum: checksum + 1 }),
-    );
-    const { logs, text } = await nodes.salvage();
-    expect(logs).toEqual({ [low]: all[low], [fork]: ["f1"], ...source });
-    expect(text).toContain(`${high} has an unreadable row`);
+    nodes.cluster.compact("main/3");
+    nodes.cluster.damage("main/3", `UPDATE ${table} SET data = x'00'`);
+    nodes.cluster.restart("main/3");
+    expect(await nodes.salvage()).toMatchObject({ logs: all, shards: [{ losses }] });
   });
 
-  test("says if the survivor has only the beginning of a Raft snapshot", async () => {
+  test.each([
+    ["last batch", (log: LogId) => schema.batches(log).at(1), { [high]: [], [fork]: ["f1"] }],
+    ["state", schema.incarnation, { [fork]: ["f1"] }],
+    ["tail", schema.tail, all],
+  ])("saves a fork's own records without its source's %s", async (_, keyOf, saved) => {
     const nodes = await lived();
     nodes.wipe("main", 1, 2);
-    const { storage } = nodes.cluster.machine("main/3");
-    const { lastIndex = 0, lastTerm: term = 0 } = storage.load() ?? {};
-    const metadata = { index: toIndex(lastIndex + 5), term, readableIndex: toIndex(lastIndex + 9) };
-    storage.write(persist({ snapshot: { metadata, rows: [] } }));
+    nodes.cluster.compact("main/3");
+    const log = schema
+      .names()
+      .at(high)
+      .get(storedMap(nodes.cluster.machine("main/3").database));
+    nodes.cluster.damageRows("main/3", withKey(keyOf(log ?? toIndex(0)).key), wipedData);
+    const { logs, shards } = await nodes.salvage();
+    expect(logs).toEqual({ [low]: all[low], ...saved });
+    expect(shards[0]?.losses[0]?.logs).toContain(high);
+  });
+
+  test("says if the survivor was receiving a copy, and does not apply its old log", async () => {
+    const nodes = await lived();
+    nodes.cluster.compact("main/3");
+    await nodes.append(low, "only in the log");
+    nodes.cluster.pass(1_000);
+    nodes.wipe("main", 1, 2);
+    const copy = { baseIndex: toIndex(50), next: "z", readableIndex: toIndex(60) };
+    nodes.cluster.machine("main/3").storage.write(persist({ copy: { kind: "progress", copy, data: null } }));
     nodes.cluster.restart("main/3");
     expect(await nodes.salvage()).toMatchObject({
       logs: all,
@@ -298,6 +335,7 @@ describe("a salvage of archived records", () => {
     await nodes.append(low, ...texts);
     nodes.cluster.until(() => nodes.bucket.objects.size >= 3);
     nodes.cluster.pass(12_000);
+    nodes.cluster.compact("main/3");
     return nodes;
   }
 

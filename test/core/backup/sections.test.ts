@@ -4,14 +4,14 @@ import { encodeSection, sectionsOf } from "../../../src/core/backup/sections.ts"
 import { pack } from "../../../src/core/log/packed.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { appendTo, begun, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo } from "../../node/storage/fixture.ts";
+import { run } from "../state-machine/machine.ts";
 import { backUp, inPieces } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { SmallShard } from "./small-shard.ts";
 
-const storage = begun(memoryStorage());
-run(storage, [createCommand("a"), ...Array.from({ length: 5 }, (_, fill) => appendTo("a", { fill }))]);
-const sections = await backUp(new SmallArchive(storage));
+const machine = new SmallShard();
+run(machine, [createCommand("a"), ...Array.from({ length: 5 }, (_, fill) => appendTo("a", { fill }))]);
+const sections = await backUp(machine, { bytesMax: 450 });
 const [head, first, second, end] = sections as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
 const whole = Buffer.concat(sections);
 
@@ -53,21 +53,24 @@ it("every changed byte is noticed, before the section that has it is read", asyn
 
 it.each([
   ["that misses one", [head, first, end]],
-  ["without the first rows", [head, second, end]],
+  ["without the first changes", [head, second, end]],
   ["in another order", [head, first, end, second]],
-  ["with one twice", [head, first, first, second, end]],
+  ["with one twice", [head, first, second, second, end]],
   ["with something after the end", [head, first, second, end, end]],
   ["with another head", [head, first, head, second, end]],
 ])("sections %s are no backup", async (_, others) => {
   expect((await read(Buffer.concat(others)))[1]).toBe("damaged");
 });
 
-const headOf = (shard: string) => frame(pack(["timberline-backup", 1, shard, 1]));
-const endOf = (from: number, until: number) => frame(pack(["end", 0, 5, from, until]));
+const headOf = (shard: string) => frame(pack(["timberline-backup", 2, shard, 1]));
+const nothing = frame(pack(["changes", [0, ""], [0, null], pack([])]));
+const endOf = (from: number, until: number, isCurrent = true) =>
+  Buffer.concat([nothing, frame(pack(["end", 0, 5, [from, until], isCurrent]))]);
 
 it("the end of a shard has its moment and its slots", () => {
   const slots = { from: 0, until: 0x1_0000 };
-  expect(encodeSection({ kind: "end", index: toIndex(0), at: 5, slots })).toEqual(endOf(0, 0x1_0000));
+  const encoded = encodeSection({ kind: "end", index: toIndex(0), at: 5, slots, isCurrent: true });
+  expect(Buffer.concat([nothing, encoded])).toEqual(endOf(0, 0x1_0000));
 });
 
 it("a backup is whole only with all shards of one cluster, in their order", async () => {
@@ -78,10 +81,12 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
   const seal = [encodeSection({ kind: "seal" })];
   expect(await faultOf(low, middle, high, low, middle, high, seal)).toBe(null);
   expect(await faultOf(low, middle, high)).toBe("truncated");
+  expect(await faultOf([headOf("main"), endOf(0, 0x1_0000, false)])).toBe("truncated");
   expect(await faultOf(low, middle)).toBe("truncated");
   for (const shards of [
     [middle, high],
     [low, high],
+    [low, middle, [headOf("main~8"), endOf(0x8000, 0x1_0000, false)], seal],
     [low, high, middle],
     [low, middle, middle, high],
     [low, middle, high, low, seal],
@@ -96,6 +101,6 @@ it("a backup is whole only with all shards of one cluster, in their order", asyn
 
 it("other files, and backups of a later version, are told apart", async () => {
   expect((await read(frame(pack(["something else"]))))[1]).toBe("foreign");
-  expect((await read(frame(pack(["timberline-backup", 2, "main", 0]))))[1]).toBe("newer");
+  expect((await read(frame(pack(["timberline-backup", 3, "main", 0]))))[1]).toBe("newer");
   expect(await read(encodeSection({ kind: "head", shard: "main", since: 1 }))).toEqual([1, "truncated"]);
 });

@@ -6,11 +6,10 @@ import { decodeRecords } from "../../../src/core/log/records.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { evaluate } from "../../../src/node/reading/queries.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import { appendTo, begun, everything, forkOf, run, snapshotOf } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf, snapshotOf } from "../../node/storage/fixture.ts";
+import { run } from "../state-machine/machine.ts";
 import { backUp, stepsFrom, take } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { SmallShard } from "./small-shard.ts";
 
 const consume = (name: string, position: number): Command => {
   const rest = { expectedVersion: null, holder: "h", leaseMs: 60_000 };
@@ -26,18 +25,18 @@ const history: readonly (readonly Command[])[] = [
   [createCommand("c", { settings: { ...plainSettings, ttlS: 1 } })],
 ];
 
-function lived(): Storage {
-  const storage = begun(memoryStorage());
-  for (const [second, commands] of history.entries()) run(storage, commands, { now: 1_000 * (second + 1) });
-  return storage;
+function lived(): SmallShard {
+  const machine = new SmallShard();
+  for (const [second, commands] of history.entries()) run(machine, commands, { now: 1_000 * (second + 1) });
+  return machine;
 }
 
 async function restored(
   options: Partial<BackupReplayOptions> = {},
   select?: (contents: Contents) => Selection,
-): Promise<Storage> {
-  const copy = begun(memoryStorage());
-  take(copy, await stepsFrom(await backUp(new SmallArchive(lived())), options, select));
+): Promise<SmallShard> {
+  const copy = new SmallShard();
+  take(copy, await stepsFrom(await backUp(lived()), options, select));
   return copy;
 }
 
@@ -45,8 +44,8 @@ const range = { kind: "page", until: null, recordsMax: 99, bytesMax: 9_999, wait
 const fromSnapshot = (name: string) => ({ ...range, name, from: { at: "snapshot" } }) as const;
 
 /** The first byte of each record, by position. */
-function recordsOf(storage: Storage, name: string): unknown {
-  const page = evaluate({ ...range, name, from: { at: "earliest" } }, storage, everything);
+function recordsOf(machine: SmallShard, name: string): unknown {
+  const page = evaluate({ ...range, name, from: { at: "earliest" } }, machine.view);
   if (page.kind !== "page") return page.kind;
   const records = page.batches.flatMap(({ start, count, records: bytes }) =>
     decodeRecords(bytes)
@@ -56,17 +55,17 @@ function recordsOf(storage: Storage, name: string): unknown {
   return Object.fromEntries(records.filter(([seq = 0]) => seq >= page.earliest));
 }
 
-function consumerOf(storage: Storage, name: string): unknown {
-  const view = storage.view(everything);
-  const metadata = view.metadata(view.incarnation(name)?.id ?? everything, consumerKey("c"));
+function consumerOf(machine: SmallShard, name: string): unknown {
+  const view = machine.view;
+  const metadata = view.metadata(view.incarnation(name)?.id ?? machine.lastIndex, consumerKey("c"));
   return metadata && decodeConsumer(metadata.value);
 }
 
 it("a restored log knows the producer whose batch created it", async () => {
-  const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+  const [machine, copy] = [new SmallShard(), new SmallShard()];
   const first = appendTo("a", { creates: "typed", fill: 7, producer: { id: "p", epoch: 0, seq: 0 } });
-  run(storage, [first]);
-  take(copy, await stepsFrom(await backUp(new SmallArchive(storage))));
+  run(machine, [first]);
+  take(copy, await stepsFrom(await backUp(machine)));
   run(copy, [{ ...first, records: appendTo("a", { fill: 8 }).records }]);
   expect(recordsOf(copy, "a")).toEqual({ 0: 7 });
 });
@@ -88,7 +87,7 @@ describe("one log of a backup", () => {
   it("has its source's records if it is a fork, and needs it no more", async () => {
     const copy = await restored({}, one("b", "x"));
     expect(recordsOf(copy, "x")).toEqual({ 2: 1, 3: 2, 4: 3, 5: 3 });
-    expect(copy.view(everything).incarnation("x")?.state).toMatchObject({
+    expect(copy.view.incarnation("x")?.state).toMatchObject({
       fork: null,
       start: 2,
       earliest: 2,
@@ -97,7 +96,7 @@ describe("one log of a backup", () => {
 
   it("does not pass for a whole log if it is the copy of a trimmed fork", async () => {
     const copy = await restored({}, one("b", "x"));
-    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({
+    expect(evaluate(fromSnapshot("x"), copy.view)).toMatchObject({
       from: 0,
       earliest: 2,
       batches: [],
@@ -105,53 +104,52 @@ describe("one log of a backup", () => {
   });
 
   it("is whole from its own start if its name had an earlier incarnation", async () => {
-    const [storage, copy] = [begun(memoryStorage()), begun(memoryStorage())];
+    const [machine, copy] = [new SmallShard(), new SmallShard()];
     const incarnation = [createCommand("a"), appendTo("a", { count: 3 })];
-    run(storage, [...incarnation, { kind: "delete", name: "a" }, ...incarnation]);
-    take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), {}, one("a", "x")));
-    expect(evaluate(fromSnapshot("x"), copy, everything)).toMatchObject({ from: 3, earliest: 3, next: 6 });
+    run(machine, [...incarnation, { kind: "delete", name: "a" }, ...incarnation]);
+    take(copy, await stepsFrom(await backUp(machine), {}, one("a", "x")));
+    expect(evaluate(fromSnapshot("x"), copy.view)).toMatchObject({ from: 3, earliest: 3, next: 6 });
   });
 });
 
 it("a log that was itself being restored does not pass for a whole one", async () => {
-  const storage = begun(memoryStorage());
-  const steps = await stepsFrom(await backUp(new SmallArchive(lived())));
+  const machine = new SmallShard();
+  const steps = await stepsFrom(await backUp(lived()));
   take(
-    storage,
+    machine,
     steps.filter(({ step }) => step.kind !== "finish"),
   );
-  const copy = begun(memoryStorage());
-  take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), { from: "another" }));
+  const copy = new SmallShard();
+  take(copy, await stepsFrom(await backUp(machine), { from: "another" }));
   expect(recordsOf(copy, "a")).toEqual(recordsOf(lived(), "a"));
-  expect(copy.view(everything).incarnation("a")?.state.restored).toMatchObject({ denseFrom: 0 });
+  expect(copy.view.incarnation("a")?.state.restored).toMatchObject({ denseFrom: 0 });
 });
 
 it("a log that was deleted before it was whole stays deleted", async () => {
-  const storage = begun(memoryStorage());
-  const [first, second] = await stepsFrom(await backUp(new SmallArchive(lived())));
+  const machine = new SmallShard();
+  const [first, second] = (await stepsFrom(await backUp(lived()))).filter(({ name }) => name === "a");
   if (first === undefined || second === undefined) throw new Error("no steps");
-  take(storage, [first, second]);
-  run(storage, [{ kind: "delete", name: "a" }]);
-  const copy = begun(memoryStorage());
-  take(copy, await stepsFrom(await backUp(new SmallArchive(storage)), { from: "another" }));
+  take(machine, [first, second]);
+  run(machine, [{ kind: "delete", name: "a" }]);
+  const copy = new SmallShard();
+  take(copy, await stepsFrom(await backUp(machine), { from: "another" }));
   expect(recordsOf(copy, "a")).toBe("log-not-found");
 });
 
 it("logs can lose what would delete them", async () => {
-  const ttl = async (keepsAll: boolean) =>
-    (await restored({ keepsAll })).view(everything).incarnation("c")?.state.ttlS;
+  const ttl = async (keepsAll: boolean) => (await restored({ keepsAll })).view.incarnation("c")?.state.ttlS;
   expect([await ttl(false), await ttl(true)]).toEqual([1, null]);
 });
 
 it("a restore has the newest snapshot, and a copy of a fork has only its own", async () => {
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
-  run(storage, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
-  const file = await backUp(new SmallArchive(storage));
+  const machine = new SmallShard();
+  run(machine, [createCommand("a"), appendTo("a", { count: 3 }), snapshotOf("a", 1)], { now: 1_000 });
+  run(machine, [snapshotOf("a", 3), appendTo("a"), snapshotOf("a", 4), forkOf("a", "b", 4)], { now: 2_000 });
+  const file = await backUp(machine);
   const positionIn = async (...how: [Partial<BackupReplayOptions>, ((contents: Contents) => Selection)?]) => {
-    const copy = begun(memoryStorage());
+    const copy = new SmallShard();
     take(copy, await stepsFrom(file, ...how));
-    const view = copy.view(everything);
+    const view = copy.view;
     const incarnation = view.incarnation("a");
     return incarnation && (appSnapshotOf(incarnation.id, view)?.before ?? "none");
   };

@@ -5,10 +5,10 @@ import { mapSettings, type Setting } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
 import { encodeLogState } from "../../../src/core/log/state-codec.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
-import { begun, everything, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
 import { Harness } from "../../worker/api/harness.ts";
+import { run } from "../state-machine/machine.ts";
 import { backedUp, clusterWith, restore } from "./files.ts";
+import { SmallShard } from "./small-shard.ts";
 
 const samples: Record<Setting["type"], unknown> = {
   boolean: true,
@@ -48,10 +48,10 @@ test("settings are stored by key, without defaults", () => {
 });
 
 test("a node that changes a log keeps a setting of a newer version", () => {
-  const storage = begun(memoryStorage());
+  const machine = new SmallShard();
   const settings = { ...plainSettings, newer: { bound: 3 } };
-  run(storage, [createCommand("a", { settings }), { kind: "fence", name: "a", token: "t" }]);
-  expect(storage.view(everything).incarnation("a")?.state).toMatchObject({
+  run(machine, [createCommand("a", { settings }), { kind: "fence", name: "a", token: "t" }]);
+  expect(machine.view.incarnation("a")?.state).toMatchObject({
     ...settings,
     fencingToken: "t",
   });

@@ -6,15 +6,14 @@ import { pack } from "../../../src/core/log/packed.ts";
 import { SLOTS, shardNameAt } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
 import { sectionsIn } from "../../../src/tools/cli/backup/sections-in.ts";
-import { appendTo, begun, forkOf, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
 import { Program } from "../../tools/cli/program.ts";
 import { type Harness, problem } from "../../worker/api/harness.ts";
+import { run } from "../state-machine/machine.ts";
 import { backedUp, clusterWith, dataOf, done, fileOf, framesIn, nameIn, restore, resumed } from "./files.ts";
-import { backUp, compact } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { backUp } from "./rounds.ts";
+import { SmallShard } from "./small-shard.ts";
 
 const [a, b, gone] = [nameIn(0, "a"), nameIn(1, "b"), nameIn(2, "gone")];
 /** The key of the first fork's alias looks like that of a consumer. */
@@ -81,10 +80,10 @@ test("one log comes from its own shard, though logs of other shards have the sam
     );
 });
 
-/** A file with a shard for each of these storages, as they are. */
-async function fileOfShards(archives: readonly SmallArchive[]): Promise<string> {
+/** A file with a shard for each of these machines, as they are. */
+async function fileOfShards(archives: readonly SmallShard[]): Promise<string> {
   const shards = archives.map((archive, at) =>
-    backUp(archive, undefined, toIndex(0), {
+    backUp(archive, {
       shard: { name: shardNameAt("main", (at * SLOTS) / archives.length), shards: archives.length },
     }),
   );
@@ -96,16 +95,16 @@ const fillsOf = async (api: Harness, name: string) =>
 
 test("archived records come from the archive of their own shard", async () => {
   const archives = [a, gone].map((name, shard) => {
-    const archive = new SmallArchive(begun(memoryStorage()));
+    const archive = new SmallShard();
     const appends = [0, 1, 2, 3, 4, 5].map((at) => appendTo(name, { fill: 10 * shard + at }));
-    run(archive.storage, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
+    run(archive, [createCommand(name), ...appends, forkOf(name, `${name}-fork`, 3)]);
     for (let segment = 0; segment <= shard; segment += 1) archive.take(name, 2_000);
-    compact(archive.storage);
+    archive.compact();
     return archive;
   });
   const file = await fileOfShards(archives);
   const { logs } = await contentsOf(sectionsIn(file));
-  expect(logs.filter(({ archived }) => archived.length > 0)).toHaveLength(2);
+  expect(logs.filter(({ state }) => state.archived > state.start)).toHaveLength(2);
   const copy = await restore(clusterWith(4), file);
   expect(await fillsOf(copy, a)).toEqual([0, 1, 2, 3, 4, 5]);
   expect(await fillsOf(copy, gone)).toEqual([10, 11, 12, 13, 14, 15]);
@@ -118,10 +117,10 @@ test.each([
   ["older", [1_000, 2_000]],
 ])("of two logs with one name, the one in the name's own shard keeps it if it is %s", async (_, times) => {
   const archives = times.map((now, shard) => {
-    const storage = begun(memoryStorage());
+    const machine = new SmallShard();
     const made = shard === 0 ? [createCommand(a)] : [createCommand(gone), forkOf(gone, a)];
-    run(storage, made, { now });
-    return new SmallArchive(storage);
+    run(machine, made, { now });
+    return machine;
   });
   const { logs } = await contentsOf(sectionsIn(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main" }]);
@@ -129,20 +128,20 @@ test.each([
 
 test("of forks with one name in other shards than the name's, the newest keeps it", async () => {
   const archives = [0, 1_000, 3_000, 2_000].map((now, shard) => {
-    const [storage, source] = [begun(memoryStorage()), nameIn(shard, "source")];
-    run(storage, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
-    return new SmallArchive(storage);
+    const [machine, source] = [new SmallShard(), nameIn(shard, "source")];
+    run(machine, [createCommand(source), ...(shard === 0 ? [] : [forkOf(source, a)])], { now });
+    return machine;
   });
   const { logs } = await contentsOf(sectionsIn(await fileOfShards(archives)));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main~8" }]);
 });
 
 test("of two logs with one name, one that was deleted later does not keep the other from being restored", async () => {
-  const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+  const [home, other] = [new SmallShard(), new SmallShard()];
   run(other, [createCommand(gone), forkOf(gone, a)], { now: 1_000 });
   run(home, [createCommand(a)], { now: 2_000 });
   run(other, [{ kind: "delete", name: a }], { now: 3_000 });
-  const file = await fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
+  const file = await fileOfShards([home, other]);
   const { logs } = await contentsOf(sectionsIn(file));
   expect(logs.filter(({ name }) => name === a)).toMatchObject([{ shard: "main", deleted: false }]);
 });
@@ -155,11 +154,11 @@ describe("a log that another log of its name hides", () => {
    * name.
    */
   function fileWith(name: string, last: readonly Command[] = []): Promise<string> {
-    const [home, other] = [begun(memoryStorage()), begun(memoryStorage())];
+    const [home, other] = [new SmallShard(), new SmallShard()];
     const forks = [forkOf(gone, name), appendTo(name, { fill: 2 }), forkOf(name, deep)];
     run(other, [createCommand(gone), appendTo(gone, { fill: 1 }), ...forks, ...last], { now: 1_000 });
     run(home, [createCommand(name), appendTo(name, { fill: 3 })], { now: 2_000 });
-    return fileOfShards([new SmallArchive(home), new SmallArchive(other)]);
+    return fileOfShards([home, other]);
   }
 
   test("still gives its records to its forks, although it is deleted", async () => {
@@ -194,7 +193,7 @@ describe("a backup of several shards", () => {
     const sections = await framesIn(path);
     expect(sections).toHaveLength(25);
     const isFirstPage = ({ request }: (typeof original.nodes.asked)[number]): boolean =>
-      request.kind === "query" && request.query.kind === "rows" && request.query.after === 0;
+      request.kind === "query" && request.query.kind === "backup" && request.query.from.key === "";
     for (let count = 1; count < sections.length; count += 1) {
       const cut = fileOf(Buffer.concat(sections.slice(0, count)));
       await expect(contentsOf(sectionsIn(cut))).rejects.toThrow("end is missing");

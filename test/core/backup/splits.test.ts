@@ -10,6 +10,7 @@ import { MemoryBucket } from "../../node/memory-bucket.ts";
 import { stepOf } from "../../node/splitting.ts";
 import { appendTo } from "../../node/storage/fixture.ts";
 import { newIsolate, runningNodes } from "../../routing/running-nodes.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
 import type { Harness } from "../../worker/api/harness.ts";
 import { backedUp, clusterWith, dataOf, done, nameIn, restore, resumed, stepsIn } from "./files.ts";
 
@@ -18,13 +19,13 @@ const [low, middle, high] = [nameIn(0, "low"), nameIn(1, "middle"), nameIn(3, "h
 const [ofHigh, ofLow, reused] = [nameIn(0, "fork"), nameIn(2, "fork"), nameIn(0, "reused")];
 const names = [low, middle, high, ofHigh, ofLow, reused];
 
-/** The API of a new cluster, in whose backups a page has three rows. */
+/** The API of a new cluster, in whose backups a part has about three keys. */
 function withSmallPages(archive = new MemoryBucket()): Harness {
-  const nodes = runningNodes({ options: { requestsMax: 1_000, trailingEntries: 2 }, archive });
+  const nodes = runningNodes({ options: { requestsMax: 1_000, store: eagerStore }, archive });
   const ask = nodes.ask.bind(nodes);
   nodes.ask = (to, request, options) => {
-    const isPage = request.kind === "query" && request.query.kind === "rows";
-    return ask(to, isPage ? { ...request, query: { ...request.query, countMax: 3 } } : request, options);
+    const isPage = request.kind === "query" && request.query.kind === "backup";
+    return ask(to, isPage ? { ...request, query: { ...request.query, bytesMax: 300 } } : request, options);
   };
   return newIsolate(nodes);
 }
@@ -126,7 +127,7 @@ describe("a backup", () => {
 
   test("follows a split between two of its pages", async () => {
     const api = await lived();
-    ahead(api, "rows", 4, () => split(api));
+    ahead(api, "backup", 4, () => split(api));
     await expectWhole(api, await backedUp(api), ["main", "main~8"]);
   });
 
@@ -177,7 +178,7 @@ describe("a backup", () => {
     return api;
   }
 
-  test("reads no segment of a log that has moved, even if the split comes after the segment's row was read", async () => {
+  test("reads no segment of a log that has moved, even if the split comes after the segment's key was read", async () => {
     const bucket = new MemoryBucket();
     const api = archived(bucket);
     ahead(api, "archived", 1, () => {

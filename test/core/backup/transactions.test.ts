@@ -1,36 +1,34 @@
 import { expect, test } from "vitest";
-import { decide } from "../../../src/core/log/decide.ts";
+import { copyStart } from "../../../src/core/backup/changes.ts";
 import { encodeLogEntry, markContinues } from "../../../src/core/log/entry-codec.ts";
-import { createCommand } from "../../../src/core/log/state.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { salvageRows } from "../../../src/node/salvage.ts";
-import { appendTo, begun, lastIndex, persist, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
-import { backUp, stepsFrom } from "./rounds.ts";
-import { SmallArchive } from "./small-archive.ts";
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+import { backupPart, readPart } from "../../../src/node/backup.ts";
+import { Storage } from "../../../src/node/storage/storage.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { begun, command, madeLog, persist } from "../../node/storage/fixture.ts";
+import { NodeDatabase } from "../../node/storage/node-database.ts";
 
-/** A node that has entry 3, which begins a transaction. `complete` gives it entry 4. */
-function insideTransaction() {
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand("a"), createCommand("b")]);
-  const decision = decide(appendTo("a"), storage.view(lastIndex(storage)), 2_000);
-  if (decision.kind !== "propose") throw new Error("the append is refused");
-  const data = markContinues(encodeLogEntry(decision.entry));
-  storage.write(persist({ append: [createEntry(toIndex(3), 1, "command", data)] }));
-  return { storage, complete: () => void run(storage, [appendTo("b")], { now: 2_001 }) };
+const range = { from: copyStart, bytesMax: 9_999 };
+
+function backUp({ store }: Storage) {
+  store.commit(store.log.lastIndex);
+  return backupPart(store, range, 0);
 }
 
-test("a backup waits for the rest of a transaction", async () => {
-  const { storage, complete } = insideTransaction();
-  const steps = await stepsFrom(await backUp(new SmallArchive(storage), complete));
-  expect(steps.filter(({ step }) => step.kind === "batch")).toMatchObject([{ name: "a" }, { name: "b" }]);
-});
-
-test.each([0, 3])("a salvage that resumes after row %i reports half of a transaction", (after) => {
-  const { storage, complete } = insideTransaction();
-  const request = { kind: "salvage", after: toIndex(after), bytesMax: 9_999, countMax: 9 } as const;
-  expect(salvageRows(storage, request)).toMatchObject({ isPartial: true });
-  complete();
-  expect(salvageRows(storage, request)).toMatchObject({ isPartial: false });
+test.each([
+  ["a backup", backUp],
+  ["a salvage", (storage: Storage) => readPart(range, storage.salvage())],
+])("%s has a transaction whole or not at all", (_, read) => {
+  const storage = begun(new Storage(new NodeDatabase(), new StoreMemory(), defaultStoreOptions));
+  const names = () =>
+    ["before", "first", "second"].filter((name) =>
+      Buffer.from(read(storage)?.changes.data ?? []).includes(name),
+    );
+  const first = createEntry(toIndex(2), 1, "command", markContinues(encodeLogEntry(madeLog("first", 0, 1))));
+  storage.write(persist({ append: [command(1, madeLog("before", 0, 1)), first] }));
+  expect(names()).toEqual(["before"]);
+  storage.write(persist({ append: [command(3, madeLog("second", 0, 1))] }));
+  expect(names()).toEqual(["before", "first", "second"]);
 });

@@ -2,14 +2,13 @@ import { describe, expect, it } from "vitest";
 import { nextStep, secretOf } from "../../../src/core/handlers/plan.ts";
 import { currentCursor, type HandlerSource } from "../../../src/core/handlers/position.ts";
 import { failedAgain } from "../../../src/core/handlers/results.ts";
-import type { Cursor, Watermark } from "../../../src/core/handlers/state.ts";
+import { blankCursor, type Cursor, type Scan } from "../../../src/core/handlers/state.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { context, control, cursorAt, incarnationWith, now } from "./context.ts";
 
 const records = { earliest: 0, tail: 500 };
 
-/** A log that has got one record with each Raft index. */
-const source: HandlerSource = { ...context, tail: 500, seek: () => 50, endAt: (index) => index };
+const source: HandlerSource = { ...context, tail: 500, seek: () => 50 };
 
 it.each([
   ["at the tail", cursorAt(450), 500],
@@ -26,26 +25,26 @@ it("a backoff ends at its time, with a resume, or if the clock was set far back"
   expect(nextStep(cursor, { ...control, resumedAt: 1 }, records, now).kind).toBe("invoke");
 });
 
-const watermark = { pattern: "in/*", index: 70, after: null };
+const scan = { pattern: "in/*", after: null };
 
-it("a new incarnation inherits nothing from the old one's cursor, and ignores the watermark", () => {
+it("a new incarnation inherits nothing from the old one's cursor", () => {
   const replay = { until: 99, emits: false };
   const old = cursorAt(10, { log: 4, retry: failedAgain(null, "503", context), replay });
-  expect(currentCursor(old, source, { watermarks: [watermark], replay: null })).toEqual(cursorAt(0));
+  expect(currentCursor(old, source, { scans: [scan], replay: null })).toEqual(cursorAt(0));
 });
 
 describe("a log without a cursor", () => {
-  const positionOf = (watermarks: readonly Watermark[], state = {}) =>
-    currentCursor(null, { ...source, incarnation: incarnationWith(state) }, { watermarks, replay: null })
+  const positionOf = (scans: readonly Scan[], state = {}) =>
+    currentCursor(blankCursor, { ...source, incarnation: incarnationWith(state) }, { scans, replay: null })
       .position;
 
-  it.each<[string, Watermark[], number]>([
-    ["at the watermark", [watermark], 70],
-    ["at its start until a new pattern's pass has scanned it", [{ ...watermark, after: "in/0" }], 0],
-    ["at the old pattern's watermark until then", [watermark, { pattern: "**", index: 90, after: "" }], 70],
-    ["where it was when the pattern dropped it", [watermark, { pattern: "b", index: 90, after: null }], 70],
-  ])("is %s", (_, watermarks, position) => {
-    expect(positionOf(watermarks)).toBe(position);
+  it.each<[string, Scan[], number]>([
+    ["new if the pass has ended, although it looks old", [scan], 0],
+    ["old until the pass has reached it", [{ ...scan, after: "in/0" }], 30],
+    ["old if only other logs were scanned", [{ pattern: "b", after: null }], 30],
+    ["new if an earlier pattern's pass would have found it", [scan, { pattern: "**", after: "" }], 0],
+  ])("is %s", (_, scans, position) => {
+    expect(positionOf(scans, { earliest: toSeq(30), createdAt: 1 })).toBe(position);
   });
 
   it("is owed its trimmed records only if it is newer than the handler", () => {
@@ -56,7 +55,7 @@ describe("a log without a cursor", () => {
 
 it("a replay of all logs skips no backlog, and is applied once", () => {
   const replay = { at: 7, from: { timestamp: 123 }, emits: false, pattern: "in/*", after: "" };
-  const replayed = (cursor: Cursor) => currentCursor(cursor, source, { watermarks: [], replay });
+  const replayed = (cursor: Cursor) => currentCursor(cursor, source, { scans: [], replay });
   expect(replayed(cursorAt(80))).toMatchObject({ position: 50, replay: { until: 80 } });
   expect(replayed(cursorAt(20))).toMatchObject({ position: 20, replay: null });
   expect(replayed({ ...replayed(cursorAt(20)), position: 60 }).position).toBe(60);

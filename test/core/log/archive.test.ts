@@ -4,20 +4,18 @@ import type { ArchiveRule } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command, Segment } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import { archive, batchBytes, fill, segmentOf } from "../../node/storage/archived.ts";
-import { everything, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { forkOf } from "../../node/storage/fixture.ts";
+import { archive, batchBytes, filled, segmentOf } from "../state-machine/archived.ts";
+import { type Machine, run } from "../state-machine/machine.ts";
 
 const none: ArchiveRule = { afterBytes: null, afterAgeMs: null };
 const log = toIndex(1);
 
 /** Matches what `fill` writes. */
-const filled = (create?: Command): Storage => fill(memoryStorage(), create);
 
 describe("the next segment", () => {
-  const next = (storage: Storage, rule: ArchiveRule, segmentBytes = 3 * batchBytes, now = 200) => {
-    const view = storage.view(everything);
+  const next = (machine: Machine, rule: ArchiveRule, segmentBytes = 3 * batchBytes, now = 200) => {
+    const view = machine.view;
     const incarnation = view.incarnation("a");
     const span =
       incarnation && nextSegment({ incarnation, tail: view.tail(log), view, now }, rule, segmentBytes);
@@ -44,28 +42,28 @@ describe("the next segment", () => {
 
   it("begins after the last one, or after what is trimmed, but for what a fork needs", () => {
     const rule = { ...none, afterBytes: 1 };
-    const storage = filled();
-    archive(storage, segmentOf(0, 4));
-    expect(next(storage, rule)).toEqual([4, 10]);
-    run(storage, [forkOf("a", "f", 8), { kind: "trim", name: "a", before: 9 }]);
-    expect(next(storage, rule)).toEqual([4, 10]);
-    run(storage, [{ kind: "delete", name: "f" }]);
-    expect(next(storage, rule)).toEqual([8, 14]);
+    const machine = filled();
+    archive(machine, segmentOf(0, 4));
+    expect(next(machine, rule)).toEqual([4, 10]);
+    run(machine, [forkOf("a", "f", 8), { kind: "trim", name: "a", before: 9 }]);
+    expect(next(machine, rule)).toEqual([4, 10]);
+    run(machine, [{ kind: "delete", name: "f" }]);
+    expect(next(machine, rule)).toEqual([8, 14]);
   });
 });
 
 describe("a segment becomes a part of its log", () => {
   it("once, and stands for its batches", () => {
-    const storage = filled();
-    expect(archive(storage, segmentOf(0, 6))).toBe(true);
-    const view = storage.view(everything);
+    const machine = filled();
+    expect(archive(machine, segmentOf(0, 6))).toBe(true);
+    const view = machine.view;
     expect(view.incarnation("a")).toMatchObject({ id: 1, state: { archived: 6 } });
     expect(view.tail(log)).toMatchObject({ seq: 20, timestamp: 100 });
     expect(view.segments(log, 0, 9)).toEqual([segmentOf(0, 6)]);
-    expect(archive(storage, segmentOf(0, 6, 2))).toBe(false);
-    expect(archive(storage, segmentOf(0, 8, 2))).toBe(false);
-    expect(archive(storage, segmentOf(6, 8))).toBe(true);
-    expect([5, 6, 8].map((seq) => storage.view(everything).segments(log, seq, 9).length)).toEqual([2, 1, 0]);
+    expect(archive(machine, segmentOf(0, 6, 2))).toBe(false);
+    expect(archive(machine, segmentOf(0, 8, 2))).toBe(false);
+    expect(archive(machine, segmentOf(6, 8))).toBe(true);
+    expect([5, 6, 8].map((seq) => machine.view.segments(log, seq, 9).length)).toEqual([2, 1, 0]);
   });
 
   it.each<[string, readonly Command[], number?]>([
@@ -73,9 +71,9 @@ describe("a segment becomes a part of its log", () => {
     ["the log was deleted meanwhile", [{ kind: "delete", name: "a" }]],
     ["its name belongs to a new log", [{ kind: "delete", name: "a" }, createCommand("a")]],
   ])("but not if %s", (_, commands) => {
-    const storage = filled();
-    run(storage, commands);
-    expect(archive(storage, segmentOf(0, 6))).toBe(false);
+    const machine = filled();
+    run(machine, commands);
+    expect(archive(machine, segmentOf(0, 6))).toBe(false);
   });
 
   it("but not if the log's time is over", () => {
@@ -101,19 +99,19 @@ describe("the object of a segment", () => {
   });
 
   /** As the committed entries say, the last of them of `term`. */
-  const judged = (storage: Storage, segment: Segment, term: number, of = log) =>
-    isObsolete(nameOf(of, segment), storage.view(everything), {
-      index: lastIndex(storage),
+  const judged = (machine: Machine, segment: Segment, term: number, of = log) =>
+    isObsolete(nameOf(of, segment), machine.view, {
+      index: machine.lastIndex,
       term,
     });
 
   it("is needed as long as readers of its log or of a fork can ask for a record", () => {
-    const storage = filled();
+    const machine = filled();
     const segment = segmentOf(0, 6);
-    archive(storage, segment);
+    archive(machine, segment);
     const isObsoleteAfter = (...commands: readonly Command[]): boolean => {
-      run(storage, commands);
-      return judged(storage, segment, 9);
+      run(machine, commands);
+      return judged(machine, segment, 9);
     };
     expect(isObsoleteAfter()).toBe(false);
     expect(isObsoleteAfter({ kind: "trim", name: "a", before: 5 })).toBe(false);
@@ -123,19 +121,19 @@ describe("the object of a segment", () => {
   });
 
   it("may get its entry until one of a later term, or another segment in its place, is committed", () => {
-    const storage = filled();
-    expect(judged(storage, segmentOf(0, 6), 1)).toBe(false);
-    expect(judged(storage, segmentOf(0, 6), 2)).toBe(true);
-    archive(storage, segmentOf(0, 4));
-    expect(judged(storage, segmentOf(0, 6), 1)).toBe(true);
-    expect(judged(storage, segmentOf(4, 6), 1)).toBe(false);
+    const machine = filled();
+    expect(judged(machine, segmentOf(0, 6), 1)).toBe(false);
+    expect(judged(machine, segmentOf(0, 6), 2)).toBe(true);
+    archive(machine, segmentOf(0, 4));
+    expect(judged(machine, segmentOf(0, 6), 1)).toBe(true);
+    expect(judged(machine, segmentOf(4, 6), 1)).toBe(false);
   });
 
   it("is left alone if its term is newer, whatever was trimmed: a shard that has split off may have it", () => {
-    const storage = filled();
-    run(storage, [{ kind: "trim", name: "a", before: 9 }]);
-    expect(judged(storage, segmentOf(0, 6, 5), 4)).toBe(false);
-    expect(judged(storage, segmentOf(0, 6, 5), 5)).toBe(true);
+    const machine = filled();
+    run(machine, [{ kind: "trim", name: "a", before: 9 }]);
+    expect(judged(machine, segmentOf(0, 6, 5), 4)).toBe(false);
+    expect(judged(machine, segmentOf(0, 6, 5), 5)).toBe(true);
   });
 
   it("is left alone if its log is not known yet", () => {

@@ -5,8 +5,8 @@ import type { Settings } from "../../../src/core/log/settings.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command, CreateCommand } from "../../../src/core/log/types.ts";
-import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const settingsWith = (parts: Partial<Settings>): Settings => ({ ...plainSettings, ...parts });
@@ -171,10 +171,10 @@ describe("a fork", () => {
 
   it("of a source that exists is created, whenever its own name was last written", () => {
     const settings = settingsWith({ ttlS: 60 });
-    const storage = begun(memoryStorage());
-    run(storage, [createCommand("f"), remove("f")], { now: 100_000_000 });
-    run(storage, [createCommand("a", { settings })], { now: 1_000 });
-    expect(decide(forkOf("a", "f"), storage.view(everything), 2_000).kind).toBe("propose");
+    const machine = new Machine();
+    run(machine, [createCommand("f"), remove("f")], { now: 100_000_000 });
+    run(machine, [createCommand("a", { settings })], { now: 1_000 });
+    expect(decide(forkOf("a", "f"), machine.view, 2_000).kind).toBe("propose");
   });
 
   it("does not know its source's producers", () => {

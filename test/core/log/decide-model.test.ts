@@ -1,13 +1,8 @@
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { decide } from "../../../src/core/log/decide.ts";
-import type { Outcome } from "../../../src/core/log/outcome.ts";
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Command } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import { begun, command, lastIndex, persist } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { Machine } from "../state-machine/machine.ts";
 
 type Asked = Extract<Command, { kind: "create" | "append" | "delete" | "trim" | "close" | "fence" }>;
 
@@ -179,15 +174,6 @@ class ModelLog {
   }
 }
 
-/** Decides, and writes the entry if there is one. */
-function outcomeOf(storage: Storage, asked: Command, now: number): Outcome {
-  const index = toIndex(lastIndex(storage) + 1);
-  const decision = decide(asked, storage.view(lastIndex(storage)), now);
-  if (decision.kind !== "propose") return decision.outcome;
-  storage.write(persist({ append: [command(index, decision.entry)] }));
-  return decision.outcome(index, 1);
-}
-
 const producer = { id: "p", epoch: 0, seq: 0 };
 
 /** A close is a retry if it has the tuple of the append that closed the log. */
@@ -200,10 +186,11 @@ const closedTwice: [Asked, number][] = [
 it("decisions equal those of a simple model, and time never goes back in a log", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(anyCommand, fc.nat(100)), { maxLength: 80 }), (history) => {
-      const storage = begun(memoryStorage());
+      const machine = new Machine();
       const model = { a: new ModelLog(), b: new ModelLog() };
       for (const [asked, now] of history) {
-        const outcome = outcomeOf(storage, asked, now);
+        machine.now = now;
+        const outcome = machine.run(asked);
         const expected = model[asked.name === "a" ? "a" : "b"].outcome(asked, now);
         if (typeof expected === "object") expect(outcome).toMatchObject(expected);
         else expect(outcome).toMatchObject({ kind: "refused", refusal: { reason: expected } });

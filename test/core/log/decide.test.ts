@@ -12,8 +12,8 @@ import {
   toSeq,
 } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { appendTo, begun, everything, forkOf, madeLog, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf, madeLog } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 import { decideAfter, refused } from "./deciding.ts";
 
 const create: Command = createCommand("a");
@@ -202,10 +202,10 @@ describe("a command that began before the last change, and comes after it,", () 
 
   /** The log and its records are older than the command. The change was made at 1,500. */
   function afterChange(change: Command, command: Command, beganAt: number, now = 2_000): Decision {
-    const storage = begun(memoryStorage());
-    run(storage, filled);
-    run(storage, [change], { now: 1_500 });
-    return decide(command, storage.view(everything), now, beganAt);
+    const machine = new Machine();
+    run(machine, filled);
+    run(machine, [change], { now: 1_500 });
+    return decide(command, machine.view, now, beganAt);
   }
 
   it.each<[string, Command, Command]>([
@@ -232,12 +232,10 @@ describe("a command that began before the last change, and comes after it,", () 
   });
 
   it("does not get into a new fork, although the time of its source lies in the future", () => {
-    const storage = begun(memoryStorage());
-    run(storage, filled, { now: 9_000 });
-    run(storage, [forkOf("a", "b")], { now: 1_500 });
-    expect(decide(appendTo("b"), storage.view(everything), 2_000, 1_499)).toEqual(
-      refused({ reason: "overtaken" }),
-    );
+    const machine = new Machine();
+    run(machine, filled, { now: 9_000 });
+    run(machine, [forkOf("a", "b")], { now: 1_500 });
+    expect(decide(appendTo("b"), machine.view, 2_000, 1_499)).toEqual(refused({ reason: "overtaken" }));
   });
 
   it("still does what the change has nothing to do with", () => {
@@ -286,11 +284,11 @@ describe("a command that began before the last change, and comes after it,", () 
       { kind: "metadata", name: "a", key: consumerKey("c"), value: Uint8Array.of(1), expectedVersion: 0 },
     ],
   ])("does not bring back %s, which was deleted since", (_, command) => {
-    const storage = begun(memoryStorage());
-    run(storage, [...filled, write({ position: 1 })]);
-    run(storage, [removal(null)], { now: 1_500 });
-    expect(decide(command, storage.view(everything), 2_000, 1_499)).toEqual(refused({ reason: "overtaken" }));
-    expect(decide(command, storage.view(everything), 2_000, 1_500)).toMatchObject({ kind: "propose" });
+    const machine = new Machine();
+    run(machine, [...filled, write({ position: 1 })]);
+    run(machine, [removal(null)], { now: 1_500 });
+    expect(decide(command, machine.view, 2_000, 1_499)).toEqual(refused({ reason: "overtaken" }));
+    expect(decide(command, machine.view, 2_000, 1_500)).toMatchObject({ kind: "propose" });
   });
 
   it("does not delete a consumer that was created since, although it has read its version", () => {

@@ -3,8 +3,7 @@ import type { Decision } from "../../../src/core/log/decision.ts";
 import type { Outcome, Refusal } from "../../../src/core/log/outcome.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { begun, everything, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 
 /**
  * The decision at `now` after `earlier`, which was done at 1,000 in term 1, about a command that began at
@@ -16,9 +15,9 @@ export function decideAfter(
   now = 2_000,
   beganAt = now,
 ): Decision {
-  const storage = begun(memoryStorage());
-  run(storage, earlier);
-  return decide(command, storage.view(everything), now, beganAt);
+  const machine = new Machine();
+  run(machine, earlier);
+  return decide(command, machine.view, now, beganAt);
 }
 
 /** The outcome for the caller, once it is committed as entry 90. */

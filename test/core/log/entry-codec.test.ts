@@ -123,12 +123,15 @@ const anyEntry: fc.Arbitrary<LogEntry> = fc.oneof(
 );
 
 describe("a log entry", () => {
-  it("keeps what it frees", () => {
-    const ranges = fc.array(fc.record({ from: text, until: text }));
-    const freeing = anyEntry.filter(({ kind }) => kind !== "append" && kind !== "archive");
+  it("keeps its derived changes", () => {
+    const change = fc.oneof(
+      fc.record({ kind: fc.constant("put"), key: text, value: fc.uint8Array() }),
+      fc.record({ kind: fc.constant("delete"), key: text }),
+      fc.record({ kind: fc.constant("delete-range"), from: text, until: text }),
+    );
     fc.assert(
-      fc.property(freeing, ranges, index, (plain, frees, replaces) => {
-        const entry = { ...plain, frees, ...(plain.kind === "create" && { replaces }) };
+      fc.property(anyEntry, fc.array(change, { minLength: 1 }), index, (plain, derived, replaces) => {
+        const entry = { ...plain, derived, ...(plain.kind === "create" && { replaces }) };
         expect(decodeLogEntry(encodeLogEntry(entry))).toEqual(entry);
       }),
     );

@@ -4,9 +4,8 @@ import { FINGERPRINT_PATTERN, fingerprintOf, withFingerprint } from "../../../sr
 import { PRODUCER_MEMORY_MS } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { AppendCommand, Command, ProducerTuple } from "../../../src/core/log/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import { appendTo, begun, forkOf, lastIndex, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 
 test.each([
   ["", "af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9ad"],
@@ -27,14 +26,14 @@ function native(fill: number, tuple: Partial<ProducerTuple> = {}): AppendCommand
 
 const close: Command = { kind: "close", name: "a", producer: withFingerprint(first) };
 
-function after(...commands: readonly Command[]): Storage {
-  const storage = begun(memoryStorage());
-  run(storage, [createCommand("a"), ...commands]);
-  return storage;
+function after(...commands: readonly Command[]): Machine {
+  const machine = new Machine();
+  run(machine, [createCommand("a"), ...commands]);
+  return machine;
 }
 
-function answerTo(storage: Storage, command: Command) {
-  const decision = decide(command, storage.view(lastIndex(storage)), 1_000);
+function answerTo(machine: Machine, command: Command) {
+  const decision = decide(command, machine.view, 1_000);
   if (decision.kind === "propose") return "stored";
   return decision.outcome.kind === "refused" ? decision.outcome.refusal : decision.outcome;
 }
@@ -43,14 +42,14 @@ const mismatch = (start: number, end: number) => ({ reason: "batch-mismatch", st
 
 describe("a number that was used", () => {
   test.each([0, 1, 2])("takes only the same records again: batch %i of three", (seq) => {
-    const storage = after(...[0, 1, 2].map((at) => native(at, { seq: at })));
-    expect(answerTo(storage, native(seq, { seq }))).toMatchObject({ start: seq, duplicate: true });
-    expect(answerTo(storage, native(9, { seq }))).toEqual(mismatch(seq, seq + 1));
+    const machine = after(...[0, 1, 2].map((at) => native(at, { seq: at })));
+    expect(answerTo(machine, native(seq, { seq }))).toMatchObject({ start: seq, duplicate: true });
+    expect(answerTo(machine, native(9, { seq }))).toEqual(mismatch(seq, seq + 1));
   });
 
   test("takes any records without a fingerprint, as from Durable Streams or `emit`", () => {
-    const storage = after(native(1, { nonce: 5 }));
-    expect(answerTo(storage, appendTo("a", { fill: 2, producer: first }))).toMatchObject({ duplicate: true });
+    const machine = after(native(1, { nonce: 5 }));
+    expect(answerTo(machine, appendTo("a", { fill: 2, producer: first }))).toMatchObject({ duplicate: true });
   });
 
   test("can't be a close once and an append once", () => {
@@ -60,10 +59,10 @@ describe("a number that was used", () => {
   });
 
   test("is still compared if it closed the log long ago", () => {
-    const storage = after({ ...native(1), closes: true });
-    run(storage, [{ kind: "trim", name: "a", before: 1 }], { now: 2 * PRODUCER_MEMORY_MS });
-    expect(answerTo(storage, native(1))).toMatchObject({ reason: "batch-trimmed" });
-    expect(answerTo(storage, native(2))).toMatchObject({ reason: "log-closed" });
+    const machine = after({ ...native(1), closes: true });
+    run(machine, [{ kind: "trim", name: "a", before: 1 }], { now: 2 * PRODUCER_MEMORY_MS });
+    expect(answerTo(machine, native(1))).toMatchObject({ reason: "batch-trimmed" });
+    expect(answerTo(machine, native(2))).toMatchObject({ reason: "log-closed" });
   });
 
   test("is free in a fork", () => {
@@ -72,10 +71,10 @@ describe("a number that was used", () => {
 });
 
 test("an epoch belongs to the instance that appends first", () => {
-  const storage = after(native(1, { nonce: 5 }));
+  const machine = after(native(1, { nonce: 5 }));
   for (const other of [{ nonce: 6 }, { nonce: 6, seq: 1 }, { nonce: 6, seq: 2 }, {}])
-    expect(answerTo(storage, native(1, other))).toEqual({ reason: "stale-producer-epoch", epoch: 0 });
-  expect(answerTo(storage, native(1, { nonce: 5 }))).toMatchObject({ duplicate: true });
-  expect(answerTo(storage, native(1, { nonce: 5, seq: 1 }))).toBe("stored");
-  expect(answerTo(storage, native(1, { nonce: 6, epoch: 1 }))).toBe("stored");
+    expect(answerTo(machine, native(1, other))).toEqual({ reason: "stale-producer-epoch", epoch: 0 });
+  expect(answerTo(machine, native(1, { nonce: 5 }))).toMatchObject({ duplicate: true });
+  expect(answerTo(machine, native(1, { nonce: 5, seq: 1 }))).toBe("stored");
+  expect(answerTo(machine, native(1, { nonce: 6, epoch: 1 }))).toBe("stored");
 });

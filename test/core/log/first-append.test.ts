@@ -4,9 +4,8 @@ import { ALIASES_LOG } from "../../../src/core/log/limits.ts";
 import { aliasCommand, slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
-import { appendTo, begun, everything, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
-import { play } from "../../node/storage/random.ts";
+import { appendTo } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const first = (parts: Parameters<typeof appendTo>[1] = {}) => appendTo("a", { creates: "typed", ...parts });
@@ -53,28 +52,26 @@ describe("an append that may create its log", () => {
   });
 
   it("is stored once, also after its row has lost its state and its records", () => {
-    const storage = begun(memoryStorage());
+    const machine = new Machine();
     const fence: Command = { kind: "fence", name: "a", token: "t" };
     for (const command of [first({ producer }), fence, { kind: "trim", name: "a", before: 1 } as const]) {
-      run(storage, [command]);
-      play(storage, { kind: "compact", trailing: 0 });
-      storage.collectGarbage(100);
-      expect(decide(first({ producer }), storage.view(everything), 2_000)).toMatchObject({
+      run(machine, [command]);
+      expect(decide(first({ producer }), machine.view, 2_000)).toMatchObject({
         outcome: { start: 0, duplicate: true },
       });
     }
   });
 
   it("follows an alias, and stores the slot by which it came", () => {
-    const storage = begun(memoryStorage());
+    const machine = new Machine();
     const slot = slotOf("a") ^ 0x8000;
     const at = (from: number) =>
-      decide(first(), storage.view(everything), 2_000, 2_000, {
+      decide(first(), machine.view, 2_000, 2_000, {
         slots: { from, until: from + 1 },
         slot: from,
       });
     expect(at(slot)).toMatchObject({ entry: { state: { slot } } });
-    run(storage, [createCommand(ALIASES_LOG), aliasCommand("a", slot)]);
+    run(machine, [createCommand(ALIASES_LOG), aliasCommand("a", slot)]);
     expect(at(slotOf("a"))).toEqual(refused({ reason: "moved", slot }));
   });
 });

@@ -9,8 +9,8 @@ import {
   type MetadataCommand,
   toSeq,
 } from "../../../src/core/log/types.ts";
-import { appendTo, begun, everything, run, snapshotOf } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, snapshotOf } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const three: readonly Command[] = [createCommand("a"), appendTo("a", { count: 3 })];
@@ -58,10 +58,10 @@ describe("a snapshot that began before the log's snapshot was deleted", () => {
   } as const;
 
   it("does not bring it back, but one that began later is stored", () => {
-    const storage = begun(memoryStorage());
-    run(storage, [...three, snapshotOf("a", 2)], { now: 1_000 });
-    const decided = (beganAt: number) => decide(snapshotOf("a", 3), storage.view(everything), 3_000, beganAt);
-    run(storage, [deletion], { now: 2_000 });
+    const machine = new Machine();
+    run(machine, [...three, snapshotOf("a", 2)], { now: 1_000 });
+    const decided = (beganAt: number) => decide(snapshotOf("a", 3), machine.view, 3_000, beganAt);
+    run(machine, [deletion], { now: 2_000 });
     expect(decided(1_999)).toEqual(refused({ reason: "overtaken" }));
     expect(decided(2_000).kind).toBe("propose");
   });

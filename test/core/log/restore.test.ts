@@ -12,8 +12,8 @@ import {
   toSeq,
 } from "../../../src/core/log/types.ts";
 import { evaluate } from "../../../src/node/reading/queries.ts";
-import { appendTo, everything, forkOf, begun as opened, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 import { decideAfter, outcomeAfter, refused } from "./deciding.ts";
 
 const step = (one: RestoreStep, name = "a", from = "file"): RestoreCommand => {
@@ -165,10 +165,10 @@ describe("a log that is restored", () => {
   });
 
   it("is read from its last gap on until it is whole", () => {
-    const storage = opened(memoryStorage());
-    run(storage, [...begun, step({ kind: "skip", to: toSeq(10) }), step(batch(10, 25))]);
+    const machine = new Machine();
+    run(machine, [...begun, step({ kind: "skip", to: toSeq(10) }), step(batch(10, 25))]);
     const range = { from: { at: "earliest" }, until: null, recordsMax: 9, bytesMax: 999, waitMs: 0 } as const;
-    expect(evaluate({ kind: "page", name: "a", ...range }, storage, everything)).toMatchObject({
+    expect(evaluate({ kind: "page", name: "a", ...range }, machine.view)).toMatchObject({
       from: 10,
       next: 12,
       earliest: 10,
@@ -176,7 +176,7 @@ describe("a log that is restored", () => {
       batches: [{ start: 10 }],
     });
     expect(
-      evaluate({ kind: "export", name: "a", from: toSeq(0), bytesMax: 999 }, storage, everything),
+      evaluate({ kind: "export", name: "a", from: toSeq(0), bytesMax: 999 }, machine.view),
     ).toMatchObject({
       from: 10,
       next: 12,

@@ -19,9 +19,8 @@ import {
 import { plainState } from "../../../src/core/log/state.ts";
 import { type LogState, toSeq } from "../../../src/core/log/types.ts";
 import type { Incarnation } from "../../../src/core/log/view.ts";
-import { bootstrapIdentity } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { Machine } from "../state-machine/machine.ts";
 
 /** How many of these names fall into each of the given number of equal ranges of slots. */
 function spread(names: readonly string[], ranges: number): readonly number[] {
@@ -132,9 +131,7 @@ describe("the shard of a log", () => {
   });
 
   it("is named by the other shard, also once the log is deleted there", () => {
-    const storage = memoryStorage();
-    storage.prepare(bootstrapIdentity("main", 1, ["weur"]));
-    const view = storage.view(id);
+    const { view } = new Machine();
     const incarnation = { ...incarnationOf("orders", { fork }), deleted: true };
     expect([lower, upper].map((slots) => movedTo("orders", incarnation, view, slots))).toEqual([
       0x9000,

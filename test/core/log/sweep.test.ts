@@ -5,8 +5,8 @@ import { createCommand, keepAll, plainSettings } from "../../../src/core/log/sta
 import { seek, sweep, sweepTime } from "../../../src/core/log/sweep.ts";
 import type { Command, LogEntry } from "../../../src/core/log/types.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { appendTo, begun, everything, forkOf, run } from "../../node/storage/fixture.ts";
-import { memoryStorage } from "../../node/storage/node-database.ts";
+import { appendTo, forkOf } from "../../node/storage/fixture.ts";
+import { Machine, run } from "../state-machine/machine.ts";
 
 const createWith = (parts: Partial<Settings>): Command =>
   createCommand("a", { settings: { ...plainSettings, ...parts } });
@@ -14,11 +14,11 @@ const keeping = (part: object): Command => createWith({ retention: { ...keepAll,
 
 /** The entry that a sweep at `now` writes for the log `name`, after batches of two records at these times. */
 function swept(create: Command, times: readonly number[], now: number, name = "a"): LogEntry | null {
-  const storage = begun(memoryStorage());
-  run(storage, [create], { now: 0 });
-  for (const time of times) run(storage, [appendTo("a", { count: 2 })], { now: time });
-  if (name !== "a") run(storage, [forkOf("a", name, 3), appendTo(name)], { now: times.at(-1) ?? 0 });
-  const view = storage.view(everything);
+  const machine = new Machine();
+  run(machine, [create], { now: 0 });
+  for (const time of times) run(machine, [appendTo("a", { count: 2 })], { now: time });
+  if (name !== "a") run(machine, [forkOf("a", name, 3), appendTo(name)], { now: times.at(-1) ?? 0 });
+  const view = machine.view;
   const incarnation = view.incarnation(name);
   return (
     incarnation && sweep({ incarnation, tail: view.tail(incarnation.id), view, now }, (before) => before)
@@ -37,12 +37,12 @@ describe("a sweep", () => {
     const expiresAt = fc.option(fc.integer({ min: 50, max: 9_000 }), { freq: 2 });
     fc.assert(
       fc.property(fc.record({ retention, expiresAt, ttlS: limit(9) }), fc.nat(4), (parts, batches) => {
-        const storage = begun(memoryStorage());
-        run(storage, [createWith(parts)], { now: 0 });
-        for (const now of times.slice(0, batches)) run(storage, [appendTo("a", { count: 2 })], { now });
-        const [head] = storage.heads(["a"], everything);
-        const log = { ...(head ?? expect.fail("no log")), view: storage.view(everything) };
-        const at = sweepTime(log, () => true);
+        const machine = new Machine();
+        run(machine, [createWith(parts)], { now: 0 });
+        for (const now of times.slice(0, batches)) run(machine, [appendTo("a", { count: 2 })], { now });
+        const [head] = machine.view.heads(["a"]);
+        const log = { ...(head ?? expect.fail("no log")), view: machine.view };
+        const at = sweepTime(log) ?? Infinity;
         for (const now of [at - 1, at, 1e12].filter((time) => time >= 0 && time <= 1e12))
           expect(sweep({ ...log, now }, (before) => before) !== null).toBe(now >= at);
       }),
@@ -92,17 +92,17 @@ it("seeking finds the first batch for which the condition is false, for any span
   const batches = fc.array(fc.integer({ min: 1, max: 4 }), { minLength: 1, maxLength: 12 });
   fc.assert(
     fc.property(batches, fc.nat(40), fc.nat(40), fc.nat(13), (counts, from, length, held) => {
-      const storage = begun(memoryStorage());
-      run(storage, [createCommand("a")], { now: 0 });
+      const machine = new Machine();
+      run(machine, [createCommand("a")], { now: 0 });
       counts.forEach((count, at) => {
-        run(storage, [appendTo("a", { count })], { now: at + 1 });
+        run(machine, [appendTo("a", { count })], { now: at + 1 });
       });
       const tail = counts.reduce((sum, count) => sum + count, 0);
       const start = Math.min(from, tail);
       const until = Math.min(start + length, tail);
       const found = seek(
         { log: toIndex(1), from: start, until },
-        storage.view(everything),
+        machine.view,
         ({ timestamp }) => timestamp <= held,
       );
       const first = counts.slice(0, held).reduce((sum, count) => sum + count, 0);

@@ -194,7 +194,6 @@ describe("a write", () => {
         hardState: { currentTerm: 4, votedFor: 2 },
         sleep: null,
         truncateFrom: null,
-        snapshot: null,
         append: [],
       },
     ]);
@@ -208,7 +207,6 @@ describe("a write", () => {
         hardState: { currentTerm: 5, votedFor: null },
         sleep: null,
         truncateFrom: null,
-        snapshot: null,
         append: entriesOf([5]),
       },
     ]);

@@ -6,8 +6,9 @@ import {
 } from "../../../src/core/raft/configuration.ts";
 import { FIRST_FORMAT, NEWEST_FORMAT } from "../../../src/core/raft/format.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
-import { type NodeId, noSnapshot, toIndex } from "../../../src/core/raft/types.ts";
+import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
 import { Cluster, defaults } from "./harness/cluster.ts";
+import { imageOf } from "./harness/disk.ts";
 import { between } from "./harness/messages.ts";
 import { TestNode } from "./harness/node.ts";
 
@@ -109,12 +110,7 @@ describe("a node whose cluster uses a format that it does not know", () => {
   });
 
   test("does not start", () => {
-    const image = {
-      hardState: { currentTerm: 1, votedFor: null },
-      sleepState: null,
-      snapshot: noSnapshot,
-      log: [entry],
-    };
+    const image = { ...imageOf([1]), log: [entry] };
     const setup = { id: 2, configuration: initialConfiguration(["weur"]), options: defaults, image };
     const around = { random: () => 0, clock: { now: 0 }, send: () => {} };
     expect(() => new TestNode({ ...setup, ...around })).toThrow(clear);

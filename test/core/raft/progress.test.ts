@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { FIRST_FORMAT } from "../../../src/core/raft/format.ts";
 import { acceptedUpTo, createProgress, type Progress, probeFrom } from "../../../src/core/raft/progress.ts";
-import { beginSnapshot, onSnapshotProgress } from "../../../src/core/raft/snapshot.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 
 const indexes = (...values: readonly number[]) => values.map(toIndex);
@@ -25,9 +24,6 @@ test("an unknown peer is probed at once", () => {
     nextIndex: 8,
     paused: false,
     inflight: [],
-    reportedCommit: 0,
-    advancedAt: 500,
-    resentFrom: null,
     copy: null,
     stalledBase: 0,
     sentAt: Number.NEGATIVE_INFINITY,
@@ -73,37 +69,3 @@ test.each([true, false])(
     expect(given).toEqual({ ...progress("probe", 5, 6), sentRound: 4, ackedRound: 3, paused });
   },
 );
-
-describe("a snapshot whose chunks arrive out of order", () => {
-  const timeoutMs = 100;
-  /** A peer that has all up to entry 4, and to which chunks up to entry 8 are in flight. */
-  const sending = (): Progress => {
-    const peer = createProgress(toIndex(1), 0);
-    beginSnapshot(peer, toIndex(4), 0);
-    return Object.assign(peer, { nextIndex: toIndex(9), inflight: indexes(5, 6, 7, 8) });
-  };
-  const tell = (peer: Progress, reportedCommit: number, isGap: boolean, now = 1) =>
-    onSnapshotProgress(peer, toIndex(reportedCommit), isGap, now, timeoutMs);
-
-  test("is sent again once from the gap, however many of them report it", () => {
-    const peer = sending();
-    tell(peer, 4, true);
-    expect([peer.nextIndex, peer.inflight]).toEqual([5, []]);
-    Object.assign(peer, { nextIndex: toIndex(9), inflight: indexes(5, 6, 7, 8) });
-    tell(peer, 4, true);
-    tell(peer, 3, true);
-    expect([peer.nextIndex, peer.inflight]).toEqual([9, [5, 6, 7, 8]]);
-  });
-
-  test("is sent again from a later gap, and after some time without progress", () => {
-    const peer = sending();
-    tell(peer, 4, true);
-    tell(peer, 6, false);
-    peer.nextIndex = toIndex(9);
-    tell(peer, 6, true);
-    expect(peer.nextIndex).toBe(7);
-    peer.nextIndex = toIndex(9);
-    tell(peer, 6, true, 1 + timeoutMs);
-    expect(peer.nextIndex).toBe(7);
-  });
-});

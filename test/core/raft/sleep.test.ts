@@ -5,6 +5,7 @@ import { disturbs } from "../../../src/core/raft/sleep.ts";
 import { type SleepState, toIndex } from "../../../src/core/raft/types.ts";
 import { Cluster, type ClusterSetup, defaults } from "./harness/cluster.ts";
 import { Disk, imageOf } from "./harness/disk.ts";
+import { entriesOf, times } from "./harness/entries.ts";
 import { between } from "./harness/messages.ts";
 import type { TestNode } from "./harness/node.ts";
 
@@ -412,21 +413,12 @@ describe("late and repeated messages", () => {
     return { cluster, late };
   }
 
-  test("a node that a late heartbeat put to sleep wakes for rows that it lacks, and not for others", () => {
+  test("a node that a late heartbeat put to sleep wakes for a copy that it needs, and for no other", () => {
     const sleep = { term: 3, leader: 3, index: toIndex(35), round: 15 };
-    const chunk = (lastIndex: number): Message => ({
-      type: "InstallSnapshot",
-      from: 3,
-      to: 1,
-      term: 3,
-      configurationIndex: toIndex(0),
-      prevIndex: toIndex(34),
-      lastIndex: toIndex(lastIndex),
-      lastTerm: 3,
-      snapshotIndex: toIndex(36),
-      entries: [],
-      checksum: 0,
-    });
+    const chunk = (lastIndex: number): Message =>
+      between(3, 1)
+        .in(3)
+        .chunk(entriesOf(times(lastIndex, 3)));
     expect([35, 36].map((lastIndex) => disturbs(sleep, chunk(lastIndex)))).toEqual([false, true]);
   });
 

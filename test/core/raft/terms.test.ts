@@ -25,7 +25,7 @@ const everyMessage = (from: number, to: number, term: number): readonly Message[
 
 /** All state of a node that a message could change. */
 const snapshotOf = ({ state, writes, log }: TestNode) => {
-  const { effects, log: _, options, random, continues, ...rest } = state;
+  const { effects, log: _, map, options, random, continues, ...rest } = state;
   return structuredClone({ ...rest, writes: writes.length, log });
 };
 

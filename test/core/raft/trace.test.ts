@@ -125,7 +125,7 @@ test("a truncation says which entries were removed", () => {
   const [, second] = entriesOf([1, 3]);
   const entries = second === undefined ? [] : [second];
   cluster.node(1).step(between(2, 1).in(3).append({ prevIndex: 1, prevTerm: 1, entries }));
-  expect(eventsOf(1)).toContainEqual({ kind: "truncation", from: 2, to: 3, why: "conflict" });
+  expect(eventsOf(1)).toContainEqual({ kind: "truncation", from: 2, to: 3 });
 });
 
 test("each event is one line for people", () => {

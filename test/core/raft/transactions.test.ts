@@ -32,30 +32,6 @@ test("a follower that got one message commits the whole transaction as the next 
   expect(cluster.node(3).terms).toEqual([1, 1, 1, 1, 2]);
 });
 
-test("a node whose snapshot ends inside a transaction can't be elected, and gets the rest", () => {
-  const cluster = new Cluster({ size: 3 });
-  const leader = cluster.elect(1);
-  cluster.partition([1, 2], [3]);
-  leader.propose("a+", "b+", "c");
-  cluster.run();
-  leader.compact(3);
-  leader.unreachable(3);
-  cluster.heal();
-  cluster.clock.now += cluster.options.heartbeatMs;
-  leader.wake();
-  for (const type of ["AppendEntries", "AppendEntriesRejected", "InstallSnapshot"] as const)
-    cluster.deliver(...cluster.take(type));
-  cluster.loseAll();
-  leader.crash();
-  expect(cluster.node(3).state).toMatchObject({ lastIndex: 3, commitIndex: 3 });
-
-  cluster.campaign(3);
-  cluster.run();
-  expect(cluster.node(3).role).not.toBe("leader");
-  cluster.elect(2);
-  expect(cluster.node(3).terms).toEqual([1, 1, 1, 1, 2]);
-});
-
 test("a transaction is not admitted by a follower, at the uncommitted cap, or during a transfer", () => {
   const cluster = new Cluster({ size: 3, options: { uncommittedBytesMax: 4 } });
   const leader = cluster.elect(1);

@@ -89,7 +89,7 @@ const nodeCommands: Readonly<Record<string, Command>> = {
     const context = node.read();
     stage.said = typeof context === "string" ? tellRefusal(context) : [`read ${context} begins`];
   }),
-  compact: atNode("any", (node, _, [to, ...obsolete]) => node.compact(number(to), ...obsolete.map(number))),
+  compact: atNode(1, (node, _, [to]) => node.compact(number(to))),
   transfer: atNode(1, (node, stage, [to]) => {
     stage.said = [node.transfer(number(to))];
   }),
@@ -160,7 +160,7 @@ const tellRefusal = (result: object | string): readonly string[] =>
 const types: readonly Message["type"][] = [
   ...(["PreVote", "PreVoteResponse", "RequestVote", "RequestVoteResponse"] as const),
   ...(["AppendEntries", "AppendEntriesAccepted", "AppendEntriesRejected", "TimeoutNow"] as const),
-  ...(["InstallSnapshot", "InstallSnapshotResponse", "Removed"] as const),
+  ...(["CopyChunk", "CopyProgress", "Removed"] as const),
 ];
 
 /** Selects messages in flight by `1->2`, by type, by `@7`, or all without words. There must be some. */

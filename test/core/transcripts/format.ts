@@ -1,22 +1,11 @@
 import { decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
-import { endOf, type Image } from "../raft/harness/disk.ts";
 import type { TestNode } from "../raft/harness/node.ts";
 
 /** A log as the paper draws it: the terms, and between brackets the members from there on. */
 export function formatLog(entries: readonly Entry[]): string {
   return entries.length === 0 ? "empty" : entries.map(tellEntry).join(" ");
-}
-
-/** A part of a log from which entries may be missing: a dot stands for each missing one. */
-export function formatRows(rows: readonly Entry[], after: number, upTo: number): string {
-  const byIndex = new Map(rows.map((row): [number, Entry] => [row.index, row]));
-  const cells = Array.from({ length: upTo - after }, (_, i) => {
-    const row = byIndex.get(after + 1 + i);
-    return row === undefined ? "·" : tellEntry(row);
-  });
-  return cells.length === 0 ? "empty" : cells.join(" ");
 }
 
 function tellEntry({ term, kind, data }: Entry): string {
@@ -48,10 +37,6 @@ function detailsOf(message: Message): string {
       return `: matches up to ${message.matchIndex}${message.round === 0 ? "" : `, round ${message.round}`}`;
     case "AppendEntriesRejected":
       return `: not after ${message.prevIndex}; try after ${message.hintIndex} of term ${message.hintTerm}`;
-    case "InstallSnapshot":
-      return `, after ${message.prevIndex} up to ${message.lastIndex} of term ${message.lastTerm}, rows ${formatRows(message.entries, message.prevIndex, message.lastIndex)}, of a snapshot to ${message.snapshotIndex}`;
-    case "InstallSnapshotResponse":
-      return `: after ${message.prevIndex}; commit ${message.commitIndex}`;
     case "CopyChunk":
       return `, base ${message.base.index}, from "${message.chunk.start}" as of ${message.chunk.asOf}`;
     case "CopyProgress":
@@ -67,28 +52,22 @@ function detailsOf(message: Message): string {
   }
 }
 
-const tellImage = (image: Image): string => formatRows(image.log, 0, endOf(image).lastIndex);
-
-/** The written log, durable or not. */
-const tellWritten = (node: TestNode): string =>
-  node.isUp ? formatRows(node.log, 0, node.state.lastIndex) : tellImage(node.durable);
-
-function tellSnapshot({ state }: TestNode): string {
-  const { index, readableIndex } = state.snapshot;
-  if (index === 0) return "";
-  const half = state.lastIndex < readableIndex ? `, half of one to ${readableIndex}` : "";
-  return `, snapshot ${index}${half}`;
+function tellSnapshot({ state: { snapshot, incomingCopy, lastIndex } }: TestNode): string {
+  if (incomingCopy !== null) return `, half a copy of base ${incomingCopy.baseIndex}`;
+  if (snapshot.index === 0) return "";
+  const rest = lastIndex < snapshot.readableIndex ? `, right from ${snapshot.readableIndex} on` : "";
+  return `, snapshot ${snapshot.index}${rest}`;
 }
 
 /** One line of `state`. */
 export function formatNode(node: TestNode): string {
-  const onDisk = tellImage(node.durable);
+  const onDisk = formatLog(node.durable.log);
   if (!node.isUp) return `${node.id} is down, log ${onDisk}`;
   const { currentTerm, votedFor, commitIndex } = node.state;
   const vote = votedFor === null ? "no vote" : `vote ${votedFor}`;
   const head = `${node.id} ${node.role}, term ${currentTerm}, ${vote}, commit ${commitIndex}`;
   const unsynced = node.log === node.durable.log ? "" : ` (on disk: ${onDisk})`;
-  return `${head}, log ${tellWritten(node)}${unsynced}${tellSnapshot(node)}`;
+  return `${head}, log ${formatLog(node.log)}${unsynced}${tellSnapshot(node)}`;
 }
 
 /** The facts about a node that get a line when they change. */
@@ -103,7 +82,7 @@ export interface View {
 export function viewOf(node: TestNode): View {
   return {
     standing: node.isUp ? `${node.role} in term ${node.state.currentTerm}` : "down",
-    log: tellWritten(node),
+    log: formatLog(node.log),
     snapshot: node.state.snapshot.index,
     commitIndex: node.isUp ? node.state.commitIndex : 0,
     reads: node.reads.length,

@@ -25,7 +25,7 @@ describe("an invalid command throws an error with its place", () => {
     ["deliver @7", "no such message is in flight"],
     ["bring late", "nothing is kept by that name"],
     ["change 1 add 4", "+NODE and -NODE"],
-    ["compact 1", "nothing is not a number"],
+    ["compact 1 all", "all is not a number"],
     ["state\nlog 1 1 1", 'x.txt:4: "log 1 1 1": the nodes run already'],
   ])("%s", (command, message) => {
     expect(() => play("x.txt", setUp + command)).toThrow(message);

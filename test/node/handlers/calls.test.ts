@@ -1,11 +1,13 @@
 import { describe, expect, it, vi } from "vitest";
 import { RESULT_MEMORY_MS } from "../../../src/core/handlers/app-state.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import type { HandlerOptions } from "../../../src/runner/definition.ts";
 import { range } from "../../core/handlers/records.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
-import { everything } from "../storage/fixture.ts";
+import { storedMap } from "../storage/stored.ts";
 import { appending, deployed, HandlerApp, Service } from "./handler-app.ts";
 import { calling, Ledger, returned } from "./ledger.ts";
 
@@ -212,13 +214,13 @@ it("a retry finds its result after the record is archived, and after it is trimm
   const archive = { ...deployed.archive, segmentBytes: 60, blockBytes: 30 };
   const app = await new Ledger({
     archive: new MemoryBucket(),
-    options: { archive, trailingEntries: 1 },
+    options: { archive, store: eagerStore },
   }).open();
   const settings = { ...createCommand("").settings, archive: { afterBytes: 10, afterAgeMs: null } };
   app.do(createCommand("in/a", { settings }));
   for (const at of range(0, 10)) await app.call(1, `${at}`);
   await app.pass(10_000);
-  const log = app.cluster.machine(1).storage.view(everything).incarnation("in/a");
+  const log = new MapReads(storedMap(app.cluster.machine(1).database)).incarnation("in/a");
   expect(log?.state.archived).toBeGreaterThan(2);
   expect(await app.call(1, "1")).toMatchObject(returned(2));
   app.trim(10);

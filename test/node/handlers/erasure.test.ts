@@ -1,16 +1,19 @@
+import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { runErasure } from "../../../src/client/erasure.ts";
 import { holdCommand } from "../../../src/core/backup/hold.ts";
-import { BACKUPS_LOG } from "../../../src/core/log/limits.ts";
+import { BACKUPS_LOG, LOG_NAME_LENGTH_MAX } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
 import type { EraseRequest, ErasurePosition } from "../../../src/protocol/transport/erasure.ts";
-import { connectionTo } from "../../core/backup/files.ts";
+import { backedUp, connectionTo } from "../../core/backup/files.ts";
 import { range } from "../../core/handlers/records.ts";
 import { newIsolate } from "../../routing/running-nodes.ts";
 import { ScriptedNodes } from "../../simulation/scripted/nodes.ts";
 import { doing, newNodes, stepOf } from "../splitting.ts";
-import { containing, storedEntries } from "../storage/stored.ts";
+import { rowsContaining, storedKeys } from "../storage/stored.ts";
 import { appending, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
+import { fileOf } from "./restoring.ts";
 
 const SECRET = "anna@example.com";
 const anna = nameIn("main", "in/anna/");
@@ -60,7 +63,7 @@ function erase(app: HandlerApp, name = "in/anna/", between = () => {}) {
 
 /** How many rows of all nodes contain the secret. */
 function copies(app: HandlerApp): number {
-  return app.cluster.machines.flatMap(({ database }) => storedEntries(database, containing(SECRET))).length;
+  return app.cluster.machines.reduce((sum, { database }) => sum + rowsContaining(database, SECRET), 0);
 }
 
 it.each(["declared", "removed"])(
@@ -74,7 +77,8 @@ it.each(["declared", "removed"])(
     app.append(bob, [anna]);
     await app.pass(15_000);
     if (is === "removed") await app.deployAll([]);
-    expect([copies(app), app.status()]).toMatchObject([3 * 4, { openLetters: 3, timers: 3 }]);
+    expect(copies(app)).toBeGreaterThanOrEqual(3);
+    expect(app.status()).toMatchObject({ openLetters: 3, timers: 3 });
     erase(app);
     await app.pass(11_000);
     expect([copies(app), app.status()]).toMatchObject([0, { openLetters: 1, timers: 1 }]);
@@ -125,6 +129,51 @@ it("takes bounded steps, and continues after a restart", async () => {
   expect(Math.max(...ends.map((end, at) => end - (ends[at - 1] ?? end)))).toBeLessThan(210);
   await app.untilIdle();
   expect([logs, copies(app)]).toEqual([210, 0]);
+});
+
+it("takes no more steps for one log if many others have timers and dead letters", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1 }));
+  const { length: steps } = erase(app, anna).requests;
+  const others = range(0, 250).map((at) => `${anna}${at}`);
+  const commands = others.map((log) => appending(log, [[`${log}0`, 1, "7d"], { fail: "other" }]));
+  app.ask({ kind: "commands", commands });
+  for (const log of [anna, bob]) app.append(log, [anna, null, "7d"]);
+  await app.until(() => app.status()?.timers === 252 && app.status()?.openLetters === 250);
+  expect(erase(app, anna).requests).toHaveLength(steps);
+  expect(app.status()).toMatchObject({ timers: 250, openLetters: 250 });
+});
+
+it("finds a timer between two logs whose names make the longest keys", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1 }));
+  const longest = (name: string): string => name.padEnd(LOG_NAME_LENGTH_MAX, "~");
+  app.append(longest(bob), [longest(anna), null, "7d"]);
+  await app.pass(2_000);
+  expect(app.status()?.timers).toBe(1);
+  erase(app);
+  expect(app.status()?.timers).toBe(0);
+});
+
+it("finds more outputs to a log than fit in a step, and leaves none in the index", async () => {
+  const app = await deploy(new HandlerApp({ nodes: 1 }));
+  const indexed = () => storedKeys(app.cluster.machine(1).database, schema.waitingOutputs().all.from);
+  app.append(bob, ["out", 1, "1m"], ...range(0, 450).map((at) => [anna, null, 5 * minuteMs + at]));
+  await app.until(() => app.status()?.timers === 451);
+  expect(indexed()).toHaveLength(451);
+  erase(app, anna);
+  await app.untilIdle(2 * minuteMs);
+  expect([copies(app), app.read(), indexed()]).toEqual([0, [1], []]);
+});
+
+it("a backup that begins right after an erasure has no copy", async () => {
+  const app = await deploy(new HandlerApp());
+  const hasCopy = async () => Buffer.concat(await fileOf(app)).includes(SECRET);
+  app.append(anna, { keep: SECRET }, { fail: SECRET }, [anna, null, "7d"]);
+  app.append(bob, [anna, null, "7d"]);
+  await app.pass(2_000);
+  expect(await hasCopy()).toBe(true);
+  erase(app);
+  // The first backup's pin still keeps the entries in the log.
+  expect([await hasCopy(), copies(app) > 0]).toEqual([false, true]);
 });
 
 it("a late step erases nothing of a customer who has come back", async () => {
@@ -227,6 +276,35 @@ describe("with several shards", () => {
     await eraseAll(nodes);
     expect([...timers, app.status()?.timers]).toEqual([1, 0]);
     expect(nodes.asked.length).toBeLessThan(60);
+  });
+
+  it("neither a new backup nor any row has a copy", async () => {
+    const app = await deploy(new HandlerApp());
+    app.split();
+    for (const log of [anna, farAnna]) app.append(log, { keep: SECRET }, { fail: SECRET });
+    for (const log of [bob, farBob]) app.append(log, [anna, null, "7d"], [farAnna, null, "7d"]);
+    await app.pass(2_000);
+    const nodes = new ScriptedNodes(app.cluster);
+    const isInBackup = async () => readFileSync(await backedUp(newIsolate(nodes))).includes(SECRET);
+    expect(await isInBackup()).toBe(true);
+    await eraseAll(nodes);
+    expect(await isInBackup()).toBe(false);
+    await app.pass(minuteMs + 11_000);
+    expect(copies(app)).toBe(0);
+  });
+
+  it("a backup lacks an erased log that a split has yet to clear from its old shard", async () => {
+    const app = await deploy(new HandlerApp());
+    app.append(farAnna, { keep: SECRET }, { fail: SECRET });
+    await app.pass(2_000);
+    app.ask({ kind: "split" });
+    app.cluster.until(() => stepOf(app.cluster) === "bootstrapping");
+    app.down.add("main~8/3");
+    await app.pass(2_000);
+    const nodes = new ScriptedNodes(app.cluster);
+    await eraseAll(nodes);
+    const file = readFileSync(await backedUp(newIsolate(nodes)));
+    expect([stepOf(app.cluster), file.includes(SECRET)]).toEqual(["bootstrapping", false]);
   });
 
   it.each(range(1, 6))("a split before step %d leaves no copy in either shard", async (step) => {

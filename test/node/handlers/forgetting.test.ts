@@ -6,7 +6,7 @@ import { define } from "../../../src/runner/definition.ts";
 import { batchOf, range } from "../../core/handlers/records.ts";
 import { A_WEEK_MS, tombstonesAt } from "../forgetting.ts";
 import { asking } from "../splitting.ts";
-import { storedEntries } from "../storage/stored.ts";
+import { storedMap } from "../storage/stored.ts";
 import { HandlerApp, Service } from "./handler-app.ts";
 
 const DAY_MS = 24 * 3_600_000;
@@ -39,8 +39,10 @@ const threeHandlers = [
 function sizeOf(app: HandlerApp) {
   const { database } = app.cluster.machine(1);
   const part = (isDigests: boolean) => {
-    const entries = storedEntries(database, ({ key }) => (key ?? "").startsWith(NAMES_PREFIX) === isDigests);
-    return { rows: entries.length, bytes: entries.reduce((sum, { data }) => sum + data.length, 0) };
+    const items = [...storedMap(database).scan("", "~")].filter(
+      ([key]) => key.includes(NAMES_PREFIX) === isDigests,
+    );
+    return { keys: items.length, bytes: items.reduce((sum, [, value]) => sum + value.length, 0) };
   };
   return { ...part(false), digestBytes: part(true).bytes };
 }
@@ -61,7 +63,7 @@ it("a database whose logs come and go is level after two weeks, but for 12 bytes
   }
   const all = 91 * LOGS_PER_DAY;
   expect(app.ask(asking({ kind: "describe", name: "out" }))).toMatchObject({ result: { tail: 2 * all } });
-  for (const measure of ["rows", "bytes"] as const) {
+  for (const measure of ["keys", "bytes"] as const) {
     const values = sizes.map((size) => size[measure]);
     expect(Math.max(...values.slice(14))).toBeLessThan(1.05 * Math.max(...values.slice(7, 14)));
   }
@@ -71,7 +73,7 @@ it("a database whose logs come and go is level after two weeks, but for 12 bytes
   });
 }, 60_000);
 
-it("a deleted log keeps its tombstone while it has a dead letter, whose own tombstone goes in hours", async () => {
+it("a deleted log keeps its tombstone while it has a dead letter, which leaves none", async () => {
   const service = new Service();
   const app = await new HandlerApp({ nodes: 1 }).deploy({ maxRetries: 0 }, service.failing());
   app.append("in/a", 0);
@@ -82,8 +84,7 @@ it("a deleted log keeps its tombstone while it has a dead letter, whose own tomb
   service.isDown = false;
   app.redrive();
   await app.untilIdle();
-  app.do({ kind: "trim", name: "out", before: 1 });
-  expect(tombstonesAt(app.cluster, 1)).toContainEqual(expect.stringMatching(/^letters /));
+  expect(tombstonesAt(app.cluster, 1)).toEqual(["in/a"]);
   await skip(app, defaultForgetting.everyMs);
   expect(tombstonesAt(app.cluster, 1)).toEqual([]);
 });

@@ -6,6 +6,7 @@ import { clipBatch } from "../../../src/core/log/records.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../../src/node/host.ts";
 import { type NodeOptions, optionsFrom, pools } from "../../../src/protocol/platform/node-options.ts";
 import type { HandlerOperation } from "../../../src/protocol/transport/handlers.ts";
@@ -23,7 +24,7 @@ import { ScriptedCluster } from "../../simulation/scripted/cluster.ts";
 import type { ScriptedMachine } from "../../simulation/scripted/machine.ts";
 import type { MemoryBucket } from "../memory-bucket.ts";
 import { asking, doing, split } from "../splitting.ts";
-import { everything } from "../storage/fixture.ts";
+import { storedMap } from "../storage/stored.ts";
 
 type Run = (record: HandlerRecord, context: HandlerContext) => unknown;
 
@@ -150,14 +151,17 @@ export class HandlerApp {
     return this.until(() => this.#up.every((node) => this.cluster.node(node).status()?.asleep));
   }
 
-  /** Waits until no node has an alarm or a timer. After that, nothing happens without a request. */
+  /** Waits until no node has a timer, or any alarm but the one that erases deleted data a day later. */
   async untilIdle(withinMs = minuteMs): Promise<void> {
     const machines = this.#up.map((node) => this.cluster.machine(node));
     await this.pass(10);
-    await this.until(
-      () => machines.every(({ hasAlarm, pendingTimers }) => !hasAlarm && pendingTimers === 0),
-      withinMs,
-    );
+    const isIdle = ({ hasAlarm, alarm, pendingTimers, disk }: ScriptedMachine): boolean => {
+      const isDistant = (alarm.at ?? 0) > this.now + minuteMs;
+      return (
+        pendingTimers === 0 && (!hasAlarm || (isDistant && alarm.at === disk.reopen().store.log.erasureDueAt))
+      );
+    };
+    await this.until(() => machines.every(isIdle), withinMs);
   }
 
   leader(shard = "main"): string {
@@ -222,9 +226,9 @@ export class HandlerApp {
 
   /** The keys with a prefix in the metadata of a log. */
   keys(prefix: string, name = HANDLERS_LOG, shard = "main"): readonly string[] {
-    const { storage } = this.cluster.machine(this.leader(shard));
-    const log = storage.view(everything).incarnation(name)?.id;
-    return log ? storage.presentKeys({ log, prefix, after: null, limit: 1e6, upTo: everything }) : [];
+    const view = new MapReads(storedMap(this.cluster.machine(this.leader(shard)).database));
+    const log = view.incarnation(name)?.id;
+    return log ? view.presentKeys({ log, prefix, after: null, limit: 1e6 }) : [];
   }
 
   get #up(): readonly string[] {

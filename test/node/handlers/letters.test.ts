@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { letterId } from "../../../src/core/handlers/letters.ts";
-import { encodeValue } from "../../../src/core/handlers/state.ts";
+import { encodeValue } from "../../../src/core/handlers/typed-metadata.ts";
 import { HANDLERS_LOG } from "../../../src/core/log/limits.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { isLogName } from "../../../src/protocol/http/log-name.ts";

@@ -1,10 +1,11 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { range } from "../../core/handlers/records.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
 import { appending, deployed, HandlerApp, minuteMs, Service } from "./handler-app.ts";
 
-/** Much other work, so that checkpoints are stored and old rows are removed. Then a new leader is evicted. */
+/** Much other work, so that the Raft log is compacted. Then a new leader is evicted. */
 async function moveOn(app: HandlerApp): Promise<void> {
   await app.pass(5_000);
   app.ask({ kind: "commands", commands: range(0, 600).map((at) => createCommand(`other/${at}`)) });
@@ -15,9 +16,9 @@ async function moveOn(app: HandlerApp): Promise<void> {
   app.restart();
 }
 
-it.each(["stopped", "paused"])("more %s logs than the progress can list lose nothing", async (state) => {
+it.each(["stopped", "paused"])("hundreds of %s logs lose nothing in a failover", async (state) => {
   const service = new Service();
-  const app = new HandlerApp({ options: { trailingEntries: 10 } });
+  const app = new HandlerApp({ options: { store: eagerStore } });
   await app.deploy({ onFailure: "stop", maxRetries: 0 }, service.failing());
   if (state === "paused") app.operate({ kind: "pause", at: app.now });
   app.fill(range(0, 550));
@@ -30,7 +31,7 @@ it.each(["stopped", "paused"])("more %s logs than the progress can list lose not
 });
 
 const smallQueue = {
-  discovery: { ...deployed.discovery, rowsMax: 10, queuedMax: 40, loadedMax: 20, progressBytesMax: 200 },
+  discovery: { ...deployed.discovery, keysMax: 10, queuedMax: 40, loadedMax: 20 },
 };
 
 it("more logs than the queue holds lose nothing, and let the shard sleep during a pause", async () => {
@@ -79,7 +80,7 @@ it("more failing logs than the queue holds don't hold up a healthy one, and are 
   expect(app.read().slice(1).toSorted()).toEqual(range(0, 100).sort());
 });
 
-it("a backlog of healthy logs shares invocations and entries, and leaves no cursor", async () => {
+it("a backlog of healthy logs shares invocations and entries, and leaves nothing pending", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy();
   app.operate({ kind: "pause", at: app.now });
   app.fill(range(0, 1_000));
@@ -89,7 +90,7 @@ it("a backlog of healthy logs shares invocations and entries, and leaves no curs
   expect(app.read()).toEqual(range(0, 1_000));
   expect(app.invocations.length).toBeLessThan(15);
   expect(app.entries - before).toBeLessThan(40);
-  expect(app.keys("cursor ")).toEqual([]);
+  expect(app.keys("pending ")).toEqual([]);
 });
 
 it("logs that fail for ten minutes are stored once, and counted without reading them", async () => {
@@ -104,16 +105,17 @@ it("logs that fail for ten minutes are stored once, and counted without reading 
   expect(app.status()?.failingLogs).toBe(200);
 });
 
-it("one tenant's garbage takes few entries, and leaves room for another's dead letter", async () => {
+it("one tenant's garbage takes few writes, and leaves room for another's dead letter", async () => {
   const app = await new HandlerApp({ nodes: 1 }).deploy({}, ({ json }) => {
     if (json === "bad") throw new NonRetryableError("invalid");
   });
+  const writes = vi.spyOn(app.cluster.machine("main/1").storage, "write");
   for (let round = 0; round < 10; round += 1) app.append("in/mallory", ...Array(1_000).fill("bad"));
   await app.untilIdle();
   app.append("in/bob", "bad", "good");
   await app.untilIdle();
   expect([app.read(), app.status()?.openLetters]).toEqual([["good"], 10_001]);
-  expect(app.entries).toBeLessThan(700);
+  expect(writes.mock.calls.length).toBeLessThan(250);
 });
 
 describe("the pool", () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Report } from "../../../src/core/handlers/invocation.ts";
 import { declarations } from "../../../src/isolate/declarations.ts";
-import { ObjectCalls } from "../../../src/node/handlers/object-calls.ts";
+import { ObjectCalls } from "../../../src/node/handlers/turns/object-calls.ts";
 import type { Env } from "../../../src/protocol/platform/env.ts";
 import { frameOf } from "../../../src/protocol/transport/reports.ts";
 import { refusals } from "../../../src/tools/strict/rules.ts";

@@ -8,11 +8,12 @@ import {
 } from "../../../src/core/log/limits.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { type Command, toSeq } from "../../../src/core/log/types.ts";
-import { Cleanup } from "../../../src/node/handlers/cleanup.ts";
+import { Cleanup } from "../../../src/node/handlers/stored/cleanup.ts";
 import { define, type HandlerContext } from "../../../src/runner/definition.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { EMIT_LOGS_MAX } from "../../../src/runner/outputs.ts";
 import { range } from "../../core/handlers/records.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
 import { asking, doing, newNodes, stepOf } from "../splitting.ts";
 import { appendTo } from "../storage/fixture.ts";
 import { appending, HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
@@ -155,7 +156,7 @@ it("a full shard drops no output, and blames no record", async () => {
     maxRetries: 0,
   });
   const value = "x".repeat(200_000);
-  app.do(appendTo("filler", { bytes: 300_000, creates: "untyped" }));
+  app.do(appendTo("filler", { bytes: 400_000, creates: "untyped" }));
   app.append("in/a", value);
   await app.pass(5_000);
   expect(errorOf(app)).toMatch(/storage.*full/);
@@ -180,7 +181,7 @@ describe("decided outputs are delivered once", () => {
     ["the pattern no longer has their source", (app) => app.deploy({ logs: "other" })],
     ["the handler is paused", (app) => app.operate({ kind: "pause", at: app.now })],
   ])("if %s", async (_, happen) => {
-    const app = await new HandlerApp({ options: { trailingEntries: 2 } }).deploy({}, () => {}, near);
+    const app = await new HandlerApp({ options: { store: eagerStore } }).deploy({}, () => {}, near);
     app.do(restoring(near));
     app.append(moving, 0, 1);
     await app.pass(100);
@@ -304,7 +305,7 @@ it("a split takes along a log's position, its dead letters and the ids of its re
 });
 
 it("the largest legal result fits into an entry", async () => {
-  const logOf = (call: string, at: number) => `${call}-${at}-`.padEnd(LOG_NAME_LENGTH_MAX, "x");
+  const logOf = (call: string, at: number) => `${call}-${at}-`.padEnd(LOG_NAME_LENGTH_MAX, "~");
   const headers = Object.fromEntries(range(0, HEADERS_MAX).map((at) => [String(at).padStart(2), ""]));
   const largest = "x".repeat(Math.floor(BATCH_BYTES_MAX / BATCH_RECORDS_MAX) - 2 * HEADERS_MAX - 2);
   const app = await new HandlerApp({ nodes: 1 }).deploy(

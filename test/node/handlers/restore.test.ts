@@ -5,10 +5,11 @@ import { CALL_HEADER } from "../../../src/core/handlers/app-state.ts";
 import { letterId } from "../../../src/core/handlers/letters.ts";
 import { encodeRecords } from "../../../src/core/log/records.ts";
 import { appendCommand } from "../../../src/core/log/state.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
 import { define, type HandlerContext, type HandlerRecord } from "../../../src/runner/definition.ts";
 import { inPieces, stepsFrom } from "../../core/backup/rounds.ts";
 import { range } from "../../core/handlers/records.ts";
+import { storedMap } from "../storage/stored.ts";
 import { HandlerApp, minuteMs, nameIn, Service } from "./handler-app.ts";
 import { Ledger } from "./ledger.ts";
 import { fileOf, laterApp, restore } from "./restoring.ts";
@@ -29,7 +30,7 @@ test("a handler goes on where it was, whether a log has a stored cursor or not",
   copy.operate({ kind: "resume", at: 9 });
   await copy.untilIdle();
   expect(copy.read().toSorted()).toEqual([1, 2, 3, 4, 5, 6, "stuck"]);
-  expect(copy.keys("cursor ")).toEqual([]);
+  expect(copy.keys("pending ")).toEqual([]);
 });
 
 test("a replay that has not reached a log yet repeats its records after the restore", async () => {
@@ -108,7 +109,10 @@ test("a retried letter emits although its log has the same Raft index as before 
     await app.untilIdle();
   }
   const idIn = (app: HandlerApp) =>
-    app.cluster.machine(app.leader()).storage.view(toIndex(app.entries)).incarnation(source)?.id;
+    schema
+      .names()
+      .at(source)
+      .get(storedMap(app.cluster.machine(app.leader()).database));
   // This entry stands for the control that begins the restore.
   original.operate({ kind: "resume", at: 1 });
   original.append(source, 1, 2);
@@ -158,11 +162,11 @@ describe("state", () => {
     original.do({ kind: "trim", name: "in/a", before: 3 });
     const copy = await summing(await laterApp());
     await restore(copy, await fileOf(original));
-    expect(copy.keys("h:bill results", "in/a")).toHaveLength(3);
+    expect(copy.keys("h:bill result ", "in/a")).toHaveLength(3);
     await copy.pass(26 * 60 * minuteMs);
     copy.append("in/a", 8);
     await copy.untilIdle();
-    expect([copy.read(), copy.keys("h:bill results", "in/a")]).toEqual([[1, 3, 7, 15], []]);
+    expect([copy.read(), copy.keys("h:bill result ", "in/a")]).toEqual([[1, 3, 7, 15], []]);
   });
 
   test("includes a record whose position had a dead letter before its log was restored", async () => {

@@ -3,10 +3,8 @@ import { sectionsOf } from "../../../src/core/backup/sections.ts";
 import { controlAt } from "../../../src/core/handlers/restore.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import type { RestoreCommand } from "../../../src/core/log/types.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
 import { restoreCommands } from "../../../src/worker/api/cluster/restore.ts";
 import { backUp, inPieces, stepsFrom } from "../../core/backup/rounds.ts";
-import { SmallArchive } from "../../core/backup/small-archive.ts";
 import { HandlerApp, minuteMs } from "./handler-app.ts";
 
 type File = readonly Uint8Array[];
@@ -20,8 +18,10 @@ export async function laterApp(ms = 5 * minuteMs): Promise<HandlerApp> {
 
 export async function fileOf(app: HandlerApp, shards = ["main"]): Promise<File> {
   const parts = shards.map((name) => {
-    const archive = new SmallArchive(app.cluster.machine(app.leader(name)).storage);
-    return backUp(archive, undefined, toIndex(0), { shard: { name, shards: shards.length } });
+    const { deps } = app.cluster.node(app.leader(name));
+    if (deps === null) throw new Error("the leader is no member");
+    const node = { lastIndex: deps.storage.appliedIndex, ask: deps.replica.result.bind(deps.replica) };
+    return backUp(node, { shard: { name, shards: shards.length }, bytesMax: 5_000 });
   });
   return (await Promise.all(parts)).flat();
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
 import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, keepAll, plainSettings } from "../../../src/core/log/state.ts";
-import { RetentionGuard } from "../../../src/node/handlers/retention.ts";
+import { RetentionGuard } from "../../../src/node/handlers/cursors/retention.ts";
 import { range } from "../../core/handlers/records.ts";
 import { doing } from "../splitting.ts";
 import { appending, HandlerApp, minuteMs } from "./handler-app.ts";
@@ -133,7 +133,11 @@ describe("a log that keeps too much for a handler", () => {
   /** An app whose storage is short, but not full. */
   function crowded(): HandlerApp {
     const app = new HandlerApp({ options: { ...options, storageBytesMax: 8_000_000 } });
-    for (const _ of range(0, 40)) app.append("filler", "x".repeat(100_000));
+    for (const _ of range(0, 40)) {
+      app.append("filler", "x".repeat(100_000));
+      // Until then, a record takes space both in the Raft log and in the pages.
+      app.cluster.compact(...app.cluster.machines.map(({ name }) => name));
+    }
     return app;
   }
 

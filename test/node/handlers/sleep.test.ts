@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { pools } from "../../../src/protocol/platform/node-options.ts";
 import { range } from "../../core/handlers/records.ts";
 import { HandlerApp, minuteMs, Service } from "./handler-app.ts";
@@ -146,18 +146,4 @@ it("an evicted leader still reports the work that waits", async () => {
   await app.pass(5_000);
   app.restart();
   expect(app.status()).toMatchObject({ lag: 2, failingLogs: 1, isComplete: true });
-});
-
-it("a new leader reads only recent rows, also if the shard has slept after each write", async () => {
-  const app = await new HandlerApp().deploy();
-  for (const at of range(0, 150)) {
-    await app.untilIdle();
-    app.append(`in/${at}`, at);
-  }
-  await app.untilIdle();
-  const changes = vi.spyOn(app.cluster.machine("main/2").storage, "changes");
-  app.ask({ kind: "transfer", to: 2 });
-  await app.untilIdle();
-  expect(app.leader()).toBe("main/2");
-  expect(changes.mock.results.flatMap(({ value }) => value).length).toBeLessThan(300);
 });

@@ -2,6 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { Settings } from "../../../src/core/log/settings.ts";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
 import { range } from "../../core/handlers/records.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
 import { MemoryBucket } from "../memory-bucket.ts";
 import { doing } from "../splitting.ts";
 import { forkOf } from "../storage/fixture.ts";
@@ -67,7 +68,7 @@ describe("a handler gets", () => {
     async (first) => {
       const bucket = new MemoryBucket();
       const archive = { ...deployed.archive, segmentBytes: 60, blockBytes: 30 };
-      const app = new HandlerApp({ archive: bucket, options: { archive, trailingEntries: 1 } });
+      const app = new HandlerApp({ archive: bucket, options: { archive, store: eagerStore } });
       app.do(creating({ archive: { afterBytes: 10, afterAgeMs: null } }));
       const from = new Date(app.now + first * 100);
       for (const at of range(0, 30)) {
@@ -100,7 +101,7 @@ describe("when the time to live of a log ends,", () => {
   }
 
   it.each([0, 1])("unhandled records from number %i on leave one dead letter", async (seq) => {
-    const app = await new HandlerApp({ options: { trailingEntries: 1 } }).deploy();
+    const app = await new HandlerApp({ options: { store: eagerStore } }).deploy();
     app.do(creating(settings));
     if (seq > 0) app.append("in/a", 0);
     app.operate({ kind: "pause", at: app.now });
@@ -155,7 +156,7 @@ it.each(["paused", "stopped", "removed"])(
       { seq: 0, count: 2 },
       { seq: 2, count: 2 },
     ]);
-    expect([app.read(), app.keys("cursor ")]).toEqual([["new"], []]);
+    expect([app.read(), app.keys("pending ")]).toEqual([["new"], []]);
   },
 );
 
@@ -164,9 +165,9 @@ it("a pattern that drops a log and gains it again goes on where it was", async (
   for (const [at, logs] of ["other", "in/*", "in/**"].entries()) {
     app.append("in/a", at);
     await app.deploy({ logs });
+    await app.untilIdle();
+    expect(app.seqs).toEqual(range(0, at + 1));
   }
-  await app.untilIdle();
-  expect(app.seqs).toEqual([0, 1, 2]);
 });
 
 it("a log that is older than its handler gets a letter for a record that is trimmed before its turn", async () => {

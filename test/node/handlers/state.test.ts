@@ -1,27 +1,23 @@
 import { describe, expect, it } from "vitest";
 import * as z from "zod";
-import { appKeys } from "../../../src/core/handlers/app-state.ts";
+import { RESULT_MEMORY_MS } from "../../../src/core/handlers/app-state.ts";
+import { SOURCE_PREFIX, sourceKeys } from "../../../src/core/handlers/keys.ts";
 import { letterId } from "../../../src/core/handlers/letters.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { range } from "../../core/handlers/records.ts";
-import { everything } from "../storage/fixture.ts";
+import { eagerStore } from "../../simulation/scripted/world.ts";
+import { storedMap } from "../storage/stored.ts";
 import { nameIn, Service } from "./handler-app.ts";
-import { Ledger, returned } from "./ledger.ts";
+import { calling, Ledger, returned } from "./ledger.ts";
 
 const hourMs = 3_600_000;
 
-/** With such a state, each result gets a page of its own. */
-const large = { state: { sum: 0, text: "x".repeat(5_000) } };
-const sizes = [
-  ["small", {}],
-  ["large", large],
-] as const;
-
-const pagesOf = (app: Ledger) => app.keys(appKeys.results("bill"), "in/a");
+const resultsOf = (app: Ledger) => app.keys(sourceKeys.results("bill", "in/a").prefix, "in/a");
 
 describe("a log's state", () => {
   it("outlives a trim, compaction and its leader", async () => {
-    const app = await new Ledger({ options: { trailingEntries: 1, obsoleteRowsMax: 1 } }).open();
+    const app = await new Ledger({ options: { store: eagerStore } }).open();
     for (const amount of [1, 2]) await app.add(amount);
     app.trim(2);
     await app.untilIdle();
@@ -31,8 +27,8 @@ describe("a log's state", () => {
     expect(app.state()).toEqual([7, 3]);
   });
 
-  it.each(sizes)("moves in a split with its results, if it is %s", async (_, options) => {
-    const app = await new Ledger().open(options);
+  it("moves in a split with its results", async () => {
+    const app = await new Ledger().open();
     const log = nameIn("main~8", "in/");
     await app.call(1, "first", log);
     app.split();
@@ -68,12 +64,9 @@ describe("a log's state", () => {
   });
 
   it("is not written again while it is unchanged", async () => {
-    const app = await new Ledger().open(large);
-    const version = () => {
-      const view = app.cluster.machine(1).storage.view(everything);
-      const log = view.incarnation("in/a");
-      return log && view.metadata(log.id, appKeys.state("bill"))?.version;
-    };
+    const app = await new Ledger().open();
+    const { database } = app.cluster.machine(1);
+    const version = () => sourceKeys.state("bill", "in/a").get(new MapReads(storedMap(database)))?.version;
     await app.add(1);
     const first = version();
     await app.add(0);
@@ -121,12 +114,12 @@ describe("a log's state", () => {
   });
 
   it("is deleted with its handler, so that a new one starts afresh", async () => {
-    const app = await new Ledger().open(large);
+    const app = await new Ledger().open();
     await app.call(1, "first");
-    expect(app.keys(appKeys.prefix, "in/a")).toHaveLength(2);
+    expect(app.keys(SOURCE_PREFIX, "in/a")).toHaveLength(2);
     await app.deployAll([]);
     expect(app.operate({ kind: "delete" })).toMatchObject({ result: { isDone: true } });
-    expect(app.keys(appKeys.prefix, "in/a")).toEqual([]);
+    expect(app.keys(SOURCE_PREFIX, "in/a")).toEqual([]);
     await app.open();
     await app.untilIdle();
     expect(app.state()).toEqual([1, 1]);
@@ -241,40 +234,64 @@ describe("a replay", () => {
 
 describe("results", () => {
   it("are not stored for records that nobody waits for", async () => {
-    const app = await new Ledger().open(large);
+    const app = await new Ledger().open();
     await app.add(1, 2);
-    expect([app.state(), pagesOf(app)]).toEqual([[3, 2], []]);
+    expect([app.state(), resultsOf(app)]).toEqual([[3, 2], []]);
   });
 
-  it("are found in their pages for a day, and then expire", async () => {
-    const app = await new Ledger().open({ state: { sum: 0, text: "x".repeat(3_900) } });
+  it("are kept for a day, and then expire", async () => {
+    const app = await new Ledger().open();
     const expectAll = async () => {
       for (const at of range(0, 20)) expect(await app.call(1, `${at}`)).toMatchObject(returned(at + 1));
     };
     await expectAll();
-    expect(pagesOf(app).length).toBeGreaterThan(1);
+    expect(resultsOf(app)).toHaveLength(20);
     app.cluster.jumpClocks(24 * hourMs);
     await expectAll();
     await app.untilIdle();
     app.restart();
     app.cluster.jumpClocks(2 * hourMs);
     await app.add(1);
-    expect(pagesOf(app)).toEqual([]);
+    expect(resultsOf(app)).toEqual([]);
     for (const id of ["0", "19"]) expect(await app.call(1, id)).toEqual({ status: "gone" });
     expect(app.state()).toEqual([21, 21]);
   });
 
+  it("wait for a cycle that writes anyway when they expire", async () => {
+    const app = await new Ledger().open();
+    await app.call(1, "first");
+    app.cluster.jumpClocks(RESULT_MEMORY_MS - 1_000);
+    app.ioMs = 1_900;
+    await app.add(1);
+    await app.pass(1_600);
+    expect(resultsOf(app)).toHaveLength(1);
+    await app.pass(600);
+    expect(resultsOf(app)).toEqual([]);
+  });
+
+  it("that are overdue all go, although few cycles write", async () => {
+    const app = await new Ledger({ nodes: 1 }).open();
+    const answers = range(0, 800).map((at) => app.cluster.send(1, calling("in/a", 1, `${at}`, 0)));
+    await app.until(() => answers.every(({ length }) => length > 0));
+    await app.untilIdle();
+    expect(resultsOf(app)).toHaveLength(800);
+    app.cluster.jumpClocks(27 * hourMs);
+    await app.add(1);
+    await app.untilIdle();
+    expect(resultsOf(app)).toEqual([]);
+  });
+
   it("of failed calls expire once their records are trimmed", async () => {
-    const app = await new Ledger().open(large);
+    const app = await new Ledger().open();
     app.broken.add(2);
     await app.add(1);
     await app.call(2, "failing");
     app.cluster.jumpClocks(26 * hourMs);
     await app.add(1);
-    expect(pagesOf(app)).toHaveLength(1);
+    expect(resultsOf(app)).toHaveLength(1);
     app.trim(2);
     app.cluster.jumpClocks(27 * hourMs);
     await app.add(1);
-    expect(pagesOf(app)).toEqual([]);
+    expect(resultsOf(app)).toEqual([]);
   });
 });

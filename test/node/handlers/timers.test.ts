@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { createCommand, plainSettings } from "../../../src/core/log/state.ts";
-import { HandlerMetadata } from "../../../src/node/handlers/metadata.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { range } from "../../core/handlers/records.ts";
 import { doing, newNodes } from "../splitting.ts";
 import { appending, deployed, HandlerApp, minuteMs, nameIn } from "./handler-app.ts";
@@ -169,6 +169,15 @@ describe("a log with a time to live", () => {
   });
 });
 
+/** A full node compacts its log, which makes room again. So this takes several rounds. */
+async function fillStorage(app: HandlerApp): Promise<void> {
+  const fill = (bytes: number) => app.ask(doing(appending("filler", ["x".repeat(bytes)]))).kind === "outcome";
+  do {
+    for (const bytes of [200_000, 5_000]) while (fill(bytes));
+    await app.pass(1_000);
+  } while (fill(5_000));
+}
+
 it.each<[string, (app: HandlerApp) => unknown, number]>([
   ["the leader stays", () => {}, 1_000],
   ["all nodes are evicted", (app) => app.untilAsleep().then(() => app.restart()), 1_000],
@@ -181,8 +190,7 @@ it.each<[string, (app: HandlerApp) => unknown, number]>([
   const delays = [10, 11, 12, 13, 301, 303, 306, 310].map((seconds) => seconds * 1_000);
   for (const log of logs) app.append(log, ...delays.map((delay) => [log, delay]));
   await app.pass(1_000);
-  const fill = (bytes: number) => app.ask(doing(appending("filler", ["x".repeat(bytes)])));
-  for (const bytes of [200_000, 5_000]) while (fill(bytes).kind === "outcome");
+  await fillStorage(app);
   await app.pass(235_000);
   const fired = () => logs.map((log) => app.read(log).slice(delays.length));
   expect(fired().flat()).toEqual([]);
@@ -197,12 +205,12 @@ it("a full shard reads its waiting timers ever more rarely, although new ones co
   const app = await deploy(new HandlerApp({ nodes: 1, options: { storageBytesMax: 2_000_000 } }));
   for (const at of range(0, 150)) app.append(`in/${at}`, [`in/${at}`, 20_000 + 4_000 * at]);
   await app.pass(1_000);
-  const fill = (bytes: number) => app.ask(doing(appending("filler", ["x".repeat(bytes)])));
-  for (const bytes of [200_000, 5_000]) while (fill(bytes).kind === "outcome");
-  const read = vi.spyOn(HandlerMetadata.prototype, "read");
+  await fillStorage(app);
+  const read = vi.spyOn(MapReads.prototype, "metadata");
   await app.pass(10 * minuteMs);
-  const reads = read.mock.calls.filter(([key]) => key.startsWith("timer ")).length;
+  const reads = read.mock.calls.filter(([, key]) => key.startsWith("timer ")).length;
   read.mockRestore();
+  expect(app.status()?.timers).toBe(150);
   expect(reads).toBeGreaterThan(150);
   expect(reads).toBeLessThan(150 * 20);
 });

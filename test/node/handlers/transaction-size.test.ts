@@ -3,8 +3,8 @@
  * leader's memory.
  */
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { Cursors } from "../../../src/node/handlers/cursors.ts";
-import { carriedBytes } from "../../../src/node/handlers/loaded-cursor.ts";
+import { Cursors } from "../../../src/node/handlers/cursors/cursors.ts";
+import { carriedBytes } from "../../../src/node/handlers/cursors/loaded-cursor.ts";
 import { NonRetryableError } from "../../../src/runner/errors.ts";
 import { range } from "../../core/handlers/records.ts";
 import { newNodes } from "../splitting.ts";
@@ -90,11 +90,12 @@ describe("large outboxes", () => {
   });
 });
 
-it("small dead letters that join large pages are stored a few at a time", async () => {
+it("dead letters with large copies are stored a few at a time", async () => {
   const app = await new HandlerApp().deploy({}, () => Promise.reject(new NonRetryableError("invalid")));
-  for (const log of logs) app.append(log, ...Array(25).fill("x".repeat(8_000)));
-  await app.untilIdle();
-  expect(await largestWrite(app, 1_000)).toBeLessThan(BYTES_MAX);
+  app.operate({ kind: "pause", at: app.now });
+  for (const log of logs) app.append(log, ...Array(26).fill("x".repeat(8_000)));
+  const resume = () => void app.operate({ kind: "resume", at: app.now });
+  expect(await largestWrite(app, 5_000, resume)).toBeLessThan(BYTES_MAX);
   expect(app.status()?.openLetters).toBe(26 * logs.length);
 });
 

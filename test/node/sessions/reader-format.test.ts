@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
-import { toIndex } from "../../../src/core/raft/types.ts";
 import { formats, messageFormat } from "../../../src/protocol/sessions/messages.ts";
 import type { PageResult } from "../../../src/protocol/transport/requests.ts";
 import { json, pageOf as pageWith, text } from "../../worker/streams/pages.ts";
@@ -19,7 +18,7 @@ function pageOf(count: number): PageResult {
     recordsMax: 10,
     bytesMax: 1_000,
   } as const;
-  const page = leader.node.replica?.page(range, toIndex(3));
+  const page = leader.node.replica?.page(range);
   if (page?.kind !== "page") throw new Error("there is no page");
   return page;
 }

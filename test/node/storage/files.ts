@@ -1,19 +1,24 @@
 /** Looks into the database files that workerd writes. */
 
-import type { DatabaseSync } from "node:sqlite";
-import type { Row } from "../../chaos/oracle/judge-replicas.ts";
+import type { DatabaseSync, SQLInputValue } from "node:sqlite";
+import { hasSchema } from "../../../src/node/storage/node-row.ts";
+import type { Sql, SqlValue } from "../../../src/node/store/database.ts";
+import { Rows } from "./node-database.ts";
+import { type Disk, rowsContaining } from "./stored.ts";
+
+/** A file, for the functions of `stored.ts`. */
+export function diskOf(file: DatabaseSync): Disk {
+  const exec = (query: string, ...bindings: SQLInputValue[]): Rows => {
+    const statement = file.prepare(query);
+    statement.setReturnArrays(true);
+    const columns = statement.columns().map(({ name }) => name);
+    return new Rows(columns, statement.all(...bindings) as unknown as SqlValue[][]);
+  };
+  return { sql: { exec: exec as unknown as Sql["exec"], databaseSize: Number.NaN } };
+}
 
 /** Whether the file is that of a node, and not of another object. */
-export const holdsEntries = (file: DatabaseSync): boolean =>
-  file.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'entries'").get() !== undefined;
+export const holdsEntries = (file: DatabaseSync): boolean => hasSchema(diskOf(file).sql);
 
-/** How many stored entries contain the text. */
-export const copiesOf = (file: DatabaseSync, text: string): number =>
-  file.prepare("SELECT idx FROM entries WHERE instr(data, CAST(? AS BLOB))").all(text).length;
-
-/** All entries, in a form in which replicas can be compared. */
-export function dumpReplica(file: DatabaseSync): readonly Row[] {
-  const query =
-    "SELECT idx, term, kind, log, start, count, checksum, hex(data) AS data FROM entries ORDER BY idx";
-  return file.prepare(query).all() as unknown as readonly Row[];
-}
+/** How many rows contain the text. */
+export const copiesOf = (file: DatabaseSync, text: string): number => rowsContaining(diskOf(file), text);

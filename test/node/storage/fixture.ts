@@ -1,4 +1,3 @@
-import { decide } from "../../../src/core/log/decide.ts";
 import { encodeLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { encodeRecords } from "../../../src/core/log/records.ts";
 import { appendCommand, createCommand, plainState } from "../../../src/core/log/state.ts";
@@ -17,14 +16,16 @@ import { bootstrapIdentity, encodeConfiguration } from "../../../src/core/raft/c
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import type { Persist } from "../../../src/core/raft/ready.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+import { Storage } from "../../../src/node/storage/storage.ts";
+import type { Database } from "../../../src/node/store/database.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
 
 export const identity = bootstrapIdentity("main", 2, ["wnam", "enam", "weur"]);
 
-export const everything = toIndex(1_000_000);
-
-/** Runs `body` on an untouched storage. */
-export type WithStorage = (body: (storage: Storage) => void) => void | Promise<void>;
+/** The storage of a new instance. */
+export const storageOn = (database: Database): Storage =>
+  new Storage(database, new StoreMemory(), defaultStoreOptions);
 
 /** The storage of a started node, in `term`. */
 export function begun<T extends Storage>(storage: T, term = 1): T {
@@ -35,7 +36,7 @@ export function begun<T extends Storage>(storage: T, term = 1): T {
 }
 
 export function persist(part: Partial<Persist>): Persist {
-  return { hardState: null, sleep: null, truncateFrom: null, snapshot: null, append: [], ...part };
+  return { hardState: null, sleep: null, truncateFrom: null, append: [], ...part };
 }
 
 export function lastIndex(storage: Storage): Index {
@@ -96,18 +97,6 @@ export function changedLog(name: string, log: LogId, tail: number): AlterEntry {
 export function deletedLog(name: string, log: LogId, tail: number, timestamp: number): DeleteEntry {
   const { start, state } = madeLog(name, tail, timestamp);
   return { kind: "delete", name, log, start, bytes: 0, timestamp, state };
-}
-
-/**
- * Decides each command, and writes it as its own entry. A command that only gets an answer writes nothing.
- */
-export function run(storage: Storage, commands: readonly Command[], { term = 1, now = 1_000 } = {}): void {
-  for (const each of commands) {
-    const last = lastIndex(storage);
-    const decision = decide(each, storage.view(last), now);
-    if (decision.kind !== "propose") continue;
-    storage.write(persist({ append: [command(last + 1, decision.entry, term)] }));
-  }
 }
 
 export function configuration(index: number, voters: readonly number[]): Entry {

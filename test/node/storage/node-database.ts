@@ -1,6 +1,5 @@
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import type { Database, Sql, SqlValue } from "../../../src/node/storage/database.ts";
-import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
+import type { Database, Sql, SqlValue } from "../../../src/node/store/database.ts";
 
 interface Prepared {
   readonly statement: StatementSync;
@@ -49,6 +48,9 @@ export class NodeDatabase implements Database {
   }
 
   protected exec(query: string, bindings: readonly Binding[]): Rows {
+    // Cloudflare has this limit, and SQLite does not.
+    if (bindings.some((value) => ArrayBuffer.isView(value) && value.byteLength > 2_000_000))
+      throw new Error("string or blob too big");
     if (query.includes(";")) {
       this.db.exec(query);
       return new Rows([], []);
@@ -93,9 +95,6 @@ export class NodeDatabase implements Database {
     return prepared;
   }
 }
-
-/** A node's storage in memory. */
-export const memoryStorage = (): SqliteStorage => new SqliteStorage(new NodeDatabase());
 
 /** The rows of a statement, in the form of `SqlStorageCursor`. */
 export class Rows {

@@ -1,40 +1,34 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { createCommand } from "../../../src/core/log/state.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { archive, fill, segmentOf } from "./archived.ts";
-import { storageContract } from "./contract.ts";
-import { appendTo, begun, identity, lastIndex, noop, persist, run } from "./fixture.ts";
-import { memoryStorage, NodeDatabase } from "./node-database.ts";
-import { anyLogSteps, anySteps, dump, play, readable, type Step } from "./random.ts";
+import type { Storage } from "../../../src/node/storage/storage.ts";
+import { begun, identity, lastIndex, noop, persist, storageOn } from "./fixture.ts";
+import { storedEntries } from "./stored.ts";
 import { UnsyncedDatabase } from "./unsynced-database.ts";
 
-storageContract("SQLite in Node", (body) => body(memoryStorage()));
-
 interface Unsynced {
-  readonly storage: SqliteStorage;
+  readonly storage: Storage;
   readonly database: UnsyncedDatabase;
 }
 
 /** A node with nothing pending. */
 function durable(): Unsynced {
   const database = new UnsyncedDatabase();
-  const storage = begun(new SqliteStorage(database), 5);
+  const storage = begun(storageOn(database), 5);
   database.markDurable(database.written);
   return { storage, database };
 }
 
 /** The node after a restart, from a crash that keeps the units up to `keep`. */
-function crashed({ database }: Unsynced, keep = 0): SqliteStorage {
+function crashed({ database }: Unsynced, keep = 0): Storage {
   database.crash(keep);
-  return new SqliteStorage(database);
+  return storageOn(database);
 }
 
 describe("the unsynced half", () => {
   it("each single write, and each transaction that wrote, is one unit", () => {
     const database = new UnsyncedDatabase();
-    const storage = new SqliteStorage(database);
+    const storage = storageOn(database);
     storage.prepare(identity);
     storage.start();
     expect(database.written).toBe(2);
@@ -43,8 +37,7 @@ describe("the unsynced half", () => {
       storage.write(persist({ append: [noop(2)] }));
     });
     expect(database.written).toBe(3);
-    storage.transaction(() => storage.term(toIndex(1)));
-    storage.collectGarbage(10);
+    storage.transaction(() => storage.store.log.term(toIndex(1)));
     expect(database.written).toBe(3);
   });
 
@@ -57,13 +50,13 @@ describe("the unsynced half", () => {
       persist({ hardState: { currentTerm: 6, votedFor: 1 }, truncateFrom: toIndex(2), append: [noop(2, 6)] }),
     );
     const restarted = crashed(node);
-    expect(restarted.entries(toIndex(1), toIndex(9), 1_000)).toEqual([noop(1), noop(2)]);
+    expect(storedEntries(database)).toEqual([noop(1), noop(2)]);
     expect(restarted.load()?.hardState).toEqual({ currentTerm: 5, votedFor: null });
   });
 
   it("a crash of a node that was just prepared leaves no trace of it", () => {
     const database = new UnsyncedDatabase();
-    const storage = new SqliteStorage(database);
+    const storage = storageOn(database);
     storage.prepare(identity);
     storage.start();
     const restarted = crashed({ database, storage });
@@ -77,21 +70,6 @@ describe("the unsynced half", () => {
     for (const index of [1, 2, 3]) storage.write(persist({ append: [noop(index)] }));
     expect(lastIndex(crashed(node, database.written - 1))).toBe(2);
     expect(lastIndex(crashed(node))).toBe(2);
-  });
-
-  it("an entry about a segment is one unit with it, and a crash undoes both", () => {
-    const database = new UnsyncedDatabase();
-    const storage = fill(new SqliteStorage(database));
-    const before = database.written;
-    expect(archive(storage, segmentOf(0, 4))).toBe(true);
-    expect(database.written).toBe(before + 1);
-    database.markDurable(before + 1);
-    storage.write(persist({ truncateFrom: toIndex(12) }));
-    expect(storage.hasSegments()).toBe(false);
-    const restarted = crashed({ database, storage });
-    expect(restarted.view(toIndex(12)).segments(toIndex(1), 0, 9)).toEqual([segmentOf(0, 4)]);
-    expect(archive(restarted, segmentOf(4, 8))).toBe(true);
-    expect(crashed({ database, storage }).view(toIndex(13)).segments(toIndex(1), 4, 9)).toEqual([]);
   });
 
   it("numbers of lost units are not reused, so a late completion of one has no effect", () => {
@@ -113,12 +91,24 @@ describe("the unsynced half", () => {
         throw new Error("half-way");
       });
     expect(fails).toThrow("half-way");
-    expect([lastIndex(storage), database.written]).toEqual([0, before]);
+    expect([lastIndex(storageOn(database)), database.written]).toEqual([0, before]);
   });
 });
 
+/** Each step enters a term, removes this many entries if there are any, and appends two. */
+const anySteps = fc.array(fc.nat(3));
+
+function play(storage: Storage, removed: number): void {
+  const from = toIndex(Math.max(1, lastIndex(storage) + 1 - removed));
+  const term = storage.store.stored.hardState.currentTerm + 1;
+  const append = [noop(from, term), noop(from + 1, term)];
+  storage.write(persist({ hardState: { currentTerm: term, votedFor: null }, truncateFrom: from, append }));
+}
+
+const dump = ({ storage, database }: Unsynced) => [storage.load(), storedEntries(database)];
+
 /** A node after `steps`, and the number of the last unit of each step. */
-function played(steps: readonly Step[]): Unsynced & { readonly ends: number[] } {
+function played(steps: readonly number[]): Unsynced & { readonly ends: number[] } {
   const node = durable();
   const ends = steps.map((step) => {
     play(node.storage, step);
@@ -137,68 +127,17 @@ describe("any writes", () => {
         node.database.markDurable(node.ends[safe - 1] ?? 0);
         const keep = (durableSeed + keptSeed) % 2 === 0 ? kept : safe;
         const restarted = crashed(node, node.ends[keep - 1]);
-        expect(dump(restarted)).toEqual(dump(played(steps.slice(0, keep)).storage));
+        expect(dump({ ...node, storage: restarted })).toEqual(dump(played(steps.slice(0, keep))));
       }),
-    );
-  });
-});
-
-describe("obsolete rows", () => {
-  it("can't be read by any query, whatever was written before", () => {
-    fc.assert(
-      fc.property(anyLogSteps, fc.nat(3), (steps, trailing) => {
-        const { storage } = played(steps);
-        play(storage, { kind: "compact", trailing });
-        const before = readable(storage);
-        play(storage, { kind: "collect garbage", rowsMax: 1_000 });
-        expect(readable(storage)).toEqual(before);
-      }),
-      { numRuns: 500 },
     );
   });
 });
 
 describe("the sleep state of a leader that sleeps without a peer", () => {
   it("is read back with its round and the absent peers", () => {
-    const storage = begun(memoryStorage());
+    const { storage, database } = durable();
     const sleep = { term: 1, leader: 1, index: lastIndex(storage), round: 7, absent: [3, 5] };
     storage.write(persist({ sleep }));
-    expect(storage.load()?.sleepState).toEqual(sleep);
-  });
-});
-
-describe("the table of entries", () => {
-  it("has its data last, so that reading other columns does not touch their pages", () => {
-    const database = new NodeDatabase();
-    begun(new SqliteStorage(database));
-    const last = "SELECT name FROM pragma_table_info('entries') ORDER BY cid DESC LIMIT 1";
-    expect(database.sql.exec(last).one()).toEqual({ name: "data" });
-  });
-});
-
-describe("an append with a writer's sequence", () => {
-  const rowOf = (storage: SqliteStorage) => storage.rows(toIndex(2), toIndex(2), 1, 1);
-
-  /** Entry 2 is such an append, and entry 3 replaces its state. */
-  function written() {
-    const storage = begun(memoryStorage());
-    const producer = { id: "p", epoch: 0, seq: 0 };
-    const first = appendTo("a", { writerSeq: "1".repeat(255), producer });
-    run(storage, [createCommand("a"), first, appendTo("a", { writerSeq: "2" }), appendTo("a")]);
-    const compact = (): void => {
-      const metadata = { index: toIndex(3), term: 1, readableIndex: toIndex(0) };
-      storage.write(persist({ snapshot: { metadata, rows: [] } }));
-      storage.collectGarbage(1_000);
-    };
-    return { storage, compact };
-  }
-
-  it("takes no more room than a plain one once its state is replaced, and reads the same", () => {
-    const { storage, compact } = written();
-    const before = readable(storage);
-    expect(rowOf(storage)[0]?.data.length).toBeGreaterThan(255);
-    compact();
-    expect(rowOf(storage)[0]?.data.length).toBeLessThan(64);
-    expect(readable(storage)).toEqual(before);
+    expect(storageOn(database).load()?.sleepState).toEqual(sleep);
   });
 });

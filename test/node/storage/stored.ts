@@ -1,84 +1,167 @@
 /**
- * What a node really holds, including the garbage and the damage that `Storage` hides. Tests outside this
- * folder use these functions, so that they don't depend on how entries are stored.
+ * What a node really holds, including the leftovers and the damage that `Storage` hides. Tests outside this
+ * folder use these functions, so that they don't depend on the tables. None of them goes through a cache.
  */
 
-import type { Database } from "../../../src/node/storage/database.ts";
+import { toList, unpack, unpackEntry } from "../../../src/core/log/packed.ts";
+import type { LogId } from "../../../src/core/log/types.ts";
+import { AFTER_KEYS, type KeyValue, type MapView } from "../../../src/core/map/keys.ts";
+import { Memtable } from "../../../src/core/map/memtable.ts";
+import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { applyEntry, stateMachine } from "../../../src/core/state-machine/apply.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
+import { ownerOfKey, schema } from "../../../src/core/state-machine/schema.ts";
+import { hasSchema } from "../../../src/node/storage/node-row.ts";
+import { readChecked } from "../../../src/node/store/checksums.ts";
+import { column, type Database, type SqlValue } from "../../../src/node/store/database.ts";
+import { ifIntact } from "../../../src/node/store/errors.ts";
+import { headerCodec, LogRows } from "../../../src/node/store/log-rows.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { MapPage, pageCodec } from "../../../src/node/store/page.ts";
+import { RaftStore } from "../../../src/node/store/raft-store.ts";
 
-type Disk = Pick<Database, "sql">;
+export type Disk = Pick<Database, "sql">;
 
-/** An entry as it is stored. A field is null if this kind of entry does not have it. */
-export interface Stored {
-  readonly index: number;
-  readonly term: number;
-  readonly kind: string;
-  readonly log: number | null;
-  readonly name: string | null;
-  readonly key: string | null;
-  readonly producer: string | null;
-  readonly start: number | null;
-  readonly count: number | null;
-  /** 1 if the entry removes its key. */
-  readonly removes: number | null;
-  readonly checksum: number;
+/** A page, or a row that the log has in use. */
+export interface StoredRow {
+  readonly table: "pages" | "wal";
+  readonly rowid: number;
   readonly data: Uint8Array;
+  /** Empty in a row of the log. */
+  readonly items: readonly KeyValue[];
+  /** Empty in a page. */
+  readonly entries: readonly Entry[];
 }
 
-/** Chooses entries. */
-export type Which = (entry: Stored, at: number, all: readonly Stored[]) => boolean;
+/** Chooses rows. */
+export type Which = (row: StoredRow, at: number, all: readonly StoredRow[]) => boolean;
 
-/** Returns the wrong values for an entry, or null if the entry is lost. */
-export type Change = (entry: Stored) => Partial<Omit<Stored, "index">> | null;
+/** Returns the wrong data for a row, or null if the row is lost. */
+export type Change = (data: Uint8Array) => Uint8Array | null;
 
-/** The chosen entries, in order. Their checksums are not verified. */
-export function storedEntries({ sql }: Disk, which: Which = () => true): Stored[] {
-  const fields =
-    'idx AS "index", term, kind, log, name, key, producer, start, count, removes, checksum, data';
-  const rows = sql.exec(`SELECT ${fields} FROM entries ORDER BY idx`).toArray();
-  return rows
-    .map((row) => ({ ...row, data: new Uint8Array(row.data as ArrayBuffer) }) as Stored)
-    .filter(which);
+/** The chosen rows that are intact: the pages in the order of their keys, and then the log in its order. */
+export const storedRows = (disk: Disk, which: Which = () => true): StoredRow[] =>
+  [...pagesOf(disk), ...logRowsOf(disk)].filter(which);
+
+function pagesOf({ sql }: Disk): StoredRow[] {
+  const rows = sql.exec("SELECT rowid, data FROM pages ORDER BY start").raw<[number, ArrayBuffer]>();
+  return [...rows].flatMap(([rowid, data]) => {
+    const page = ifIntact(() => new MapPage(readChecked(pageCodec, data, "a page")));
+    if (page === null) return [];
+    const items = [...page.scan(page.from, page.until)];
+    return { table: "pages", rowid, data: new Uint8Array(data), items, entries: [] };
+  });
 }
 
-/** The indexes of the entries after the snapshot, damaged or not. */
-export function indexesAfterSnapshot({ sql }: Disk): number[] {
-  const rows = sql.exec("SELECT idx FROM entries WHERE idx > (SELECT snapshot_index FROM node)");
-  return rows.toArray().map(({ idx }) => Number(idx));
+function logRowsOf({ sql }: Disk): StoredRow[] {
+  const log = ifIntact(() => new LogRows(sql));
+  const slots = [...sql.exec("SELECT slot, header FROM wal").raw<[number, ArrayBuffer]>()];
+  const used = slots.flatMap(([rowid, stored]) => {
+    const read = () => {
+      const header = readChecked(headerCodec, stored, "a header");
+      return log && header.number >= log.first.number ? { rowid, header, data: log.data(header) } : null;
+    };
+    return ifIntact(read) ?? [];
+  });
+  return used
+    .sort((a, b) => a.header.number - b.header.number)
+    .map(({ rowid, data }) => {
+      const entries = toList(unpack(data)[0]).map(unpackEntry);
+      return { table: "wal", rowid, data, items: [], entries };
+    });
 }
 
-/** The incarnations of the logs that have batches here. */
-export function logsWithBatches({ sql }: Disk): number[] {
-  const rows = sql.exec("SELECT DISTINCT log FROM entries WHERE kind = 'append'");
-  return rows.toArray().map(({ log }) => Number(log));
+/** A second store on the same rows, which only reads. Throws `StorageError`. */
+export const openStore = ({ sql }: Disk): RaftStore =>
+  new RaftStore({ sql, kv: new Map(), transactionSync: (body) => body() }, stateMachine, new StoreMemory());
+
+/** The entries that the log has, committed or not. Throws `StorageError`. */
+export function storedEntries(disk: Disk): Entry[] {
+  const { log } = openStore(disk);
+  return [...log.entries(toIndex(log.compacted.index + 1), log.lastIndex)];
 }
 
-/** Changes entries behind the node's back. Throws if none is chosen, as the test would then show nothing. */
-export function damageEntries(disk: Disk, which: Which, change: Change): void {
-  const chosen = storedEntries(disk, which);
-  if (chosen.length === 0) throw new Error("there is no such entry to damage");
-  for (const entry of chosen) {
-    const wrong = change(entry);
-    if (wrong === null) disk.sql.exec("DELETE FROM entries WHERE idx = ?", entry.index);
-    for (const [field, value] of Object.entries(wrong ?? {}))
-      disk.sql.exec(`UPDATE entries SET ${field} = ? WHERE idx = ?`, value, entry.index);
+/** The intact pages, with the whole log applied. During a copy, or if the log is damaged, only the pages. */
+export function storedMap(disk: Disk): MapView {
+  const map = new Memtable(MapPage.of("", AFTER_KEYS, []));
+  for (const { items } of pagesOf(disk))
+    for (const [key, value] of items) map.apply({ kind: "put", key, value });
+  const entries = ifIntact(() => (openStore(disk).stored.incomingCopy === null ? storedEntries(disk) : []));
+  for (const change of (entries ?? []).flatMap(applyEntry)) map.apply(change);
+  return map;
+}
+
+export const storedView = (disk: Disk): MapReads => new MapReads(storedMap(disk));
+
+/** The keys of `storedMap` that begin with `prefix`. */
+export const storedKeys = (disk: Disk, prefix = ""): string[] =>
+  Array.from(storedMap(disk).scan(prefix, prefix + AFTER_KEYS), ([key]) => key);
+
+/** The incarnation of each batch in `storedMap`. */
+export const storedBatches = (disk: Disk): LogId[] =>
+  storedKeys(disk).flatMap((key) => {
+    const log = ownerOfKey(key);
+    return log !== null && key.startsWith(schema.batches(log).all.from) ? log : [];
+  });
+
+export const logsWithBatches = (disk: Disk): LogId[] => [...new Set(storedBatches(disk))];
+
+const contains = (value: SqlValue | Uint8Array, text: string): boolean =>
+  (typeof value === "object" && value !== null ? new TextDecoder().decode(value) : String(value)).includes(
+    text,
+  );
+
+/** How many rows contain the text, in any column of any table. Unused rows count too. */
+export function rowsContaining({ sql }: Disk, text: string): number {
+  // The platform's own tables begin with an underscore, and can't be read.
+  const tables = column(sql, "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB '_*'");
+  const rows = tables.flatMap((table) => [...sql.exec(`SELECT * FROM ${table}`).raw()]);
+  return rows.filter((row) => row.some((value) => contains(value, text))).length;
+}
+
+/** How many pages and rows of the log hold anything, damaged or not. Those of an empty store are shorter. */
+export function filledRows({ sql }: Disk): number {
+  const query =
+    "SELECT 1 FROM (SELECT data FROM wal UNION ALL SELECT data FROM pages) WHERE length(data) > 20";
+  return hasSchema(sql) ? column(sql, query).length : 0;
+}
+
+/** Changes rows behind the node's back. Throws if none is chosen, as the test would then show nothing. */
+export function damageRows(disk: Disk, which: Which, change: Change): void {
+  const chosen = storedRows(disk, which);
+  if (chosen.length === 0) throw new Error("there is no such row to damage");
+  for (const { table, rowid, data } of chosen) {
+    const wrong = change(data);
+    if (wrong === null) disk.sql.exec(`DELETE FROM ${table} WHERE rowid = ?`, rowid);
+    else disk.sql.exec(`UPDATE ${table} SET data = ? WHERE rowid = ?`, wrong, rowid);
   }
 }
 
+export const isPage: Which = ({ table }) => table === "pages";
+
+/** The row of the log with this entry. */
 export const atIndex =
   (index: number): Which =>
-  (entry) =>
-    entry.index === index;
-export const withName =
-  (name: string): Which =>
-  (entry) =>
-    entry.name === name;
+  ({ entries }) =>
+    entries.some((entry) => entry.index === index);
+
+/** The pages with a key that begins like this. */
+export const withKey =
+  (prefix: string): Which =>
+  ({ items }) =>
+    items.some(([key]) => key.startsWith(prefix));
+
 export const containing =
   (text: string): Which =>
-  (entry) =>
-    new TextDecoder().decode(entry.data).includes(text);
+  ({ data }) =>
+    contains(data, text);
 
-export const lostEntry: Change = () => null;
-export const extraByte: Change = ({ data }) => ({ data: Uint8Array.from([...data, 0]) });
-export const wipedData: Change = () => ({ data: Uint8Array.of(0) });
-export const wrongLog: Change = ({ log }) => ({ log: Number(log) + 64 });
-export const wrongName: Change = () => ({ name: "other" });
+export const lostRow: Change = () => null;
+export const extraByte: Change = (data) => Uint8Array.from([...data, 0]);
+export const wipedData: Change = () => Uint8Array.of(0);
+export const wrongBit: Change = (data) => data.map((byte, at) => (at === data.length >> 1 ? byte ^ 1 : byte));
+
+/** Undoes `extraByte` in all pages. */
+export function mendPages({ sql }: Disk): void {
+  sql.exec("UPDATE pages SET data = substr(data, 1, length(data) - 1)");
+}

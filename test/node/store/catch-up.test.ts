@@ -1,7 +1,7 @@
 /** How much of its log a node keeps. */
 
 import { expect, test } from "vitest";
-import { column } from "../../../src/node/storage/database.ts";
+import { column } from "../../../src/node/store/database.ts";
 import { put } from "./changes.ts";
 import { StoreShard } from "./shard.ts";
 
@@ -14,7 +14,7 @@ function writeRows(shard: StoreShard, count: number): void {
 
 function takeCheckpoints(shard: StoreShard): void {
   for (const node of shard.nodes) {
-    node.storage.store.requestCheckpoint();
+    node.storage.requestCheckpoint();
     while (node.step());
   }
 }
@@ -73,7 +73,7 @@ test("the log of a shard that only wakes and sleeps does not grow", () => {
     leader.raft.wake(shard.now);
     leader.endCycle();
     shard.pass(400);
-    leader.storage.store.prepareSleep();
+    leader.storage.prepareSleep();
   }
   expect(column(leader.database.sql, "SELECT 1 FROM wal").length).toBeLessThan(800);
 });

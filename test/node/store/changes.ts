@@ -1,15 +1,12 @@
 /** A state machine for tests of the store: each entry is a list of changes. Values are text. */
+
+import type { MapChange } from "../../../src/core/log/map-change.ts";
 import { pack, unpack } from "../../../src/core/log/packed.ts";
+import { AFTER_KEYS, type MapView } from "../../../src/core/map/keys.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
-import { AFTER_KEYS, type MapChange, type MapView } from "../../../src/node/store/keys.ts";
-import {
-  defaultStoreOptions,
-  type LogPins,
-  type StateMachine,
-  type Store,
-  type StoreOptions,
-} from "../../../src/node/store/store.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../../src/core/store-options.ts";
+import type { LogPins, StateMachine, Store } from "../../../src/node/store/store.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

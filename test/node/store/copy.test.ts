@@ -1,12 +1,12 @@
 /** The cases of a copy that `npm run sim -- --copy` seldom reaches, or can't tell from mere slowness. */
 
 import { describe, expect, test } from "vitest";
-import { initialConfiguration } from "../../../src/core/raft/configuration.ts";
+import { copyStart, isCopyStart } from "../../../src/core/backup/changes.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { column } from "../../../src/node/storage/database.ts";
+import { backupPart } from "../../../src/node/backup.ts";
+import { column } from "../../../src/node/store/database.ts";
 import { defaults } from "../../core/raft/harness/cluster.ts";
-import { Disk } from "../../core/raft/harness/disk.ts";
 import { put, remove } from "./changes.ts";
 import { StoreShard, storeOptions } from "./shard.ts";
 
@@ -182,33 +182,32 @@ describe("a pin", () => {
     shard.pass(7_000);
     leader.compact();
     expect(leader.raft.state.sleepState?.absent).toEqual([3]);
-    expect(leader.storage.store.isErasing).toBe(false);
+    expect(leader.storage.isErasing).toBe(false);
   });
 
-  test("that is full holds writes back at a leader, and ends at a follower", () => {
-    const { shard, leader, other } = behind();
-    const copies = [leader, other].map(({ storage }) => storage.openCopy(shard.now));
+  test("of a backup that is full gives way, and holds no writes back", () => {
+    const { shard, leader, baseIndex } = behind();
+    leader.storage.pinLog(baseIndex, shard.now);
     shard.write(put("large", "v".repeat(storeOptions.pinBytesMax)));
-    expect(copies.map((copy) => copy?.isClosed)).toEqual([false, true]);
-    expect(leader.storage.waitsForCopy(leader.raft)).toBe(true);
+    expect(leader.storage.waitsForCopy(leader.raft)).toBe(false);
+    leader.compact();
+    expect(leader.storage.log.compacted.index).toBeGreaterThan(baseIndex);
   });
 
-  test("of a reader lasts only while that reader gets further", () => {
-    const { shard, leader } = behind();
-    const [moving, stuck] = [leader.storage.openCopy(shard.now), leader.storage.openCopy(shard.now)];
-    for (const start of ["k110", "k120", "k130"]) {
-      moving?.chunkAt(start, shard.now);
-      stuck?.chunkAt("k110", shard.now);
-      shard.pass(storeOptions.pinIdleMsMax / 2);
-    }
-    expect([moving?.isClosed, stuck?.isClosed]).toEqual([false, true]);
+  test.each([true, false])("of a backup lasts only while its reader gets further: %s", (moves) => {
+    const { shard, leader, baseIndex } = behind();
+    const read = (from = copyStart) =>
+      backupPart(leader.storage, { from, bytesMax: 200 }, shard.now, () => [])?.changes;
+    let from = read()?.to;
+    const restarts = [1, 2, 3, 4].map((turn) => {
+      shard.write(put("name", `${turn}`));
+      shard.pass(0.4 * storeOptions.pinIdleMsMax);
+      leader.compact();
+      const changes = read(from);
+      if (moves) from = changes?.to;
+      return changes && isCopyStart(changes.from);
+    });
+    expect(restarts).toEqual([false, false, !moves, !moves]);
+    expect(leader.storage.log.compacted.index).toBeGreaterThan(baseIndex);
   });
-});
-
-test("a node without a map ignores the messages of a copy, even their term", () => {
-  const configuration = initialConfiguration(["weur", "weur", "weur"]);
-  const raft = new Disk().boot({ id: 2, options: defaults, configuration, random: () => 0 }, 0);
-  for (const message of halfCopied().shard.sent)
-    if (message.type.startsWith("Copy")) raft.step({ ...message, to: 2 }, 0);
-  expect(raft.ready()).toEqual({ persist: null, afterPersist: { messages: [], reads: [] } });
 });

@@ -1,8 +1,8 @@
 /** Whatever happens to one row, a store gives the right answer or reports damage. */
 import { describe, expect, test } from "vitest";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { isFault } from "../../../src/node/storage/contract.ts";
-import type { Binding } from "../../../src/node/storage/database.ts";
+import type { Binding } from "../../../src/node/store/database.ts";
+import { isFault } from "../../../src/node/store/errors.ts";
 import { EXTENT_ROWS } from "../../../src/node/store/log-rows.ts";
 import { range } from "../../core/handlers/records.ts";
 import { change, checkpoint, contents, entryOf, put, shortLog, textOf } from "./changes.ts";
@@ -15,6 +15,8 @@ function aged() {
   const disk = new StoreDisk();
   const store = disk.open(shortLog);
   for (const at of range(0, 150)) change(store, put(keys[at % keys.length] ?? "", `old ${at}`));
+  checkpoint(store);
+  for (const at of range(0, EXTENT_ROWS)) change(store, put("recent", `early ${at}`));
   checkpoint(store);
   const before = disk.rows("wal");
   for (const at of range(0, 60)) change(store, put("recent", `${at}`));

@@ -1,4 +1,4 @@
-import type { Binding } from "../../../src/node/storage/database.ts";
+import type { Binding } from "../../../src/node/store/database.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { Store } from "../../../src/node/store/store.ts";
 import { isRead, NodeDatabase, type Rows } from "../storage/node-database.ts";
@@ -10,6 +10,8 @@ export class StoreDisk extends NodeDatabase {
   beforeWrite = (): void => {};
   /** Called whenever a write has become durable: after a lone statement, or after a transaction. */
   afterWrite = (): void => {};
+  /** Whether the last write only added a blank row, ahead of the one that a cycle is about to write. */
+  hasOnlyGrown = false;
   /** The bytes that statements have read and written. */
   traffic = 0;
 
@@ -39,6 +41,7 @@ export class StoreDisk extends NodeDatabase {
     const rows = super.exec(query, bindings);
     for (const value of [...bindings, ...[...rows.raw()].flat()])
       if (value instanceof Uint8Array) this.traffic += value.length;
+    if (!isRead(query)) this.hasOnlyGrown = !this.isOpen && query.startsWith("INSERT INTO wal");
     if (!isRead(query) && !this.isOpen) this.afterWrite();
     return rows;
   }

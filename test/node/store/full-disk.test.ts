@@ -1,7 +1,8 @@
 /** Deleting frees a full disk. SQLite itself enforces the limit here, as it does in a Durable Object. */
 import { describe, expect, test } from "vitest";
 import { toIndex } from "../../../src/core/raft/types.ts";
-import { defaultStoreOptions, type LogPins, type Store } from "../../../src/node/store/store.ts";
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+import type { LogPins, Store } from "../../../src/node/store/store.ts";
 import { range } from "../../core/handlers/records.ts";
 import { change, checkpoint, contents, put, removePrefix, settle } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";

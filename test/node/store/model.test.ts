@@ -1,11 +1,13 @@
 /** Random histories, in which a store must behave like a list of entries and a plain sorted map. */
 import { deepStrictEqual, ok } from "node:assert";
 import { expect, test } from "vitest";
+import type { MapChange } from "../../../src/core/log/map-change.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
-import { isFullError } from "../../../src/node/storage/database.ts";
-import { AFTER_KEYS, type MapChange } from "../../../src/node/store/keys.ts";
+import type { StoreOptions } from "../../../src/core/store-options.ts";
+import { isFullError } from "../../../src/node/storage/ballast.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
-import { type LogPins, Store, type StoreOptions } from "../../../src/node/store/store.ts";
+import { type LogPins, Store } from "../../../src/node/store/store.ts";
 import { range } from "../../core/handlers/records.ts";
 import { Random } from "../../simulation/world/random.ts";
 import { isNightly } from "../../suite/nightly.ts";
@@ -35,13 +37,20 @@ function applied(model: Model, change: MapChange): Model {
   return [...others, [change.key, textOf(change.value)] as const].sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
+interface Durable {
+  readonly entries: readonly Entry[];
+  readonly state: string;
+}
+
 class History {
   readonly disk = new StoreDisk();
   readonly random: Random;
   store: Store;
   readonly #options: StoreOptions;
   readonly #memory: StoreMemory;
-  #durable: { entries: readonly Entry[]; state: string } = { entries: [], state: "first" };
+  #durable: Durable = { entries: [], state: "first" };
+  /** Null unless a write is in progress. */
+  #beforeWrite: Durable | null = null;
   /** The map at the end of each committed transaction. No other may ever show. */
   readonly #models = new Map<number, Model>([[0, []]]);
   #commitIndex = toIndex(0);
@@ -75,7 +84,7 @@ class History {
   /** Checks what a node would find if it crashed now. Opening writes nothing, so the history can go on. */
   checkCrash(): void {
     const recovered = new Store(this.disk, machine, new StoreMemory(), this.#options);
-    this.check(recovered);
+    this.check(recovered, (this.disk.hasOnlyGrown && this.#beforeWrite) || this.#durable);
     recovered.commit(this.#commitIndex);
     deepStrictEqual(recovered.appliedIndex, Math.max(...this.#models.keys()));
     this.#checkMap(recovered);
@@ -112,8 +121,7 @@ class History {
       ok(start === "" || model.some(([key]) => key.startsWith(`${start}`)), `the bound ${start} is left`);
   }
 
-  check(store: Store): void {
-    const { entries, state } = this.#durable;
+  check(store: Store, { entries, state } = this.#durable): void {
     const { compacted, lastIndex } = store.log;
     deepStrictEqual([lastIndex, textOf(store.log.state)], [entries.length, state]);
     ok(compacted.index <= (this.#pins.copy ?? this.#commitIndex), "a needed entry is compacted");
@@ -153,6 +161,7 @@ class History {
     });
     const state = isTruncation ? `term ${this.#term}` : before.state;
     this.#durable = { entries: [...before.entries.slice(0, kept), ...entries], state };
+    this.#beforeWrite = before;
     try {
       this.store.write({
         entries,
@@ -161,6 +170,8 @@ class History {
     } catch (error) {
       this.#durable = before;
       throw error;
+    } finally {
+      this.#beforeWrite = null;
     }
   }
 

@@ -1,11 +1,11 @@
 /** Three Raft nodes on real stores. Writes are durable at once, and a test decides which messages arrive. */
 
+import type { MapChange } from "../../../src/core/log/map-change.ts";
 import { pack } from "../../../src/core/log/packed.ts";
 import { initialConfiguration } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { Raft } from "../../../src/core/raft/raft.ts";
 import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
-import type { MapChange } from "../../../src/node/store/keys.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { RaftStore } from "../../../src/node/store/raft-store.ts";
 import type { StateMachine } from "../../../src/node/store/store.ts";
@@ -55,14 +55,14 @@ class StoreNode {
 
   /** One step of background work. An erasure waits for no member. */
   step(): boolean {
-    const hasWorked = this.storage.step(this.raft, this.#shard.now, true);
+    const hasWorked = this.storage.step(this.raft, this.#shard.now, "nobody");
     this.#takeEffects();
     return hasWorked;
   }
 
   /** Compacts all that no copy needs. */
   compact(): void {
-    this.storage.store.requestErasure();
+    this.storage.requestErasure();
     while (this.step());
   }
 

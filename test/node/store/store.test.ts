@@ -227,7 +227,10 @@ describe("an erasure", () => {
     cycles(store, 3);
     settle(store, { members: [{ index, isUp: true }] });
     expect([store.isErasing, store.log.compacted.index]).toEqual([true, index]);
-    settle(store, { members: [{ index: toIndex(index + progress), isUp: true }], isErasureOverdue });
+    settle(store, {
+      members: [{ index: toIndex(index + progress), isUp: true }],
+      erasureWaitsFor: isErasureOverdue ? "nobody" : "members-up",
+    });
     expect([store.isErasing, disk.has("erika")]).toEqual([false, false]);
     expect(store.log.compacted.index).toBe(index + 1);
   });

@@ -44,8 +44,9 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       round,
       entries: [entry],
       sleep: true,
+      slowestIndex: toIndex(9),
     },
-    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1],
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 9],
   ],
   [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1]],
   [
@@ -61,21 +62,8 @@ test.each<[message: Message, packed: readonly unknown[]]>([
     [6, 1, 2, 3, 16, 14, 17, 18, 15],
   ],
   [{ type: "TimeoutNow", ...envelope, lastIndex: toIndex(12) }, [7, 1, 2, 3, 12]],
-  [
-    {
-      type: "InstallSnapshot",
-      ...question,
-      ...last,
-      prevIndex,
-      snapshotIndex: toIndex(17),
-      checksum: 18,
-      entries: [entry],
-    },
-    [8, 1, 2, 3, 14, 12, 13, 17, 18, 10, entries],
-  ],
-  [{ type: "InstallSnapshotResponse", ...envelope, prevIndex, commitIndex }, [9, 1, 2, 3, 14, 15]],
-  [{ type: "Removed", ...envelope }, [10, 1, 2, 3]],
-  [{ type: "Faulty", ...envelope, fault: "damaged" }, [11, 1, 2, 3, 1]],
+  [{ type: "Removed", ...envelope }, [8, 1, 2, 3]],
+  [{ type: "Faulty", ...envelope, fault: "damaged" }, [9, 1, 2, 3, 1]],
   [
     {
       type: "CopyChunk",
@@ -84,9 +72,9 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       chunk: { start: "a", next: null, asOf: commitIndex, data: entry.data },
       checksum: 18,
     },
-    [13, 1, 2, 3, 10, [14, 13, ...entries], ["a", null, 15, entry.data], 18],
+    [11, 1, 2, 3, 10, [14, 13, ...entries], ["a", null, 15, entry.data], 18],
   ],
-  [{ type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a" }, [14, 1, 2, 3, 16, 14, "a"]],
+  [{ type: "CopyProgress", ...envelope, round, baseIndex: prevIndex, next: "a" }, [12, 1, 2, 3, 16, 14, "a"]],
 ])("$type keeps its form on the wire", (message, packed) => {
   expect(encodeMessages([message])).toEqual(pack([packed]));
   expect(decodeMessages(pack([packed]))).toEqual([message]);

@@ -1,6 +1,7 @@
-import { toIndex } from "../../../src/core/raft/types.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
+import { requireLiveKeys } from "./live-keys.ts";
 import type { Oracle } from "./oracle.ts";
 import { Replay } from "./replay.ts";
 import { compareLogs } from "./stored-logs.ts";
@@ -8,7 +9,7 @@ import { compareLogs } from "./stored-logs.ts";
 /** Events between two audits. */
 const everyEvents = 250;
 
-/** Now and then compares a node's storage with the committed entries, up to the node's own commit index. */
+/** Now and then compares a node's map with the committed entries, up to the last one that it has applied. */
 export class Audit {
   readonly #machines: readonly Machine[];
   readonly #oracle: Oracle;
@@ -29,10 +30,12 @@ export class Audit {
     if (machine !== undefined) this.#review(machine);
   }
 
-  /** A half-received snapshot can't be compared. */
-  #review({ status, storage }: Machine): void {
-    if (status === null || status.commitIndex < storage.written.snapshot.readableIndex) return;
+  /** A part of a copy can't be compared. */
+  #review({ storage }: Machine): void {
+    const { map, appliedIndex } = storage.store;
+    if (map === null) return;
     this.#replay.advance(this.#oracle.commits.last);
-    compareLogs(storage, this.#replay, toIndex(status.commitIndex), this.#bucket);
+    compareLogs(new MapReads(map), this.#replay, appliedIndex, this.#bucket);
+    if (appliedIndex === this.#oracle.commits.last) requireLiveKeys(map, this.#replay, appliedIndex);
   }
 }

@@ -1,12 +1,12 @@
 import { nameOf, parseName } from "../../../src/core/log/archive.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { Machine } from "../world/machine.ts";
-import { firstNeeded } from "./live-rows.ts";
+import { firstNeeded } from "./live-keys.ts";
 import type { Oracle } from "./oracle.ts";
 import { Replay } from "./replay.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 
-/** Whether a cluster has done all its background work: to end and trim logs, and to remove obsolete rows. */
+/** Whether a cluster has done its background work: sweeps, erasures, and the cleanup of the archive. */
 export class CleanupCheck {
   readonly #oracle: Oracle;
   readonly #bucket: Bucket;
@@ -22,7 +22,7 @@ export class CleanupCheck {
   holds(members: readonly Machine[], machines: readonly Machine[]): boolean {
     const { last } = this.#oracle.commits;
     const isClean = members.every(
-      ({ status, storage }) => status?.commitIndex === last && storage.isClean !== false,
+      ({ storage: { store } }) => store.appliedIndex === last && !store.isErasing,
     );
     const now = Math.min(...members.map((machine) => machine.now()));
     return isClean && this.#isSwept(last, now) && this.#isArchiveClean(last, machines);

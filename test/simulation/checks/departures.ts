@@ -6,18 +6,23 @@
  */
 
 import { continues } from "../../../src/core/log/entry-codec.ts";
-import type { AppendEntries, AppendEntriesAccepted, Message } from "../../../src/core/raft/messages.ts";
+import type {
+  AppendEntries,
+  AppendEntriesAccepted,
+  CopyChunk,
+  Message,
+} from "../../../src/core/raft/messages.ts";
 import type { NodeId, Options, Term } from "../../../src/core/raft/types.ts";
 import type { Coverage } from "../world/trace.ts";
 import { type Chain, chainOf } from "./chain.ts";
 import type { CommitRegister } from "./commits.ts";
+import type { CopyRegister } from "./copies.ts";
 import type { DecisionRegister } from "./decision-register.ts";
 import { type EntryRegister, entryKey } from "./entries.ts";
 import { require } from "./finding.ts";
 import { diskOf, type ObservedNode, type ObservedNodes } from "./observed-nodes.ts";
 import { isQuorum } from "./quorums.ts";
 import type { SleepRegister } from "./sleep-register.ts";
-import type { SnapshotRegister } from "./snapshots.ts";
 import type { TermRegister } from "./terms.ts";
 import { requireWhole } from "./transactions.ts";
 
@@ -26,7 +31,7 @@ export interface Registers {
   readonly entries: EntryRegister;
   readonly terms: TermRegister;
   readonly commits: CommitRegister;
-  readonly snapshots: SnapshotRegister;
+  readonly copies: CopyRegister;
   readonly sleep: SleepRegister;
   readonly decisions: DecisionRegister;
 }
@@ -62,8 +67,7 @@ export class Departures {
 
   /** A message leaves a node: what it claims must be durable by now. */
   left(message: Message, sender: Sender): void {
-    if (message.type === "AppendEntriesAccepted" || message.type === "AppendEntriesRejected")
-      this.#registers.sleep.roundAnswered(message);
+    if ("round" in message && message.type !== "AppendEntries") this.#registers.sleep.roundAnswered(message);
     switch (message.type) {
       case "AppendEntries":
         this.#appendLeft(message, sender);
@@ -71,12 +75,13 @@ export class Departures {
       case "AppendEntriesAccepted":
         this.#acceptedLeft(message);
         break;
-      case "InstallSnapshot":
-        this.#registers.terms.lead(message.term, message.from);
-        this.#registers.snapshots.left(message);
+      case "CopyChunk":
+        this.#chunkLeft(message, sender);
+        break;
+      case "CopyProgress":
+        this.#registers.copies.progressLeft(message);
         break;
       case "AppendEntriesRejected":
-      case "InstallSnapshotResponse":
         this.#commitLeft(message.from, message.commitIndex);
         break;
       case "RequestVote":
@@ -128,6 +133,20 @@ export class Departures {
     if (entries.some((entry) => entry.term < term && continues(entry)))
       this.#coverage.count("reached: a later leader sent a transaction");
     this.#requireBounded(message);
+  }
+
+  #chunkLeft(message: CopyChunk, { isStale, hasUnwritten }: Sender): void {
+    const { from, term, base, chunk } = message;
+    const { terms, commits, copies } = this.#registers;
+    const node = this.#nodes.of(from);
+    terms.lead(term, from);
+    const { log } = diskOf(node).written;
+    // No status shows an old instance's commit. Its map may lag, even behind the start of its term.
+    const ownIndex = Math.max(chunk.asOf, log.terms.indexOf(term));
+    if ((isStale || hasUnwritten) && this.#isOnQuorum(node, ownIndex, term))
+      commits.committed(from, log, commits.last, chunk.asOf);
+    copies.chunkLeft(message);
+    this.#claims.set(entryKey(term, base.index), commits.chains[base.index] as Chain);
   }
 
   /**

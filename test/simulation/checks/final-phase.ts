@@ -7,6 +7,7 @@
 
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { QueryRequest, Request } from "../../../src/protocol/transport/requests.ts";
@@ -14,9 +15,9 @@ import type { Status } from "../../../src/protocol/transport/status.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";
-import type { ChainedLog } from "./chain.ts";
 import { CleanupCheck } from "./cleanup.ts";
 import { require } from "./finding.ts";
+import { holdRecords } from "./held-records.ts";
 import { judge } from "./judgement.ts";
 import { isQuorum } from "./quorums.ts";
 import { Replay } from "./replay.ts";
@@ -47,6 +48,7 @@ export class FinalPhase {
     world.healed = true;
     world.trace.say(world.scheduler.now, () => "the faults are over, but for a minority's links");
     this.#heal();
+    // A change of members that is still in progress could remove the very nodes that will be left.
     if (world.plan.clients.changers > 0) this.#letRequestsEnd();
     if (world.plan.sleepsAtEnd) this.#fallAsleep();
     if (world.plan.sleepsAtEnd && world.random.chance(0.5)) this.#sleepWithoutOne();
@@ -59,9 +61,13 @@ export class FinalPhase {
     const deadline = this.#probe("probe", machines) + this.#archivingMs();
     this.#until(deadline, "equal logs, and rest", () => this.#isSettled());
     this.#hearSoon();
-    const compactsSoon = world.plan.options.trailingEntries <= 3 && world.plan.clients.fillers === 0;
+    const compactsSoon = world.plan.options.store.catchUpMax.rows <= 4 && world.plan.clients.fillers === 0;
     if (compactsSoon && world.random.chance(0.2)) this.#straggle(straggle);
     if (compactsSoon && world.plan.options.forgetting.afterMs === 0) this.#straggle(missTombstones);
+    if (world.plan.clients.forkers > 1 && world.plan.clients.fillers === 0) {
+      const commit = (command: Command) => this.#probe(command.name, machines, command);
+      holdRecords(this.#ground, commit, () => this.#letRequestsEnd());
+    }
     this.#tidyUp();
     const members = this.#members();
     judge(world.oracle, world.coverage, members, this.#ground.bucket, this.#ground.histories);
@@ -72,7 +78,6 @@ export class FinalPhase {
     for (const machine of this.#ground.machines) machine.heal();
   }
 
-  /** A change of members that is still in progress could remove the very nodes that will be left. */
   #letRequestsEnd(): void {
     const { scheduler, plan } = this.#ground.world;
     const end = scheduler.now + plan.clients.timeoutMsMax * 2;
@@ -93,7 +98,7 @@ export class FinalPhase {
       2 * timeoutsMax * electionTimeoutMs + 4 * sleepAfterMs + this.#catchUpMs() + this.#archivingMs();
     const isAsleep = (): boolean =>
       this.#members().every(
-        (machine) => machine === away || machine.storage.onDisk.sleepState?.index === oracle.commits.last,
+        (machine) => machine === away || machine.disk.onDisk.sleepState?.index === oracle.commits.last,
       );
     const ask = (): void => this.#askAll(this.#ground.machines, "local");
     this.#untilAsked(scheduler.now + allowedMs, plan.clock.alarmLostAfterMs + 1, ask, "sleep", isAsleep);
@@ -126,8 +131,9 @@ export class FinalPhase {
     const deadline = (): number => scheduler.now + timeoutsMax * electionTimeoutMs + this.#catchUpMs();
     scenario(this.#ground, straggler, {
       commit: (command) => this.#probe(command.name, others, command),
+      compactedIndex: () => Math.min(...others.map(({ storage }) => storage.store.log.compacted.index)),
       until: (isDone) =>
-        this.#untilAsked(deadline(), electionTimeoutMs, wake, "snapshot, or notification of it", isDone),
+        this.#untilAsked(deadline(), electionTimeoutMs, wake, "copy, or notification of it", isDone),
     });
   }
 
@@ -165,10 +171,8 @@ export class FinalPhase {
   #canDecide(machines: readonly Machine[]): boolean {
     const ids = machines.map(({ id }) => id);
     const newest = this.#ground.machines.map(
-      ({ storage }) =>
-        storage.written.configurations.at(-1)?.configuration ??
-        storage.load()?.identity.configuration ??
-        null,
+      ({ disk, storage }) =>
+        disk.written.configurations.at(-1)?.configuration ?? storage.load()?.identity.configuration ?? null,
     );
     return newest
       .flatMap((configuration) => (configuration === null ? [] : [configuration, promoted(configuration)]))
@@ -214,19 +218,25 @@ export class FinalPhase {
     });
   }
 
-  /**
-   * With the smallest window, each entry that a node lacks costs a round trip and two writes. A snapshot
-   * begins at the node's commit index.
-   */
+  /** With the smallest window, each entry or chunk that a node lacks costs a round trip and two writes. */
   #catchUpMs(): number {
     const { world, machines } = this.#ground;
     const { network, disk } = world.plan;
-    const ends = machines.map(({ storage }) => storage.written.log.lastIndex);
-    const known = machines.flatMap(({ storage, status }) =>
-      this.#needsSnapshot(storage.written.log) ? (status?.commitIndex ?? storage.written.snapshot.index) : [],
+    const ends = machines.map((machine) => machine.disk.written.log.lastIndex);
+    const lag = Math.max(...ends) - Math.min(world.oracle.commits.last, ...ends);
+    const chunks = machines.some((machine) => this.#needsCopy(machine)) ? this.#chunksOfCopy() : 0;
+    return 2 * (lag + chunks) * (network.latencyMsMax + disk.syncMsMax);
+  }
+
+  #chunksOfCopy(): number {
+    const { world, machines } = this.#ground;
+    const sizes = machines.map(({ storage }) =>
+      [...(storage.store.map?.scan("", AFTER_KEYS) ?? [])].reduce(
+        (sum, [key, value]) => sum + key.length + value.length,
+        0,
+      ),
     );
-    const lag = Math.max(...ends) - Math.min(world.oracle.commits.last, ...ends, ...known);
-    return 2 * lag * (network.latencyMsMax + disk.syncMsMax);
+    return Math.max(...sizes) / world.plan.options.store.chunkBytes;
   }
 
   /**
@@ -240,10 +250,10 @@ export class FinalPhase {
   }
 
   /** Whether a node lacks what another one has compacted. */
-  #needsSnapshot(log: ChainedLog): boolean {
+  #needsCopy({ disk }: Machine): boolean {
     const { machines, world } = this.#ground;
-    const compacted = Math.max(...machines.map(({ storage }) => storage.written.snapshot.index));
-    return log.chains[compacted] !== world.oracle.commits.chains[compacted];
+    const compacted = Math.max(...machines.map(({ storage }) => storage.store.log.compacted.index));
+    return disk.written.log.chains[compacted] !== world.oracle.commits.chains[compacted];
   }
 
   #until(deadline: number, what: string, isDone: () => boolean): void {
@@ -262,10 +272,10 @@ export class FinalPhase {
   #isSettled(): boolean {
     const { world } = this.#ground;
     const { last, chains } = world.oracle.commits;
-    return this.#members().every(({ storage, status }) => {
+    return this.#members().every(({ disk, status }) => {
       if (status === null || isJoint(status.configuration) || status.configuration.learners.length > 0)
         return false;
-      const { log } = storage.onDisk;
+      const { log } = disk.onDisk;
       return (
         isAtRest(status) && status.commitIndex === last && log.lastIndex === last && log.last === chains[last]
       );
@@ -306,7 +316,7 @@ export class FinalPhase {
   }
 
   /**
-   * Expired logs must be deleted, and obsolete rows collected. All nodes are asked meanwhile, because a
+   * Expired logs must be deleted, and the archive cleaned. All nodes are asked meanwhile, because a
    * sleeping node does not sweep.
    */
   #tidyUp(): void {

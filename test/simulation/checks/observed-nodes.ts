@@ -14,6 +14,7 @@ export interface ObservedNode {
   /** By the node's last status. Volatile: a restart begins anew. */
   term: number;
   commitIndex: number;
+  compactedIndex: number;
   role: Status["role"];
   configuration: Configuration | null;
   /** In its first step since it was restarted: the sleep state that its disk then had. */
@@ -42,6 +43,7 @@ export class ObservedNodes {
       disk: null,
       term: 0,
       commitIndex: 0,
+      compactedIndex: 0,
       role: "follower",
       configuration: null,
       sleepAtBoot: null,

@@ -8,21 +8,23 @@
 import { type Configuration, isJoint } from "../../../src/core/raft/configuration.ts";
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
-import type { NodeId, Options } from "../../../src/core/raft/types.ts";
+import type { NodeId } from "../../../src/core/raft/types.ts";
+import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { configurationsIn, type Disk, type DiskObserver, type Image, type Written } from "../world/disk.ts";
 import type { Coverage } from "../world/trace.ts";
 import type { Chain, Link } from "./chain.ts";
 import { CommitRegister } from "./commits.ts";
+import { CopyRegister } from "./copies.ts";
 import { DecisionRegister } from "./decision-register.ts";
 import { Departures, type Sender } from "./departures.ts";
 import { EntryRegister, entryKey } from "./entries.ts";
+import { EqualMaps } from "./equal-maps.ts";
 import { require } from "./finding.ts";
 import { diskOf, type ObservedNode, ObservedNodes } from "./observed-nodes.ts";
 import { areNeighbours, isQuorum } from "./quorums.ts";
 import type { Committed } from "./replay.ts";
 import { SleepRegister } from "./sleep-register.ts";
-import { SnapshotRegister } from "./snapshots.ts";
 import { TermRegister } from "./terms.ts";
 
 /**
@@ -33,19 +35,20 @@ export class Oracle {
   readonly entries = new EntryRegister();
   readonly terms = new TermRegister();
   readonly commits = new CommitRegister();
-  readonly #snapshots: SnapshotRegister;
+  readonly maps = new EqualMaps();
+  readonly #copies: CopyRegister;
   readonly sleep = new SleepRegister();
   readonly #decisions = new DecisionRegister();
   readonly #nodes = new ObservedNodes();
   readonly #departures: Departures;
   readonly #coverage: Coverage;
 
-  constructor(options: Pick<Options, "appendBytesMax">, coverage: Coverage) {
+  constructor(options: NodeOptions, coverage: Coverage) {
     this.#coverage = coverage;
     const { entries, terms, commits, sleep } = this;
-    const snapshots = new SnapshotRegister(entries, commits, options, coverage);
-    this.#snapshots = snapshots;
-    const registers = { entries, terms, commits, snapshots, sleep, decisions: this.#decisions };
+    const copies = new CopyRegister(entries, commits, options.store.chunkBytes, coverage);
+    this.#copies = copies;
+    const registers = { entries, terms, commits, copies, sleep, decisions: this.#decisions };
     this.#departures = new Departures(registers, this.#nodes, options, coverage);
   }
 
@@ -80,8 +83,11 @@ export class Oracle {
     const node = this.#nodes.of(id);
     const disk = diskOf(node);
     require(disk.isSound(), "storage", () => `node ${id} does not read back what it wrote`);
-    this.#snapshots.restarted(id);
-    node.commitIndex = disk.onDisk.snapshot.index;
+    this.#copies.restarted(id, disk.onDisk);
+    const { appliedIndex } = disk.storage.store;
+    require(disk.onDisk.log.chains[appliedIndex] === this.commits.chains[appliedIndex], "checkpoint", () =>
+      `node ${id} has one up to ${appliedIndex}, which is not committed`);
+    node.commitIndex = appliedIndex;
     node.role = "follower";
     node.isFailing = false;
     node.term = disk.onDisk.hardState.currentTerm;
@@ -110,12 +116,27 @@ export class Oracle {
     node.configuration = configuration;
     if (commitIndex !== node.commitIndex) this.#committed(node, commitIndex, [before, configuration]);
     this.#requireOneChange(node);
+    this.#reviewStore(node);
     const allAsleep = this.sleep.stepped(id, status, diskOf(node).written.sleepState);
     if (allAsleep) this.#coverage.count("reached: the cluster slept");
     if (allAsleep && diskOf(node).written.sleepState?.absent)
       this.#coverage.count("reached: the cluster slept without a member");
     if (allAsleep) return "all asleep";
     return leads && !resumed ? "elected" : null;
+  }
+
+  #reviewStore(node: ObservedNode): void {
+    const { id, role, commitIndex } = node;
+    const { written, storage } = diskOf(node);
+    const { store } = storage;
+    require(role === "follower" || written.isComplete, "no campaign before E", () => `node ${id} is ${role}`);
+    require(store.appliedIndex <= commitIndex, "apply what is committed", () =>
+      `node ${id} has applied ${store.appliedIndex} of ${commitIndex}`);
+    this.maps.sample(`node ${id}`, store);
+    if (store.lacksMemory) this.#coverage.count("reached: a node lacked memory");
+    if (store.log.compacted.index > Math.max(node.compactedIndex, written.readableIndex))
+      this.#coverage.count("reached: a log was compacted");
+    node.compactedIndex = store.log.compacted.index;
   }
 
   /**
@@ -127,6 +148,7 @@ export class Oracle {
     node.isFailing = true;
     if (role === "leader" && commitIndex > node.commitIndex)
       this.#committed(node, commitIndex, [node.configuration ?? configuration, configuration]);
+    else this.#applied(node);
   }
 
   #resumed({ id, sleepAtBoot }: ObservedNode, status: Status): void {
@@ -160,7 +182,8 @@ export class Oracle {
     node.commitIndex = commitIndex;
     if (role === "leader") {
       if (isNew && isOlder) this.#coverage.count("reached: a leader committed an older term's entry");
-      const own = log.terms[commitIndex] === term;
+      // A copy proves that its B and its E are committed: see `beginCopy`.
+      const own = log.terms[commitIndex] === term || this.#copies.bounds.has(commitIndex);
       require(own, "commit through the own term", () =>
         `leader ${id} of term ${term} commits ${commitIndex} of term ${log.terms[commitIndex]}`);
     }
@@ -180,7 +203,7 @@ export class Oracle {
 
   #writing(node: ObservedNode, image: Image, written: Written): void {
     const { persist, filled, chains } = written;
-    const { hardState, truncateFrom, snapshot } = persist;
+    const { hardState, truncateFrom, copy, append } = persist;
     const { id } = node;
     const current = image.hardState;
     if (hardState !== null) {
@@ -191,15 +214,15 @@ export class Oracle {
         currentTerm > current.currentTerm || current.votedFor === null || current.votedFor === votedFor;
       require(kept, "single vote", () => `node ${id} changes its vote of term ${currentTerm}`);
     }
-    if (snapshot !== null && this.#snapshots.writing(id, image, written, snapshot) === "compaction")
-      this.#compacting(node, image, snapshot.metadata.index);
-    // The entries that a snapshot replaces are the same, or were never committed.
-    const from = snapshot === null ? truncateFrom : truncateFrom && snapshot.metadata.index + 1;
-    if (from !== null) this.#truncating(node, image, from, (hardState ?? current).currentTerm);
+    if (copy) this.#copies.writing(id, image, copy);
+    require(image.incomingCopy === null || append.length === 0, "half a map takes no entries", () =>
+      `node ${id} does`);
+    if (truncateFrom !== null)
+      this.#truncating(node, image, truncateFrom, (hardState ?? current).currentTerm);
     for (const { chain } of filled) node.everWritten.add(chain);
     this.#configuring(node, image, persist);
     for (const chain of chains) node.everWritten.add(chain);
-    for (const [i, entry] of persist.append.entries()) {
+    for (const [i, entry] of append.entries()) {
       node.lastWritten.set(entryKey(entry.term, entry.index), chains[i] as Chain);
       this.#decisions.written(entry, node.wallNow());
     }
@@ -209,7 +232,9 @@ export class Oracle {
    * Entries count only once they are durable. A leader that woke, wrote an entry, and lost both, sleeps on in
    * its term. It may write another entry in that place, because no node has seen the first.
    */
-  #durable({ id, votes }: ObservedNode, { persist: { hardState, sleep, append }, chains }: Written): void {
+  #durable({ id, votes }: ObservedNode, { persist, chains }: Written): void {
+    const { hardState, sleep, copy, append } = persist;
+    if (copy) this.#copies.durable(id, copy);
     if (sleep !== null && sleep !== "awake") this.sleep.durable(id, sleep);
     if (hardState !== null) votes.set(hardState.currentTerm, hardState.votedFor);
     for (const [i, entry] of append.entries()) this.entries.add(entry, chains[i] as Chain);
@@ -271,8 +296,10 @@ export class Oracle {
     this.#coverage.count("reached: a suffix was truncated");
   }
 
-  /** A node compacts only committed entries, even if it crashes before its status shows that. */
-  #compacting(node: ObservedNode, { log, hardState, configurations }: Image, index: number): void {
+  /** A node applies only committed entries, even if it fails before its status shows that. */
+  #applied(node: ObservedNode): void {
+    const { log, hardState, configurations } = diskOf(node).written;
+    const index = diskOf(node).storage.store.appliedIndex;
     if (!this.commits.committed(node.id, log, node.commitIndex, index)) return;
     this.commits.note(hardState.currentTerm, index);
     const inForce = [

@@ -5,7 +5,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { decodeLogEntry } from "../../../src/core/log/entry-codec.ts";
-import { decodeManifestPage, isManifestKey } from "../../../src/core/log/manifest.ts";
 import { APP_SNAPSHOT_KEY, CONSUMER_PREFIX } from "../../../src/core/log/metadata.ts";
 import type {
   AlterEntry,
@@ -17,10 +16,12 @@ import type {
   SetMetadataEntry,
 } from "../../../src/core/log/types.ts";
 import type { Entry, Index } from "../../../src/core/raft/types.ts";
+import { keyRanges, schema } from "../../../src/core/state-machine/schema.ts";
 import { isDeletable, LATE_LOG } from "../clients/log-names.ts";
 import { decodeBatch } from "../clients/payload.ts";
 import { requireNext } from "./consumers.ts";
 import { Finding, require } from "./finding.ts";
+import { cleanedBy } from "./forgotten.ts";
 import { ReplayedIncarnation } from "./replayed-incarnation.ts";
 import { endOfTime, retains } from "./time-limits.ts";
 import { requireSuccessor } from "./transactions.ts";
@@ -48,7 +49,7 @@ export class Replay {
   readonly names = new Map<string, ReplayedIncarnation[]>();
   /** All batches, by the index of their entries. */
   readonly batches = new Map<number, ReplayedBatch>();
-  /** The tombstones that the manifest has dropped, each with the entry that did so. */
+  /** The tombstones that the cleanup has dropped, each with the entry that did so. */
   readonly dropped = new Map<number, number>();
   readonly #incarnations = new Map<number, ReplayedIncarnation>();
   readonly #committed: (index: number) => Committed;
@@ -154,6 +155,7 @@ export class Replay {
     if ("state" in logged) noteChanges(incarnation, logged.state, madeAt);
     if (logged.kind === "alter") this.#alter(index, incarnation, logged.state);
     if (logged.kind === "metadata") this.#metadata(index, incarnation, logged, madeAt);
+    for (const { log, key } of cleanedBy(logged)) this.#drop(log, key, index);
     if (logged.kind === "archive") this.#archive(index, incarnation, logged);
     return incarnation;
   }
@@ -165,8 +167,6 @@ export class Replay {
     madeAt: number,
   ): void {
     incarnation.metadataEntries.push({ index, key, value, madeAt });
-    if (isManifestKey(key) && value !== null)
-      for (const row of decodeManifestPage(value).dropped) this.#drop(row, index);
     if (key.startsWith(CONSUMER_PREFIX)) requireNext(incarnation, key, index);
     const saved = key === APP_SNAPSHOT_KEY ? incarnation.appSnapshot(index) : null;
     if (saved === null) return;
@@ -179,12 +179,18 @@ export class Replay {
   }
 
   /** Only a tombstone is dropped, and that of a log only once no fork needs the log. */
-  #drop(row: number, index: Index): void {
-    const logged = decodeLogEntry(this.#committed(row).entry.data);
-    const isFree = logged.kind === "delete" && this.#incarnations.get(logged.log)?.isHeldAt(index) === false;
-    require(isFree || (logged.kind === "metadata" && logged.value === null), "forgetting", () =>
-      `entry ${index} drops row ${row}, which is still needed`);
-    this.dropped.set(row, index);
+  #drop(log: Index, freed: string, index: Index): void {
+    const incarnation = this.#incarnations.get(log);
+    const drop = (tombstone: number, isFree: boolean): void => {
+      require(isFree, "forgetting", () => `entry ${index} drops ${freed}, which is still needed`);
+      this.dropped.set(tombstone, index);
+    };
+    if (freed === keyRanges.log(log).from)
+      drop(incarnation?.endedAt ?? 0, incarnation?.isDeleted === true && !incarnation.isHeldAt(index));
+    const last = incarnation?.metadataEntries.findLast(
+      ({ key }) => schema.removals(log).at(key).key === freed,
+    );
+    if (last !== undefined) drop(last.index, last.value === null);
   }
 
   /** Whether the tombstone of an incarnation is dropped as of `index`. */
@@ -258,7 +264,6 @@ export class Replay {
     require(same, "replay", () =>
       `entry ${index} changes ${incarnation.name} otherwise: ${JSON.stringify(state)}`);
     incarnation.state = state;
-    incarnation.stateIndex = index;
   }
 
   #append(
@@ -277,7 +282,7 @@ export class Replay {
       end,
       timestamp,
       bytes: encoded.length,
-      producer: producer?.id ?? null,
+      producer,
     });
   }
 

@@ -1,6 +1,6 @@
 import { APP_SNAPSHOT_KEY, decodeAppSnapshot } from "../../../src/core/log/metadata.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
-import type { AppSnapshot, LogState, Segment } from "../../../src/core/log/types.ts";
+import type { AppSnapshot, LogState, ProducerTuple, Segment } from "../../../src/core/log/types.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
 
 /** An incarnation of a log as one of its entries left it. */
@@ -17,7 +17,7 @@ interface ReplayedBatch {
   readonly end: number;
   readonly timestamp: number;
   readonly bytes: number;
-  readonly producer: string | null;
+  readonly producer: ProducerTuple | null;
 }
 
 interface ReplayedMetadata {
@@ -61,9 +61,8 @@ export class ReplayedIncarnation {
   /** When it began, on the clock of the leader that decided on it. */
   readonly madeAt: number;
   readonly segments: { readonly index: number; readonly segment: Segment }[] = [];
-  /** The state after its newest entry, at `stateIndex`. */
+  /** The state after its newest entry. */
   state: LogState;
-  stateIndex: number;
   timestamp = 0;
   /** The entry that ended it; infinite while it lives. */
   endedAt = Number.POSITIVE_INFINITY;
@@ -77,7 +76,6 @@ export class ReplayedIncarnation {
     this.name = name;
     this.source = source;
     this.state = state;
-    this.stateIndex = id;
     this.records = records;
     source?.forks.push(this);
   }

@@ -1,9 +1,5 @@
 import { type Configuration, membersOf } from "../../../src/core/raft/configuration.ts";
-import type {
-  AppendEntries,
-  AppendEntriesAccepted,
-  AppendEntriesRejected,
-} from "../../../src/core/raft/messages.ts";
+import type { AppendEntries, AppendEntriesAccepted } from "../../../src/core/raft/messages.ts";
 import type { NodeId, SleepState, Term } from "../../../src/core/raft/types.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { entryKey } from "./entries.ts";
@@ -83,7 +79,7 @@ export class SleepRegister {
   }
 
   /** An answer confirms only a round that the leader of its term has sent. */
-  roundAnswered({ from, term, round }: AppendEntriesAccepted | AppendEntriesRejected): void {
+  roundAnswered({ from, term, round }: Pick<AppendEntriesAccepted, "from" | "term" | "round">): void {
     require(round <= (this.#rounds.get(term) ?? 0), "honest round", () =>
       `node ${from} answers round ${round}, which was not sent in term ${term}`);
   }

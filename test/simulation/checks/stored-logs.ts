@@ -1,9 +1,9 @@
 import { endOfName } from "../../../src/core/log/forgotten.ts";
 import type { Index } from "../../../src/core/raft/types.ts";
+import type { MapReads } from "../../../src/core/state-machine/reads.ts";
 import { BlockCache } from "../../../src/node/archive/block-cache.ts";
 import { resultOf } from "../../../src/node/reading/queries.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
-import type { PageResult, PullQuery, Query, QueryResult } from "../../../src/protocol/transport/requests.ts";
+import type { PageQuery, QueryResult } from "../../../src/protocol/transport/requests.ts";
 import type { Bucket } from "../world/bucket.ts";
 import { require } from "./finding.ts";
 import { checkObservation } from "./observations.ts";
@@ -14,13 +14,13 @@ const everything = { recordsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_S
 /** Finds an object of the archive. */
 type Find = (name: string) => Uint8Array | undefined;
 
-/** The result of a query from a node's rows and, for what is archived, from the bucket. */
-function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Index, find: Find): QueryResult {
+/** The result of a query from a node's map and, for what is archived, from the bucket. */
+function readWhole(query: PageQuery, view: MapReads, find: Find): QueryResult {
   const shelf = new BlockCache({
     get: (name, offset, length, done) => done(find(name)?.slice(offset, offset + length) ?? null),
   });
   for (;;) {
-    const result = resultOf(query, storage, upTo, shelf);
+    const result = resultOf(query, view, shelf);
     if (result.kind !== "blocks-missing") return result;
     shelf.fetch(result.locations, {
       tenant: "",
@@ -32,27 +32,8 @@ function readWhole(query: Exclude<Query, PullQuery>, storage: Storage, upTo: Ind
   }
 }
 
-/** All records that a log still has. */
-export function pageOf(name: string, storage: Storage, upTo: Index, find: Find): PageResult {
-  const query = {
-    kind: "page",
-    name,
-    from: { at: "earliest" },
-    until: null,
-    waitMs: 0,
-    ...everything,
-  } as const;
-  const result = readWhole(query, storage, upTo, find);
-  require(result.kind === "page", "storage", () => `${name} gives a ${result.kind}`);
-  return result;
-}
-
-/**
- * The logs in `storage` as of `upTo` must be the result of their entries, which `replay` has seen up to
- * there.
- */
-export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucket: Bucket): void {
-  const view = storage.view(upTo);
+/** The logs in `view` must be the result of their entries up to `upTo`, which `replay` has seen. */
+export function compareLogs(view: MapReads, replay: Replay, upTo: Index, bucket: Bucket): void {
   // An older state of a log may need what was removed since.
   const find: Find = (object) => bucket.objects.get(object) ?? bucket.removed.get(object);
   const living: string[] = [];
@@ -61,7 +42,7 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
     if (incarnation === null) continue;
     const from = { at: "earliest" } as const;
     const query = { kind: "page", name, from, until: null, waitMs: 0, ...everything } as const;
-    const result = readWhole(query, storage, upTo, find);
+    const result = readWhole(query, view, find);
     checkObservation(replay, { name, from, index: upTo, result });
     const { tail = 0, timestamp } = incarnation.at(upTo) ?? {};
     require(endOfName(name, view) === Math.max(tail, incarnation.state.beyond), "storage", () =>
@@ -77,6 +58,23 @@ export function compareLogs(storage: Storage, replay: Replay, upTo: Index, bucke
       require(isRight, "storage", () => `metadata entry ${key} of ${name} is wrong`);
     }
   }
-  const names = storage.names({ prefix: "", after: null, limit: living.length + 1, upTo });
+  const names = view.names({ prefix: "", after: null, limit: living.length + 1 });
   require(String(names) === String(living.sort()), "storage", () => `there are ${names}, not ${living}`);
+}
+
+/**
+ * A retry finds its batch while that is in the map, and the last batch of its producer even if that is
+ * trimmed or archived. `view` and `replay` must be as of the same entry.
+ */
+export function compareProducers(view: MapReads, replay: Replay): void {
+  for (const { id, name, state, batches } of replay.living()) {
+    const lastOf = new Map(batches.map(({ producer, index }) => [producer?.id, index]));
+    for (const { producer, index, end } of batches) {
+      if (producer === null) continue;
+      if (end <= Math.max(state.earliest, state.archived) && lastOf.get(producer.id) !== index) continue;
+      const found = view.batch(id, producer.id, producer.epoch, producer.seq);
+      require(found?.index === index, "storage", () =>
+        `a retry of entry ${index} of ${name} finds ${found?.index}`);
+    }
+  }
 }

@@ -1,9 +1,11 @@
 import { createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
+import { STALLED_AFTER_TIMEOUTS } from "../../../src/core/raft/copy-sender.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Ground } from "../clients/client.ts";
 import { logName } from "../clients/log-names.ts";
 import type { Machine } from "../world/machine.ts";
+import { require } from "./finding.ts";
 import { Replay } from "./replay.ts";
 
 /** No client uses these numbers. */
@@ -15,22 +17,32 @@ const endlessMs = 1e9;
 interface Steps {
   /** Commits a command without the straggler. */
   commit(command: Command): void;
+  /** How far all the others have compacted their logs. */
+  compactedIndex(): number;
   /** Runs the world, with the cluster awake. */
   until(isDone: () => boolean): void;
 }
 
+/** Far more than the logs of these runs keep. */
+const fillersMax = 100;
+
+/** Writes to a log until the others have compacted the entry at `index`. */
+function compactPast(index: number, name: string, { commit, compactedIndex }: Steps): void {
+  for (let i = 0; compactedIndex() < index; i++) {
+    require(i < fillersMax, "a bounded log", () => `entry ${index} is never compacted`);
+    commit({ kind: "metadata", name, key: "filler", value: Uint8Array.of(i), expectedVersion: null });
+  }
+}
+
 /**
- * A member gets a snapshot in two parts, which random faults rarely bring about. Between the parts a log is
- * deleted and created again: the final check of the rows shows whether its first incarnation is gone. A
- * reader that waits at the member must hear what the snapshot brings.
+ * A member's copy is interrupted, and a later one replaces it, which random faults rarely bring about. In
+ * between, a log is deleted and created again: the final check of the keys shows whether its first
+ * incarnation is gone. A reader that waits at the member must hear what the copy brings.
  */
-export function straggle({ world, network }: Ground, straggler: Machine, { commit, until }: Steps): void {
+export function straggle({ world, network }: Ground, straggler: Machine, steps: Steps): void {
+  const { commit, until } = steps;
   const { commits } = world.oracle;
-  const write = (name: string, count: number): void => {
-    for (let i = 0; i < count; i++)
-      commit({ kind: "metadata", name, key: String(i), value: Uint8Array.of(i), expectedVersion: null });
-  };
-  const compact = (): void => write(filler, 2 * world.plan.options.trailingEntries + 2);
+  const compact = (): void => compactPast(commits.last, filler, steps);
   const catchUp = (index: number): void => {
     network.joinAll();
     until(() => (straggler.status?.commitIndex ?? 0) >= index);
@@ -52,13 +64,17 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
 
   network.cutOff(straggler.id);
   commit(createCommand(recreated));
-  write(recreated, 1);
+  commit({ kind: "metadata", name: recreated, key: "0", value: Uint8Array.of(0), expectedVersion: null });
   const firstPart = commits.last;
   for (const name of [watched, recreated]) commit({ kind: "close", name, producer: null });
   compact();
-  catchUp(firstPart);
+  network.joinAll();
+  const { written } = straggler.disk;
+  until(() => Boolean(written.incomingCopy?.next) || written.log.lastIndex >= firstPart);
 
   network.cutOff(straggler.id);
+  const unpinnedAt = world.scheduler.now + STALLED_AFTER_TIMEOUTS * world.plan.options.electionTimeoutMs;
+  until(() => world.scheduler.now > unpinnedAt);
   commit({ kind: "delete", name: recreated });
   commit(createCommand(recreated));
   compact();
@@ -70,18 +86,12 @@ export function straggle({ world, network }: Ground, straggler: Machine, { commi
  * A member is away while a log and a key are removed, and until their tombstones are gone. The final checks
  * show whether either has come back.
  */
-export function missTombstones(
-  { world, network }: Ground,
-  straggler: Machine,
-  { commit, until }: Steps,
-): void {
+export function missTombstones({ world, network }: Ground, straggler: Machine, steps: Steps): void {
+  const { commit, until } = steps;
   const { commits, committed } = world.oracle;
   const [deleted, kept] = [logName("forked", 103), logName("forked", 104)];
   const set = (key: string, value: Uint8Array | null): void =>
     commit({ kind: "metadata", name: kept, key, value, expectedVersion: null });
-  const compact = (): void => {
-    for (let i = 0; i < 2 * world.plan.options.trailingEntries + 2; i++) set("filler", Uint8Array.of(i));
-  };
   const catchUp = (index: number): void => until(() => (straggler.status?.commitIndex ?? 0) >= index);
 
   for (const name of [deleted, kept]) commit(createCommand(name));
@@ -91,13 +101,12 @@ export function missTombstones(
   network.cutOff(straggler.id);
   set("removed", null);
   commit({ kind: "delete", name: deleted });
-  compact();
   const replay = new Replay(committed);
   until(() => {
     replay.advance(commits.last);
     return replay.dropped.has(replay.incarnation(deleted)?.endedAt ?? 0);
   });
-  compact();
+  compactPast(commits.last, kept, steps);
   network.joinAll();
   catchUp(commits.last);
 }

@@ -8,7 +8,7 @@ import { require } from "./finding.ts";
 interface Stillness {
   readonly sleep: SleepState | null;
   readonly deeds: number;
-  /** What it wrote for consensus. It may still remove obsolete rows. */
+  /** What it wrote for consensus. It may still take a checkpoint. */
   readonly persisted: number;
 }
 
@@ -66,11 +66,11 @@ export class Watch {
   }
 
   /** A node that woke must go on by itself, even if nothing else arrives. */
-  #requireDriven({ asleep, lastIndex, configuration: { voters } }: Status): void {
+  #requireDriven({ asleep, configuration: { voters } }: Status): void {
     if (asleep) this.hasAlarm = false;
     if (asleep || this.hasAlarm || this.timers.size > 0) return;
-    const { hardState, snapshot } = this.#disk.written;
-    const canLead = voters.includes(this.#id) && !hardState.isRemoved && lastIndex >= snapshot.readableIndex;
+    const { hardState, isComplete } = this.#disk.written;
+    const canLead = voters.includes(this.#id) && !hardState.isRemoved && isComplete;
     require(!canLead || voters.length === 1, "driven", () =>
       `node ${this.#id} is awake without an alarm or a timer`);
   }

@@ -1,7 +1,7 @@
 import { appendCommand, createCommand } from "../../../src/core/log/state.ts";
 import type { Command } from "../../../src/core/log/types.ts";
 import type { Answer } from "../../../src/protocol/transport/requests.ts";
-import type { Ground } from "./client.ts";
+import { type Ground, outcomeOf } from "./client.ts";
 import type { LogHistory } from "./history.ts";
 import { LogUser } from "./log-user.ts";
 import { encodeBatch } from "./payload.ts";
@@ -13,10 +13,19 @@ const batchesMin = 12;
 export class Filler extends LogUser {
   readonly #log: LogHistory;
   #isFull = false;
+  /** Whether an append has just succeeded. */
+  #isFilling = false;
 
   constructor(ground: Ground, log: LogHistory) {
     super(ground);
     this.#log = log;
+  }
+
+  /** It doesn't think between its appends, or few runs would last until the storage is full. */
+  override start(): void {
+    if (this.#isFilling && !this.ground.world.healed) this.act();
+    else super.start();
+    this.#isFilling = false;
   }
 
   protected act(): void {
@@ -42,11 +51,12 @@ export class Filler extends LogUser {
     const records = histories.newRecords(1);
     const open = histories.invoke(this.#log, records, null);
     const bytesMax = world.plan.options.storageBytesMax / batchesMin;
-    const batch = { count: 1, records: encodeBatch(records, world.random, bytesMax) };
+    const batch = { count: 1, records: encodeBatch(records, world.random, bytesMax, bytesMax * 0.75) };
     // Each of its own, as of many clients that append once.
     const producer = { id: `filler-${records[0]}`, epoch: 0, seq: 0 };
     this.command(this.#log, appendCommand(this.#log.name, batch, { producer }), (answer) => {
       this.#answered(answer);
+      this.#isFilling = outcomeOf(answer).kind === "appended";
       this.appended(this.#log, open, answer);
     });
   }
@@ -54,5 +64,6 @@ export class Filler extends LogUser {
   #answered(answer: Answer): void {
     if (answer.kind === "failure") this.#isFull ||= answer.reason === "storage-full";
     else this.#isFull = false;
+    if (this.#isFull) this.ground.world.coverage.count("reached: the storage was full");
   }
 }

@@ -10,10 +10,11 @@ export function encodeBatch(
   records: readonly number[],
   random: Random,
   paddingMax = paddingBytesMax,
+  paddingMin = 0,
 ): Uint8Array {
   return encodeRecords(
     records.map((record) => {
-      const value = new Uint8Array(numberBytes + random.below(paddingMax + 1));
+      const value = new Uint8Array(numberBytes + paddingMin + random.below(paddingMax - paddingMin + 1));
       new DataView(value.buffer).setUint32(0, record);
       return { format: "binary", headers: [], value };
     }),

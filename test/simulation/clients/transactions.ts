@@ -5,7 +5,6 @@
 
 import { decide } from "../../../src/core/log/decide.ts";
 import type { LogEntry } from "../../../src/core/log/types.ts";
-import { ROW_BYTES } from "../../../src/node/storage/row.ts";
 import type { MemberDeps } from "../../../src/node/wiring.ts";
 import { require } from "../checks/finding.ts";
 import type { BaseMachine } from "../world/base-machine.ts";
@@ -36,7 +35,7 @@ function transact(deps: MemberDeps, random: Random): void {
   const drawn = Array.from({ length: 1 + random.below(entriesMax) }, () => `log-${random.below(3)}`);
   const names = drawn.filter((name) => {
     const entry = drawEntry(deps, name, random);
-    return entry !== null && storageLimit.takes(entry, entriesMax * (ROW_BYTES + valueBytesMax), logs);
+    return entry !== null && storageLimit.takes(entry, entriesMax * (300 + valueBytesMax), logs);
   });
   deps.transaction(() => {
     for (const [at, name] of names.entries()) {
@@ -48,10 +47,7 @@ function transact(deps: MemberDeps, random: Random): void {
   });
 }
 
-/**
- * An entry that sets metadata, or null if this shard has no such log. The decision reads rows, which makes
- * the leader write the entries before. There are few keys, so garbage collection leaves gaps in transactions.
- */
+/** An entry that sets metadata, or null if this shard has no such log. */
 function drawEntry({ raft, splits, logs, host }: MemberDeps, name: string, random: Random): LogEntry | null {
   const key = `transaction-${random.below(4)}`;
   const value = new Uint8Array(random.below(valueBytesMax));

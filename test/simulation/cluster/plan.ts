@@ -41,14 +41,12 @@ export function drawClusterPlan(seed: number): SplitPlan {
       appendBytesMax: random.chance(0.2) ? 400 : appendBytesMax,
       uncommittedBytesMax: random.chance(0.15) ? 1_500 : uncommittedBytesMax,
       discovery: {
-        rowsMax: random.pick([3, discovery.rowsMax]),
+        keysMax: random.pick([3, discovery.keysMax]),
         queuedMax: random.chance(0.2) ? 2 : discovery.queuedMax,
         ...random.pick([
           { loadedMax: 4, loadedBytesMax: 10_000, timersMax: 8 },
           { loadedMax, loadedBytesMax, timersMax },
         ]),
-        progressBytesMax: random.pick([0, 100, discovery.progressBytesMax]),
-        checkpointRows: random.pick([4, 4, 16, discovery.checkpointRows]),
       },
     },
   };
@@ -67,11 +65,13 @@ function drawPlainPlan(seed: number): SplitPlan {
     random.chance(chance) ? timeoutMs * timeouts * (0.5 + random.float()) : 0;
   const nodes = random.pick([1, 3, 3, 3, 3, 3, 3, 3, 3, 5]);
   const { network, disk, clock, nemesis, clients, options } = plan;
+  // A real client's batch alone could fill the smallest pin, or need hundreds of chunks.
+  const store = { ...options.store, chunkBytes: 8 * options.store.chunkBytes, pinBytesMax: 400_000 };
   return {
     ...plan,
     nodes,
     regions: regions.slice(0, nodes),
-    options: { ...production, archive: options.archive, trailingEntries: random.pick([3, 10_000]) },
+    options: { ...production, archive: options.archive, store },
     network: { ...network, loss: network.loss / 6, slow: network.slow / 2, timeoutMs },
     disk: { ...disk, syncMsMax: random.pick([1, 20]), stall: disk.stall / 2 },
     // A node that nobody calls depends on its alarm alone.

@@ -1,8 +1,9 @@
 /** A small state machine. A command is a list of changes, and several commands can form a transaction. */
 
+import type { MapChange } from "../../../src/core/log/map-change.ts";
 import { pack, toList, toText, unpack } from "../../../src/core/log/packed.ts";
+import type { KeyValue } from "../../../src/core/map/keys.ts";
 import type { Entry } from "../../../src/core/raft/types.ts";
-import type { KeyValue, MapChange } from "../../../src/node/store/keys.ts";
 import type { StateMachine } from "../../../src/node/store/store.ts";
 import type { CopyWorld } from "./plan.ts";
 
@@ -44,9 +45,12 @@ export type PlainMap = ReadonlyMap<string, string>;
 export const plainMapOf = (items: Iterable<KeyValue>): PlainMap =>
   new Map(Array.from(items, ([key, value]) => [key, decoder.decode(value)]));
 
-export function afterEntry(before: PlainMap, entry: Entry): PlainMap {
+export const afterEntry = (before: PlainMap, entry: Entry): PlainMap =>
+  afterChanges(before, changesOf(entry));
+
+export function afterChanges(before: PlainMap, changes: readonly MapChange[]): PlainMap {
   const map = new Map(before);
-  for (const change of changesOf(entry)) {
+  for (const change of changes) {
     if (change.kind === "put") map.set(change.key, decoder.decode(change.value));
     else if (change.kind === "delete") map.delete(change.key);
     else for (const key of map.keys()) if (change.from <= key && key < change.until) map.delete(key);

@@ -7,13 +7,14 @@ import { mayTrail, type Persist } from "../../../src/core/raft/ready.ts";
 import type { IndexedConfiguration } from "../../../src/core/raft/state.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { faultyAnswers } from "../../../src/node/damaged.ts";
-import type { Binding } from "../../../src/node/storage/database.ts";
+import type { Binding } from "../../../src/node/store/database.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { RaftStore } from "../../../src/node/store/raft-store.ts";
 import { isRead, type Rows } from "../../node/storage/node-database.ts";
 import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
-import { DiskFault, UnsyncedDisk } from "../world/base-disk.ts";
+import { UnsyncedDisk } from "../world/base-disk.ts";
 import { DiskFaults } from "../world/disk-faults.ts";
+import { DiskFault } from "../world/instance-storage.ts";
 import { OutputGate } from "../world/output-gate.ts";
 import type { Timer } from "../world/scheduler.ts";
 import { machine } from "./commands.ts";
@@ -177,7 +178,7 @@ export class CopyMachine {
 
   #write({ raft, storage }: Running, persist: Persist): void {
     storage.write(persist);
-    if (raft.state.sleepState !== null) storage.store.prepareSleep();
+    if (raft.state.sleepState !== null) storage.prepareSleep();
     if (!mayTrail(persist)) this.#awaitedUnit = this.#disk.unit;
     this.#sync(raft);
   }
@@ -208,7 +209,7 @@ export class CopyMachine {
         storage.commit(raft.state.commitIndex);
         hasMore = true;
         for (let left = random.between(1, 8); left > 0 && hasMore; left -= 1) {
-          hasMore = storage.step(raft, this.#now, plan.areErasuresOverdue);
+          hasMore = storage.step(raft, this.#now, plan.areErasuresOverdue ? "nobody" : "members-up");
           this.#takeEffects(running);
         }
       });

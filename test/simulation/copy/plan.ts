@@ -1,8 +1,7 @@
 /** What a seed decides. The network and the disks are those of the simulation of one shard. */
 
 import type { Options } from "../../../src/core/raft/types.ts";
-import type { MemoryLimits } from "../../../src/node/store/memory.ts";
-import { defaultRaftStoreOptions, type RaftStoreOptions } from "../../../src/node/store/raft-store.ts";
+import { defaultStoreOptions, type StoreOptions } from "../../../src/core/store-options.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import type { Plan } from "../world/plan.ts";
 import { Random } from "../world/random.ts";
@@ -14,8 +13,7 @@ export const TIMEOUT_MS = 100;
 /** `…EveryMs` are means, 0 for never. */
 export interface CopyPlan extends Plan {
   readonly raft: Options;
-  readonly store: RaftStoreOptions;
-  readonly memory: MemoryLimits;
+  readonly store: StoreOptions;
   /** How many different keys there are. */
   readonly keys: number;
   readonly writeEveryMs: number;
@@ -55,7 +53,7 @@ export function drawCopyPlan(seed: number): CopyPlan {
       uncommittedBytesMax: 2_000,
     },
     store: {
-      ...defaultRaftStoreOptions,
+      ...defaultStoreOptions,
       pageBytes: random.pick([120, 400]),
       stepBytes: random.pick([400, 2_000]),
       rowBytes: random.pick([300, 100_000]),

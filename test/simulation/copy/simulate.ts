@@ -7,7 +7,7 @@
 
 import { isJoint } from "../../../src/core/raft/configuration.ts";
 import { InvariantError } from "../../../src/core/raft/types.ts";
-import { StorageError } from "../../../src/node/storage/contract.ts";
+import { StorageError } from "../../../src/node/store/errors.ts";
 import { Finding, require } from "../checks/finding.ts";
 import type { Run } from "../summary.ts";
 import { Random } from "../world/random.ts";
@@ -46,7 +46,7 @@ function attempt(run: () => void): string | null {
 const isScanning = ({ running }: CopyMachine): boolean => Boolean(running?.raft.state.incomingCopy);
 
 const hasApplied = ({ running }: CopyMachine, index: number): boolean =>
-  running !== null && running.storage.map !== null && running.storage.store.appliedIndex >= index;
+  running !== null && running.storage.map !== null && running.storage.appliedIndex >= index;
 
 function play(world: CopyWorld, events: number): void {
   const { scheduler } = world;
@@ -105,9 +105,9 @@ function comeToRest(cluster: CopyCluster): void {
   });
   for (const member of cluster.members) {
     member.running?.watch.compare();
-    member.cycle(({ storage }) => storage.store.requestErasure());
+    member.cycle(({ storage }) => storage.requestErasure());
   }
   until(cluster, "no pin holds an erasure back", () =>
-    cluster.members.every(({ running }) => running?.storage.store.isErasing === false),
+    cluster.members.every(({ running }) => running?.storage.isErasing === false),
   );
 }

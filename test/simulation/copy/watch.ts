@@ -1,12 +1,12 @@
 /** Checks one node from a start to a crash, and counts the cases that it reaches. Throws `Finding`. */
 
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { isJoint } from "../../../src/core/raft/configuration.ts";
 import { SCAN_START } from "../../../src/core/raft/copy.ts";
 import { STALLED_AFTER_TIMEOUTS } from "../../../src/core/raft/copy-sender.ts";
 import type { CopyChunk, Message } from "../../../src/core/raft/messages.ts";
 import type { Leader, State } from "../../../src/core/raft/state.ts";
 import { type NodeId, toIndex } from "../../../src/core/raft/types.ts";
-import { AFTER_KEYS } from "../../../src/node/store/keys.ts";
 import type { RaftStore } from "../../../src/node/store/raft-store.ts";
 import { require } from "../checks/finding.ts";
 import { plainMapOf } from "./commands.ts";
@@ -39,7 +39,7 @@ export class CopyWatch {
     this.#state = state;
     this.#storage = storage;
     const { incomingCopy: copy, map } = state;
-    this.#reached("a restart while the old map is dropped", copy?.next === SCAN_START && !map?.isEmpty());
+    this.#reached("a restart while the old map is dropped", copy?.next === SCAN_START && !map.isEmpty());
     this.#reached("a restart during the scan", copy !== null && copy.next !== SCAN_START);
     this.#reached("a restart between B and E", copy === null && storage.map === null);
   }
@@ -52,23 +52,23 @@ export class CopyWatch {
       this.#checkPins(role);
     } else this.#pins.clear();
     const from = toIndex(Math.max(this.#checkedCommit, snapshot.index) + 1);
-    if (from <= commitIndex) this.#oracle.commits(id, this.#storage.store.log.entries(from, commitIndex));
+    if (from <= commitIndex) this.#oracle.commits(id, this.#storage.log.entries(from, commitIndex));
     this.#checkedCommit = commitIndex;
     if (this.#storage.map === null) this.#compareAt = 0;
-    else if (this.#storage.store.appliedIndex >= this.#compareAt) this.compare();
+    else if (this.#storage.appliedIndex >= this.#compareAt) this.compare();
   }
 
   /** Compares the map and the configuration with the true ones. */
   compare(): void {
     const { id, base, configurationIndex } = this.#state;
-    const { map, store } = this.#storage;
+    const { map, appliedIndex } = this.#storage;
     require(map !== null, "equal maps", () => `n${id} has none`);
-    this.#oracle.shows(`n${id}`, store.appliedIndex, plainMapOf(map.scan("", AFTER_KEYS)));
+    this.#oracle.shows(`n${id}`, appliedIndex, plainMapOf(map.scan("", AFTER_KEYS)));
     const missed = this.#oracle.committed
-      .slice(Math.max(base.index, configurationIndex), store.appliedIndex)
+      .slice(Math.max(base.index, configurationIndex), appliedIndex)
       .find(({ kind }) => kind === "configuration");
     require(missed === undefined, "equal members", () => `n${id} has missed entry ${missed?.index}`);
-    this.#compareAt = store.appliedIndex + COMPARE_EVERY;
+    this.#compareAt = appliedIndex + COMPARE_EVERY;
   }
 
   #checkPins({ peers }: Leader): void {
@@ -89,7 +89,7 @@ export class CopyWatch {
 
   /** The leader has admitted a command. */
   admits({ peers }: Leader): void {
-    const { log } = this.#storage.store;
+    const { log } = this.#storage;
     for (const { copy } of peers.values()) {
       const pinned = copy === null ? [] : [...log.entries(toIndex(copy.baseIndex + 1), log.lastIndex)];
       const bytes = pinned.reduce((sum, { data }) => sum + data.length, 0);

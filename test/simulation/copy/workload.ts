@@ -1,20 +1,18 @@
 /** Those who use the shard: writers, an operator, erasures and backups. They go on when the faults end. */
 
-import { SCAN_START } from "../../../src/core/raft/copy.ts";
+import { copyStart, decodeChanges, isCopyStart } from "../../../src/core/backup/changes.ts";
 import type { Raft } from "../../../src/core/raft/raft.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
-import { itemsOfChunk } from "../../../src/node/store/chunks.ts";
-import type { KeyValue } from "../../../src/node/store/keys.ts";
-import type { PulledCopy } from "../../../src/node/store/pulled-copy.ts";
+import { backupPart } from "../../../src/node/backup.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { repeat, strikes } from "../world/world.ts";
 import type { CopyCluster } from "./cluster.ts";
-import { afterEntry, drawTransaction, plainMapOf } from "./commands.ts";
+import { afterChanges, drawTransaction, machine, plainMapOf } from "./commands.ts";
 import type { CopyMachine } from "./machine.ts";
 import { TIMEOUT_MS } from "./plan.ts";
 
 export class CopyWorkload {
-  /** The E of the last backup that ended. */
+  /** The index of the last backup that ended. */
   backedUp = 0;
   wantsBackup = false;
   readonly #cluster: CopyCluster;
@@ -56,9 +54,7 @@ export class CopyWorkload {
   #erase(): void {
     const { world, members, leaders } = this.#cluster;
     if (this.#isQuiet) return;
-    world.random
-      .pick([...members, ...leaders, ...leaders])
-      .cycle(({ storage }) => storage.store.requestErasure());
+    world.random.pick([...members, ...leaders, ...leaders]).cycle(({ storage }) => storage.requestErasure());
   }
 
   #atLeaders(act: (raft: Raft) => void): void {
@@ -91,53 +87,44 @@ export class CopyWorkload {
     for (const _ of add) this.#cluster.hire({ configuration: raft.state.configuration, index: begun.index });
   }
 
-  /** Each step is one call to a node. Only a leader promises that a copy ends, so the last ones go there. */
+  /** Each step is one call to a node. */
   *#backUpForEver(): Generator<void> {
     const { world } = this.#cluster;
     for (; ; yield) {
       if (this.#isQuiet || !(world.plan.hasBackups || this.wantsBackup)) continue;
-      const source = world.healed ? this.#cluster.leaders[0] : world.random.pick(this.#cluster.members);
-      if (source !== undefined) yield* this.#backUp(source);
+      yield* this.#backUp();
       for (let pause = world.healed ? 0 : world.random.below(20); pause > 0; pause -= 1) yield;
     }
   }
 
-  *#backUp(source: CopyMachine): Generator<void> {
-    const { world } = this.#cluster;
-    const { running } = source;
-    const copy = running?.storage.openCopy(world.scheduler.now);
-    if (copy === null) world.coverage.count("reached: a backup is refused before E");
-    if (!copy) return;
-    // An empty cycle lets the node set its alarm, and go on with work that has waited for the pin.
-    source.cycle(() => {});
-    for (const _ of this.#pull(copy)) {
-      yield;
-      if (source.running !== running || strikes(world, 0.02, "a backup's reader vanishes")) return;
-    }
-    world.coverage.count(`reached: a backup ${copy.isClosed ? "loses its pin" : "ends"}`);
-    copy.close();
-    source.cycle(() => {});
-  }
-
-  *#pull(copy: PulledCopy): Generator<void> {
+  /** During the faults, it often goes on at another member. Afterwards it reads faster than writers write. */
+  *#backUp(): Generator<void> {
     const { world, oracle } = this.#cluster;
-    const items: KeyValue[] = [];
-    let end = copy.baseIndex;
-    for (let start: string | null = SCAN_START; start !== null; yield) {
-      const chunk = copy.chunkAt(start, world.scheduler.now);
-      if (chunk === null) return;
-      items.push(...itemsOfChunk(chunk.data));
-      start = chunk.next;
-      end = chunk.asOf;
+    let [from, map] = [copyStart, plainMapOf([])];
+    let source: CopyMachine | undefined;
+    for (; !strikes(world, 0.02, "a backup's reader vanishes"); yield) {
+      if (world.healed) [source] = this.#cluster.leaders;
+      else if (!source || world.random.chance(0.3)) source = world.random.pick(this.#cluster.members);
+      if (!source?.running) continue;
+      const { storage } = source.running;
+      const { appliedIndex } = storage;
+      const bytesMax = world.healed ? 1_000 : world.random.pick([200, 2_000]);
+      const part = backupPart(storage, { from, bytesMax }, world.scheduler.now, machine.apply);
+      if (part === null) {
+        world.coverage.count("reached: a backup is refused before E");
+        continue;
+      }
+      // An empty cycle lets the node set its alarm for the pin.
+      source.cycle(() => {});
+      const { changes } = part;
+      if (isCopyStart(changes.from) && !isCopyStart(from))
+        world.coverage.count("reached: a backup loses its pin");
+      [from, map] = [changes.to, afterChanges(map, decodeChanges(changes.data))];
+      if (from.key !== null || from.index < appliedIndex) continue;
+      oracle.shows("a backup", from.index, map);
+      world.coverage.count("reached: a backup ends");
+      this.backedUp = from.index;
+      return;
     }
-    let map = plainMapOf(items);
-    for (let index = copy.baseIndex; index < end; yield) {
-      const entries = copy.entriesAfter(index, world.scheduler.now);
-      if (entries === null) return;
-      map = entries.filter((entry) => entry.index <= end).reduce(afterEntry, map);
-      index = entries.at(-1)?.index ?? index;
-    }
-    oracle.shows("a backup", end, map);
-    this.backedUp = end;
   }
 }

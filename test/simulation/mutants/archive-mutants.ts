@@ -3,7 +3,7 @@ import { hasForks, hasSegments, type Mutant } from "./mutant.ts";
 /** Faults in the archive: in what is written there, what an entry says of it, and what is removed. */
 export const archiveMutants: readonly Mutant[] = [
   {
-    name: "rows go before their segment is durable",
+    name: "batches go before their segment is durable",
     file: "src/node/archive/archiver.ts",
     original: "() => this.#verify(log, segment, 0, 0));",
     fault: "() => this.#deps.enter(() => this.#commit(log, segment)));",
@@ -49,28 +49,18 @@ export const archiveMutants: readonly Mutant[] = [
     fault: "return bytes.length === length || crc32c(bytes) === checksum;",
   },
   {
-    name: "archived rows stay",
-    file: "src/node/storage/garbage.ts",
-    original: "removed += removeArchived(pass, log, rowsMax - removed);",
-    fault: "removed += 0;",
-  },
-  {
     name: "a producer is forgotten when its last batch is archived",
-    file: "src/node/storage/garbage.ts",
-    original: "producersBefore: 0 }",
-    fault: "producersBefore: Number.POSITIVE_INFINITY }",
-  },
-  {
-    name: "a producer's first batch is remembered, not its last one",
-    file: "src/node/storage/sqlite-garbage.ts",
-    original: "if (!later || compareTuples(later, row) <= 0)",
-    fault: "if (row.producer_seq === 0)",
+    suits: (plan) => hasSegments(plan) && plan.options.forgetting.afterMs === 0,
+    file: "src/core/state-machine/cleanup.ts",
+    original: "isLast ? isForgotten(batch, byLog) :",
+    fault: "isLast ? batch.start < state.archived :",
   },
   {
     name: "a trimmed segment stays",
-    file: "src/node/storage/garbage.ts",
-    original: "removed += rows.removeSegments(range, rowsMax - removed);",
-    fault: "removed += 0;",
+    suits: (plan) => hasSegments(plan) && hasForks(plan),
+    file: "src/core/state-machine/derived.ts",
+    original: "if (state.archived > state.start) yield",
+    fault: "if (first === Infinity) yield",
   },
   {
     name: "what a leader leaves behind in the archive stays",

@@ -1,10 +1,11 @@
 import { ending, feature, type HandlerMutant } from "./handler-mutants.ts";
+import type { TestedMutant } from "./mutant.ts";
 
 /** Known faults of state, calls and timers. */
 export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a call is answered before its result is committed",
-    file: "src/node/handlers/calls.ts",
+    file: "src/node/handlers/requests/calls.ts",
     original: "if (index > deps.raft.state.commitIndex) return;",
     fault: "",
   },
@@ -21,10 +22,10 @@ export const bankMutants: readonly HandlerMutant[] = [
     fault: "call.isOver = true; this.#state?.save(context.state);",
   },
   {
-    name: "bank: older results are lost",
-    file: "src/node/handlers/app-state.ts",
-    original: "writeResults(store, log, appKeys.results(handler, last.seq), results);",
-    fault: "",
+    name: "bank: a job stores only its last result",
+    file: "src/node/handlers/stored/app-state.ts",
+    original: "for (const result of results)",
+    fault: "for (const result of results.slice(-1))",
   },
   {
     name: "bank: a replay applies records to a state again",
@@ -34,7 +35,7 @@ export const bankMutants: readonly HandlerMutant[] = [
     needs: feature("replays of the bank"),
     also: [
       {
-        file: "src/node/handlers/operations.ts",
+        file: "src/node/handlers/requests/operations.ts",
         original: "skipsFailure(from, cursor, source)",
         fault: "true",
       },
@@ -53,15 +54,28 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a timer fires early",
-    file: "src/node/handlers/timers.ts",
+    file: "src/node/handlers/outputs/timers.ts",
     original: "timeIn(due) <= now",
     fault: "timeIn(due) <= now + 200",
   },
   {
     name: "bank: a timer for another shard has no producer",
-    file: "src/node/handlers/timers.ts",
+    file: "src/node/handlers/outputs/timers.ts",
     original: "output.log === log ? null :",
     fault: "true ? null :",
+  },
+  {
+    name: "bank: a timer that has fired stays in the index of outputs",
+    file: "src/core/state-machine/waiting-outputs.ts",
+    original: "if (!after.has(target))",
+    fault: "if (!after.has(target) && parsed.kind !== 'timer')",
+  },
+  {
+    name: "bank: an erasure does not read the index of outputs",
+    file: "src/node/handlers/requests/erasure.ts",
+    original: "yield { key, position: OTHER_LOGS };",
+    fault: ";",
+    needs: (plan) => feature("erasures")(plan) && feature("refusals")(plan),
   },
   {
     name: "bank: code without state gets records",
@@ -71,7 +85,7 @@ export const bankMutants: readonly HandlerMutant[] = [
     needs: feature("deployments"),
     also: [
       {
-        file: "src/node/handlers/scheduler.ts",
+        file: "src/node/handlers/turns/scheduler.ts",
         original: "hasState !== this.handler.hasState",
         fault: "false",
       },
@@ -93,7 +107,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a trim passes a state without being forced",
-    file: "src/node/handlers/retention.ts",
+    file: "src/node/handlers/cursors/retention.ts",
     original: "force ? null :",
     fault: "true ? null :",
     needs: feature("trims"),
@@ -127,16 +141,36 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a set ignores its revision",
-    file: "src/node/handlers/states.ts",
+    file: "src/node/handlers/requests/states.ts",
     original: "before.revision !== request.revision",
     fault: "false",
     needs: feature("corrections"),
   },
   {
     name: "bank: a set is overwritten by a job in flight",
-    file: "src/node/handlers/states.ts",
+    file: "src/node/handlers/requests/states.ts",
     original: "cursors.move(item, { ...item.cursor, retry: null });",
     fault: "cursors.wake(item);",
     needs: feature("corrections"),
+  },
+];
+
+/** Known faults in the expiry of results. They only change the cost, so no simulation notices them. */
+export const expiryMutants: readonly TestedMutant[] = [
+  {
+    name: "results: each expires in a cycle of its own",
+    file: "src/node/handlers/stored/app-state.ts",
+    original: "storage.hasUnwritten",
+    fault: "true",
+    tests: "test/node/handlers/state.test.ts",
+    named: "writes anyway",
+  },
+  {
+    name: "results: overdue ones still wait for another write",
+    file: "src/node/handlers/stored/app-state.ts",
+    original: ": EXPIRY_DELAY_MS",
+    fault: ": Infinity",
+    tests: "test/node/handlers/state.test.ts",
+    named: "overdue",
   },
 ];

@@ -51,8 +51,8 @@ export const copyMutants: readonly Mutant[] = [
   {
     name: "copy, rule 3: a restart forgets the copy",
     file: "src/core/raft/boot.ts",
-    original: "    incomingCopy,\n",
-    fault: "    incomingCopy: null,\n",
+    original: "    ...given,\n",
+    fault: "    ...given,\n    incomingCopy: null,\n",
   },
   {
     name: "copy, rule 3: a chunk and its progress are two writes",
@@ -63,7 +63,7 @@ export const copyMutants: readonly Mutant[] = [
   {
     name: "copy, rule 3: chunks mix with the old map",
     file: receiver,
-    original: " && !map.isEmpty()",
+    original: " && !state.map.isEmpty()",
     fault: " && false",
   },
   {
@@ -87,7 +87,7 @@ export const copyMutants: readonly Mutant[] = [
   {
     name: "copy, rule 4: the base is not committed",
     file: "src/core/raft/answers.ts",
-    original: "beginCopy(state, progress, state.map.appliedIndex(),",
+    original: "beginCopy(state, progress, state.map.baseIndex(),",
     fault: "beginCopy(state, progress, state.lastIndex,",
   },
   {
@@ -104,21 +104,27 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 4: a receiver gives a backup before E",
-    file: raftStore,
-    original: "    if (this.map === null) return null;\n",
+    file: "src/node/backup.ts",
+    original: "const { log, map, appliedIndex } = store;",
+    fault: "const { log, appliedIndex } = store, map = store.baseMap ?? { scan: () => [] };",
+  },
+  {
+    name: "copy, rule 4: a backup goes on although its source has dropped the log",
+    file: "src/node/backup.ts",
+    original: "source.compactedIndex <= from.index && ",
     fault: "",
   },
   {
-    name: "copy, rule 4: a backup goes on while its source drops the map",
-    file: raftStore,
-    original: "    for (const copy of this.#pulled) copy.close();\n",
-    fault: "",
+    name: "copy, rule 4: a backup that begins again keeps its old keys",
+    file: "src/node/backup.ts",
+    original: "if (isCopyStart(from)) this.#changes.push",
+    fault: "if (false) this.#changes.push",
   },
   {
     name: "copy, rule 5: a copy does not pin the log",
     file: raftStore,
-    original: "[...sent, ...this.#openCopies]",
-    fault: "this.#openCopies",
+    original: "sent.map(({ baseIndex }) => baseIndex)",
+    fault: "[]",
   },
   {
     name: "copy, rule 5: a pin has no limit on bytes",
@@ -134,8 +140,8 @@ export const copyMutants: readonly Mutant[] = [
   },
   {
     name: "copy, rule 5: a backup's pin never expires",
-    file: raftStore,
-    original: " || now >= copy.expiresAt",
+    file: "src/node/store/backup-pins.ts",
+    original: "now < expiresAt && ",
     fault: "",
   },
 ];
@@ -225,10 +231,18 @@ export const testedCopyMutants: readonly TestedMutant[] = [
     named: "before the shard sleeps",
   },
   {
-    name: "copy, rule 5: a leader drops a full pin, so a backup never ends",
+    name: "copy, rule 5: a backup does not pin the log",
     file: raftStore,
-    original: 'state.role.name !== "leader" && this.#isFull',
-    fault: "this.#isFull",
+    original: "this.#backups.index, ",
+    fault: "",
+    tests,
+    named: "gets further",
+  },
+  {
+    name: "copy, rule 5: a backup's pin has no limit on bytes",
+    file: "src/node/store/backup-pins.ts",
+    original: " && !isTooFarBehind(index)",
+    fault: "",
     tests,
     named: "that is full",
   },

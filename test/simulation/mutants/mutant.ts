@@ -30,12 +30,12 @@ export const isLively = ({ network, options, clients }: Plan): boolean =>
 
 export const hasForks = (plan: Plan): boolean => isLively(plan) && plan.clients.forkers > 1;
 
-/** Whether nodes get snapshots, in many chunks. */
-export const hasSnapshots = (plan: Plan): boolean =>
+/** Whether nodes get copies, in many chunks. */
+export const hasCopies = (plan: Plan): boolean =>
   isLively(plan) &&
   plan.nodes > 1 &&
-  plan.options.trailingEntries <= 10 &&
-  plan.options.appendBytesMax <= 300;
+  plan.options.store.catchUpMax.rows <= 4 &&
+  plan.options.store.chunkBytes <= 600;
 
 export const hasSegments = (plan: Plan): boolean =>
   isLively(plan) && plan.options.archive.rule.afterBytes === 1 && plan.options.archive.segmentBytes === 1;

@@ -13,7 +13,6 @@ import { drawHandlerPlan } from "../cluster/handlers/plan.ts";
 import { hasHandlers, hasOpenLoad } from "../cluster/plan.ts";
 import { type Simulation, simulations } from "../replay-command.ts";
 import { search } from "../search.ts";
-import { drawSplitPlan } from "../splits/plan.ts";
 import type { RunReport } from "../summary.ts";
 import { drawPlan } from "../world/draw-plan.ts";
 import { bankMutants } from "./bank-mutants.ts";
@@ -77,9 +76,7 @@ function mutantsOf(seed: number): readonly Mutant[] {
 function* seedsFor(mutant: HandlerMutant): Generator<number> {
   const { suits = () => true, needs } = mutant;
   const isOfItsKind = (seed: number): boolean =>
-    "needsRelays" in mutant
-      ? drawSplitPlan(seed).hasRelays
-      : !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
+    !wholePathMutants.includes(mutant) || mutantsOf(seed).includes(mutant);
   for (let seed = hasSplits(mutant) ? mutant.seed : 1; ; seed++)
     if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
 }

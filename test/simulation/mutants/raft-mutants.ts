@@ -1,4 +1,4 @@
-import { isLively, type Mutant } from "./mutant.ts";
+import { hasCopies, isLively, type Mutant } from "./mutant.ts";
 
 /** Faults in how nodes agree on a log of entries. */
 export const raftMutants: readonly Mutant[] = [
@@ -146,28 +146,17 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (commitIndex < leader.termStart) return;",
   },
   {
-    name: "an older snapshot rewinds",
-    file: "src/core/raft/snapshot.ts",
-    original: "if (prevIndex <= state.commitIndex && lastIndex > state.commitIndex) install",
-    fault: "if (prevIndex <= state.commitIndex) install",
-  },
-  {
-    name: "a chunk past what is committed is taken",
-    file: "src/core/raft/snapshot.ts",
-    original: "if (prevIndex <= state.commitIndex && lastIndex > state.commitIndex) install",
-    fault: "if (lastIndex > state.commitIndex) install",
-  },
-  {
-    name: "a snapshot truncates a suffix that matches",
-    file: "src/core/raft/snapshot.ts",
-    original: "  if (isThere) return;\n",
-    fault: "  if (isThere && state.lastIndex === index) return;\n",
+    name: "an older copy rewinds",
+    suits: hasCopies,
+    file: "src/core/raft/copy-receiver.ts",
+    original: "index > state.snapshot.index && termAt",
+    fault: "termAt",
   },
   {
     name: "a superseded object goes on",
     suits: ({ nodes, nemesis }) => nodes > 1 && nemesis.supersedeEveryMs > 0,
     file: "src/node/member.ts",
-    original: "    if (needsCheck && !isCheckedByWrite && !output.isEmpty) storage.assertCurrent();\n",
+    original: "    else if (needsCheck && !output.isEmpty) storage.assertCurrent();\n",
     fault: "",
   },
   {
@@ -205,6 +194,18 @@ export const raftMutants: readonly Mutant[] = [
     file: "src/core/raft/ready.ts",
     original: "return hardState === null && sleep === null &&",
     fault: "return hardState === null &&",
+  },
+  {
+    name: "a leader that wakes with an entry writes both after it has sent",
+    file: "src/node/member.ts",
+    original: 'if (this.#wrote === "before") storage.flush();',
+    fault: 'if (this.#wrote === "before") storage.assertCurrent();',
+  },
+  {
+    name: "a leader that wakes with an entry writes only the entry",
+    file: "src/node/storage/member-storage.ts",
+    original: 'this.#hasWoken ||= sleep === "awake";',
+    fault: "",
   },
   {
     name: "a leader that resumes its term begins its rounds anew",
@@ -298,16 +299,16 @@ export const raftMutants: readonly Mutant[] = [
     fault: "last?.term === state.currentTerm && state.continues(last)",
   },
   {
-    name: "transaction: its last entry is written on its own",
-    file: "src/node/storage/write-behind.ts",
-    original: "this.flush();\n        return result;\n      } finally {\n        this.#waiting = [];",
-    fault: "return result;\n      } finally {",
+    name: "transaction: the leader writes a long one in parts",
+    file: "src/node/storage/member-storage.ts",
+    original: "    this.#unwritten.push(...append);",
+    fault: "    if (this.#unwritten.length > 1) this.flush();\n    this.#unwritten.push(...append);",
   },
   {
     name: "transaction: the leader writes its entries one by one",
-    file: "src/node/transactions.ts",
-    original: "this.#storage.transaction(() => {",
-    fault: "((run) => run())(() => {",
+    file: "src/node/member.ts",
+    original: "if (waits) storage.append(persist);",
+    fault: "if (waits) storage.write(persist);",
   },
   {
     name: "a learner becomes a voter at once",

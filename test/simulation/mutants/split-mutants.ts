@@ -4,11 +4,9 @@ import type { Mutant } from "./mutant.ts";
 export interface SplitMutant extends Mutant {
   /** A seed that has found it. The search begins there. */
   readonly seed: number;
-  /** Set if only a plan with relays can find it. */
-  readonly needsRelays?: true;
 }
 
-const bootstrapping = "src/node/splits/bootstrapping.ts";
+const pulls = "src/node/reading/pulls.ts";
 const splits = "src/node/known-splits.ts";
 const splitter = "src/node/splits/splitter.ts";
 
@@ -18,7 +16,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/serving/serve.ts",
     original: "deps.recent.isFirstCopy(id, pending, awaitCommit)",
     fault: "true",
-    seed: 5,
+    seed: 3,
   },
   {
     name: "transaction: a message ends inside it",
@@ -28,18 +26,18 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 127,
   },
   {
-    name: "split: pulled rows may be uncommitted",
-    file: "src/node/reading/replica.ts",
-    original: "this.#deps.splits.pulled(query, upTo)",
-    fault: "this.#deps.splits.pulled(query, this.#deps.raft.state.lastIndex)",
-    seed: 155,
+    name: "split: pulled entries may be uncommitted",
+    file: pulls,
+    original: "Math.min(storage.appliedIndex, steps.split)",
+    fault: "Math.min(storage.store.log.lastIndex, steps.split)",
+    seed: 1,
   },
   {
     name: "split: the leader checks its slots by committed entries only",
     file: splits,
     original: "steps.split <= index",
     fault: "steps.split <= Math.min(index, this.#raft.state.commitIndex)",
-    seed: 78,
+    seed: 20,
   },
   {
     name: "split: a read's slot is checked only when the read arrives",
@@ -49,53 +47,39 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 267,
   },
   {
-    name: "split: the rows are released once most new nodes are initialized",
+    name: "split: the entries are released once one new node is initialized",
     file: splitter,
-    original: "targets.every((target) => this.#isBootstrapped(target))",
-    fault: 'targets.filter(({ answer }) => answer?.state === "initialized").length > targets.length / 2',
-    seed: 2,
+    original: "missing === 0",
+    fault: "missing < this.#targets.length",
+    seed: 13,
   },
   {
     name: "split: the sweeper ends logs that have moved",
     file: "src/node/propose.ts",
     original: 'if (isMoved) return "moved";',
     fault: "",
-    seed: 34,
+    seed: 20,
   },
   {
-    name: "split: a fork's rows are filtered by the slot of its own name",
-    file: splits,
-    original: "hasSlot(slots, slotOfLog(incarnation))",
-    fault: "hasSlot(slots, slotOf(incarnation.name))",
-    seed: 137,
+    name: "split: a fork's keys are filtered by the slot of its own name",
+    file: "src/core/state-machine/split.ts",
+    original: "holds(slots, incarnation)",
+    fault: "holds(slots, { ...incarnation, state: { ...incarnation.state, fork: null } })",
+    seed: 18,
   },
   {
     name: "split: a message of its shard starts an uninitialized node",
     file: "src/node/node.ts",
     original: "this.#boot === null || this.#bootstrapping !== null",
     fault: "this.#boot === null",
-    seed: 20,
-  },
-  {
-    name: "split: a new node's snapshot index is its last entry",
-    file: bootstrapping,
-    original: "storage.start()",
-    fault: "(storage.write(snapshotTo(index, [], term)), storage.start())",
-    seed: 2,
+    seed: 6,
   },
   {
     name: "split: the old shard compacts before the release",
-    file: "src/node/tasks/compaction.ts",
-    original: "this.#deps.splits.openAt(commitIndex)?.steps.split ?? commitIndex",
-    fault: "commitIndex",
-    seed: 2,
-  },
-  {
-    name: "split: the pull drops the states of the other half",
     file: splits,
-    original: "logged !== null",
-    fault: "logged !== null && moves(logged.kind === 'create' ? row.index : logged.log)",
-    seed: 2,
+    original: "this.openAt(appliedIndex)?.steps.planned ?? null",
+    fault: "null",
+    seed: 6,
   },
   {
     name: "split: the reclaimer sweeps the slots of other shards",
@@ -107,7 +91,7 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: waiting reads are not woken",
     file: "src/node/reading/changes.ts",
-    original: "splits.changeIn(after, upTo)",
+    original: "splits.changeIn(after, storage.appliedIndex)",
     fault: "false",
     seed: 130,
   },
@@ -123,7 +107,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: splitter,
     original: "matchIndex >= needed",
     fault: "true",
-    seed: 349,
+    seed: 6,
   },
   {
     name: "split: answers lack the split points",
@@ -147,26 +131,25 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 2,
   },
   {
-    name: "split: a leader forgets that it got half of a snapshot",
-    file: "src/core/raft/snapshot.ts",
-    original: "Math.max(snapshot.index, snapshot.readableIndex)",
-    fault: "snapshot.index",
-    seed: 1017,
-    needsRelays: true,
-  },
-  {
-    name: "decay: the checksum of an entry is not checked",
-    file: "src/node/storage/sqlite-entries.ts",
-    original: "if (!isIntact(entry)) throw damagedRow(index);",
+    name: "decay: the checksum of a row of the log is not checked",
+    file: "src/node/store/log-rows.ts",
+    original: " || crc32c(data) !== dataChecksum",
     fault: "",
-    seed: 119,
+    seed: 123,
   },
   {
-    name: "decay: the checksum of a header is not checked",
-    file: "src/node/storage/sqlite-header.ts",
-    original: 'checksumOf(row, row[length] as Header["state"]) === row[length + 1]',
-    fault: "length > 0",
-    seed: 107,
+    name: "decay: the checksums of pages and headers are not checked",
+    file: "src/node/store/checksums.ts",
+    original: " || viewOf(bytes).getUint32(0) !== crc32c(body)",
+    fault: "",
+    seed: 131,
+  },
+  {
+    name: "split: a chunk has the keys of other logs on some members",
+    file: pulls,
+    original: "options.store.chunkBytes, isInherited)",
+    fault: "options.store.chunkBytes, (key) => isInherited(key) || appliedIndex % 2 === 0)",
+    seed: 2,
   },
   {
     name: "decay: nobody is replaced",
@@ -180,7 +163,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/core/raft/answers.ts",
     original: "  progress.isSilent = true;\n",
     fault: '  progress.isSilent = true;\n  progress.fault ??= "storage-lost";\n',
-    seed: 1,
+    seed: 3,
   },
   {
     name: "decay: the new node is in the leader's region",
@@ -191,9 +174,9 @@ export const splitMutants: readonly SplitMutant[] = [
   },
   {
     name: "state machine: a new shard knows nothing of the logs that stay",
-    file: "src/node/state-machine/split.ts",
+    file: "src/core/state-machine/split.ts",
     original: "isMoving || describesLog(key, log)",
     fault: "isMoving",
-    seed: 1,
+    seed: 2,
   },
 ];

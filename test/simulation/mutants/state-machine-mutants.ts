@@ -1,7 +1,7 @@
 import { hasForks, hasSegments, isLively, type Mutant } from "./mutant.ts";
 
-const apply = "src/node/state-machine/apply.ts";
-const frees = "src/node/state-machine/frees.ts";
+const apply = "src/core/state-machine/apply.ts";
+const frees = "src/core/state-machine/derived.ts";
 
 /** Faults of the state machine that one shard shows. */
 export const stateMachineMutants: readonly Mutant[] = [
@@ -41,16 +41,44 @@ export const stateMachineMutants: readonly Mutant[] = [
     fault: "",
   },
   {
+    name: "state machine: a deleted log keeps its metadata",
+    suits: isLively,
+    file: apply,
+    original: "yield deleteRange(schema.metadata(log).all);",
+    fault: "",
+  },
+  {
+    name: "state machine: a deleted log keeps its producers",
+    suits: hasForks,
+    file: apply,
+    original: "yield deleteRange(schema.producers(log).all);",
+    fault: "",
+  },
+  {
+    name: "state machine: a fork that is over keeps its key",
+    suits: hasForks,
+    file: frees,
+    original: "yield schema.forks(state.fork.source).at(id).range;",
+    fault: "",
+  },
+  {
+    name: "state machine: a segment that only a fork needed stays",
+    suits: (plan) => hasSegments(plan) && hasForks(plan),
+    file: frees,
+    original: "if (state.archived > state.start) yield",
+    fault: "if (id === log) yield",
+  },
+  {
     name: "state machine: only a producer's last batch is found",
     suits: isLively,
-    file: "src/node/state-machine/producers.ts",
+    file: "src/core/state-machine/producers.ts",
     original: "if (newer === null) return older;",
     fault: "return older;",
   },
   {
     name: "state machine: the leader's view loses an uncommitted entry",
     suits: isLively,
-    file: "src/node/state-machine/latest.ts",
+    file: "src/node/storage/latest.ts",
     original: "index > appliedIndex",
     fault: "index > appliedIndex + 1",
   },

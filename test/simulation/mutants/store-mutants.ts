@@ -22,7 +22,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a stale directory hides the end of the log",
     file: "src/node/store/log-rows.ts",
-    original: "used === EXTENT_ROWS",
+    original: "used === headers.length",
     fault: "false",
     tests: "test/node/store/damage.test.ts",
     named: "of wal_directory shows",
@@ -120,15 +120,15 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: an erasure waits for a member that is down",
     file: "src/node/store/store.ts",
-    original: "isUp && !isErasureOverdue",
-    fault: "!isErasureOverdue",
+    original: 'isUp && erasureWaitsFor !== "nobody"',
+    fault: 'erasureWaitsFor !== "nobody"',
     tests: "test/node/store/store.test.ts",
     named: "but not for a member",
   },
   {
     name: "store: an erasure drops what a healthy member needs",
     file: "src/node/store/store.ts",
-    original: "isUp && !isErasureOverdue",
+    original: 'isUp && erasureWaitsFor !== "nobody"',
     fault: "false",
     tests: "test/node/store/store.test.ts",
     named: "a member that is up",
@@ -136,7 +136,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a slow member makes an erasure late",
     file: "src/node/store/store.ts",
-    original: "isUp && !isErasureOverdue",
+    original: 'isUp && erasureWaitsFor !== "nobody"',
     fault: "isUp",
     tests: "test/node/store/store.test.ts",
     named: "time runs out",
@@ -144,8 +144,8 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a restart forgets an erasure",
     file: "src/node/store/log-rows.ts",
-    original: "this.#write({ erasures });",
-    fault: "this.#directory = { ...this.#directory, erasures };",
+    original: "this.#write({ erasures, erasureDueAt });",
+    fault: "this.#directory = { ...this.#directory, erasures, erasureDueAt };",
     tests: "test/node/store/store.test.ts",
     named: "a restart after any step",
   },
@@ -202,7 +202,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: each sleep pays for a checkpoint",
     file: "src/node/store/store.ts",
-    original: "reaches(this.#replaySize, this.#options.replayAsleepMax)",
+    original: "reaches(this.replaySize, this.#options.replayAsleepMax)",
     fault: "true",
     tests: "test/workerd/store.test.ts",
     named: "a wake replays little",
@@ -210,7 +210,7 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a wake replays everything",
     file: "src/node/store/store.ts",
-    original: "reaches(this.#replaySize, this.#options.replayAsleepMax)",
+    original: "reaches(this.replaySize, this.#options.replayAsleepMax)",
     fault: "false",
     tests: "test/workerd/store.test.ts",
     named: "a wake replays little",

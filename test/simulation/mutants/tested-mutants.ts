@@ -1,11 +1,18 @@
+import { backupMutants } from "./backup-mutants.ts";
+import { expiryMutants } from "./bank-mutants.ts";
 import { testedCopyMutants } from "./copy-mutants.ts";
+import { cursorMutants } from "./cursor-mutants.ts";
+import { diskMutants } from "./disk-mutants.ts";
+import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
+  ...cursorMutants,
+  ...expiryMutants,
   {
     name: "handlers: a replay runs a call that has failed",
-    file: "src/node/handlers/turn.ts",
+    file: "src/node/handlers/stored/app-state.ts",
     original: 'if ("error" in result) failed',
     fault: "if (false) failed",
     tests: "test/node/handlers/state.test.ts",
@@ -84,14 +91,6 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "a late call",
   },
   {
-    name: "half of a snapshot says which segments are obsolete",
-    file: "src/node/archive/reclaimer.ts",
-    original: " || commitIndex < snapshot.readableIndex",
-    fault: "",
-    tests: "test/routing/half-snapshot.test.ts",
-    named: "segments",
-  },
-  {
     name: "a sleeping leader does not hear that it was removed",
     file: "src/core/raft/election.ts",
     original: 'if (state.role.name === "leader" && state.sleepState === null) return;',
@@ -116,10 +115,66 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "while a member was absent",
   },
   {
+    name: "split: a member's copy begins after the plan",
+    file: "src/node/store/raft-store.ts",
+    original: "Math.min(this.#store.appliedIndex, ...this.#held)",
+    fault: "this.#store.appliedIndex",
+    tests: "test/node/split-copy.test.ts",
+    named: "ones that got a copy",
+  },
+  {
+    name: "split: a node that starts behind keeps the old term",
+    file: "src/node/splits/bootstrapping.ts",
+    original: "oldTerm + 2",
+    fault: "oldTerm",
+    tests: "test/node/split-copy.test.ts",
+    named: "catches up from its own shard",
+  },
+  {
+    name: "split: a new node pulls without memory",
+    file: "src/node/splits/bootstrapping.ts",
+    original: "return !store.lacksMemory;",
+    fault: "return true;",
+    tests: "test/node/split-copy.test.ts",
+    named: "fit into memory",
+  },
+  {
+    name: "split: a new node keeps what was trimmed during its copy",
+    file: "src/node/splits/bootstrapping.ts",
+    original: "storage.store.requestErasure();",
+    fault: "",
+    tests: "test/node/split-copy.test.ts",
+    named: "leaves no bytes",
+  },
+  {
+    name: "split: a node may scan after the step",
+    file: "src/node/reading/pulls.ts",
+    original: "steps.split <= appliedIndex ?",
+    fault: "false ?",
+    tests: "test/node/split-faults.test.ts",
+    named: "not initialized again",
+  },
+  {
+    name: "split: only records are weighed",
+    file: "src/node/splits/growth.ts",
+    original: "chargedBytes(usage)",
+    fault: "usage.records",
+    tests: "test/node/splits.test.ts",
+    named: "the states of its logs",
+  },
+  {
+    name: "split: a new node adopts the old shard's changes of members",
+    file: "src/node/splits/bootstrapping.ts",
+    original: 'one.kind === "configuration"',
+    fault: "false",
+    tests: "test/node/split-faults.test.ts",
+    named: "keeps its own members",
+  },
+  {
     name: "split: a node forgets that it is abandoned",
     file: "src/node/splits/bootstrapping.ts",
-    original: "this.#removeRows(hardState)",
-    fault: "this.#removeRows(null)",
+    original: "storage.write({ ...noWrite, hardState })",
+    fault: "storage.write(noWrite)",
     tests: "test/node/split-ends.test.ts",
     named: "are abandoned for good",
   },
@@ -136,7 +191,7 @@ export const testedMutants: readonly TestedMutant[] = [
     file: "src/node/tasks/sweeper.ts",
     original: "if (currentTerm === this.#term) return;",
     fault: "if (currentTerm >= this.#term) return;",
-    tests: "test/node/sweep-index.test.ts",
+    tests: "test/node/due-keys.test.ts",
     named: "whose trim was dropped",
   },
   {
@@ -151,28 +206,28 @@ export const testedMutants: readonly TestedMutant[] = [
     named: "that a read wakes",
   },
   {
-    name: "a leader sleeps before it has removed obsolete rows",
-    file: "src/node/tasks/compaction.ts",
-    original: "!this.isClean || this.#trailingStart",
-    fault: "this.#trailingStart",
-    tests: "test/node/sleep.test.ts",
-    named: "removes its obsolete rows",
-  },
-  {
-    name: "a snapshot chunk does not wake a sleeping node",
+    name: "a chunk does not wake a sleeping node",
     file: "src/core/raft/sleep.ts",
-    original: "message.lastIndex > sleep.index",
+    original: "message.base.index > sleep.index",
     fault: "false",
     tests: "test/core/raft/sleep.test.ts",
-    named: "wakes for rows that it lacks",
+    named: "wakes for a copy",
   },
   {
-    name: "a segment that only a fork needed leaves its row behind",
-    file: "src/node/storage/garbage.ts",
-    original: " || incarnation.state.archived > 0",
+    name: "a read does not wait until its entry is applied",
+    file: "src/node/serving/serve-query.ts",
+    original: "index > readableIndex",
+    fault: "index > deps.raft.state.commitIndex",
+    tests: "test/node/storage/member-storage.test.ts",
+    named: "a read waits",
+  },
+  {
+    name: "a request waits for memory, and nothing frees any",
+    file: "src/node/member.ts",
+    original: "if (this.deps.storage.store.lacksMemory) this.#inputs.push(() => {});",
     fault: "",
-    tests: "test/node/storage/sqlite.test.ts",
-    named: "only a fork needed it",
+    tests: "test/node/sleep.test.ts",
+    named: "a neighbor has taken",
   },
   {
     name: "refused segments keep the shard awake",
@@ -239,7 +294,7 @@ export const testedMutants: readonly TestedMutant[] = [
   },
   {
     name: "commit: a job's effects are not in the transaction of its position",
-    file: "src/node/handlers/commit.ts",
+    file: "src/node/handlers/turns/commit.ts",
     original: "return store.save(cursors, () => {",
     fault: "return ((write: () => void) => (write(), store.save(cursors)))(() => {",
     tests: "test/node/handlers/commit.test.ts",
@@ -253,6 +308,9 @@ export const testedMutants: readonly TestedMutant[] = [
     tests: "test/node/handlers/commit.test.ts",
     named: "stored once",
   },
+  ...testedCleanupMutants,
   ...storeMutants,
+  ...diskMutants,
+  ...backupMutants,
   ...testedCopyMutants,
 ];

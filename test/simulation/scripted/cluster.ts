@@ -5,7 +5,7 @@ import type { Node } from "../../../src/node/node.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { MemoryBucket } from "../../node/memory-bucket.ts";
-import { type Change, damageEntries, type Which } from "../../node/storage/stored.ts";
+import { type Change, damageRows, type Which } from "../../node/storage/stored.ts";
 import { epochMs } from "../world/wall-clock.ts";
 import { ScriptedMachine } from "./machine.ts";
 import { type Filter, ScriptedNetwork } from "./network.ts";
@@ -110,6 +110,19 @@ export class ScriptedCluster {
     this.pass(0);
   }
 
+  /** Makes nodes write all that they have applied to pages, and drop it from their logs at once. */
+  compact(...nodes: readonly NodeName[]): void {
+    for (const name of nodes) {
+      const { deps } = this.node(name);
+      if (deps === null) throw new Error(`${name} is no member`);
+      this.machine(name).step(() => {
+        deps.storage.store.requestErasure();
+        while (deps.storage.store.step(deps.raft, deps.now(), "nobody"));
+      });
+    }
+    this.pass(0);
+  }
+
   // Time
 
   /** Runs everything that happens in the next `ms`. */
@@ -196,11 +209,15 @@ export class ScriptedCluster {
     machine.database.sql.exec(statement, ...bindings);
   }
 
-  /** Changes or removes some of a node's entries behind its back. */
-  damageEntries(name: NodeName, which: Which, change: Change): void {
+  /**
+   * Changes or removes some pages or rows of the log, and empties the node's cache. Changes since the last
+   * checkpoint are still in memory, so call `compact` first if a read is to meet the damage.
+   */
+  damageRows(name: NodeName, which: Which, change: Change): void {
     const machine = this.machine(name);
     machine.hasDecayed = true;
-    damageEntries(machine.database, which, change);
+    damageRows(machine.database, which, change);
+    machine.disk.storage.evictCache();
   }
 
   // The events of a manual cluster

@@ -36,7 +36,7 @@ export class ScriptedMachine extends Machine {
 
   /** Frees the rows that only the simulator keeps in the heap, for tests that measure memory. */
   dropCaches(): void {
-    this.disk.storage.appended.clear();
+    this.disk.appended.clear();
     this.database.forgetReads();
   }
 

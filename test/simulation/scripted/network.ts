@@ -29,7 +29,7 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
   held: ((passes: Filter) => void)[] | null = null;
   readonly bucket: Bucket;
   /** A test makes its own assertions. */
-  readonly oracle = { asked: () => () => {}, committed: () => {}, left: () => {} };
+  readonly oracle = { asked: () => () => {}, committed: () => {}, left: () => {}, sampleMap: () => {} };
   readonly #world: ScriptedWorld;
   readonly #machine: (name: string) => ScriptedMachine;
 

@@ -1,3 +1,5 @@
+import { defaultStoreOptions } from "../../../src/core/store-options.ts";
+import { defaultMemoryLimits } from "../../../src/node/store/memory.ts";
 import {
   defaultDiscovery,
   defaultForgetting,
@@ -25,9 +27,7 @@ export const testOptions: NodeOptions = {
   readersMax: 4,
   callBytesMax: 8_388_608,
   tenantQuota: 0.25,
-  trailingEntries: 1_000,
-  trailingBytes: 1_000_000,
-  obsoleteRowsMax: 100,
+  store: defaultStoreOptions,
   forgetting: defaultForgetting,
   storageBytesMax: 1_000_000_000,
   leaderRegions: [],
@@ -66,6 +66,7 @@ export class ScriptedWorld extends SplitWorld {
     super(0, false, {
       ...plan,
       options,
+      memory: defaultMemoryLimits,
       regions,
       nodes: regions.length,
       shards: 1,
@@ -78,3 +79,12 @@ export class ScriptedWorld extends SplitWorld {
     });
   }
 }
+
+/** A store with small pages. It takes a checkpoint after a few rows, and keeps little for slow members. */
+export const eagerStore: NodeOptions["store"] = {
+  ...defaultStoreOptions,
+  pageBytes: 600,
+  chunkBytes: 1_000,
+  replayMax: { rows: 4, bytes: 10_000 },
+  catchUpMax: { rows: 4, bytes: 10_000 },
+};

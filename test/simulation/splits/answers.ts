@@ -38,7 +38,7 @@ export function probe({ name: node }: Machine, replica: Replica, index: Index, l
       ? [pageQuery(name, { at: "earliest" }), metadataQuery(name)]
       : [{ kind: "describe", name }];
   for (const query of [listQuery, ...ledger.names.flatMap(about)]) {
-    const result = replica.result(query, index);
+    const result = replica.result(query);
     require(result !== null, "same answers", () => `${node} can't read ${JSON.stringify(query)} at ${index}`);
     if (!(result instanceof BlocksMissing)) checkResult(node, query, result, index, ledger);
   }
@@ -78,7 +78,7 @@ export function checkAnswer(
 }
 
 function checkResult(node: string, query: Query, result: QueryResult, index: number, ledger: Ledger): void {
-  if (query.kind === "pull" || query.kind === "rows") return;
+  if (query.kind === "pull" || query.kind === "backup") return;
   const [given, due] = [gist(result), gistDue(query, result, index, ledger)];
   require(isDeepStrictEqual(given, due), "same answers", () =>
     `${node} answers ${JSON.stringify(query)} at ${index} with ${JSON.stringify(given)}, not ${JSON.stringify(due)}`);

@@ -1,64 +1,36 @@
-import type { Entry, Index } from "../../../src/core/raft/types.ts";
-import { isFault, type Write } from "../../../src/node/storage/contract.ts";
+import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { ifIntact } from "../../../src/node/store/errors.ts";
+import type { Write } from "../../../src/node/store/raft-store.ts";
 import { damageRow } from "../../node/storage/simulated-damage.ts";
-import { indexesAfterSnapshot, logsWithBatches } from "../../node/storage/stored.ts";
-import type { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
-import { BaseDisk, DiskFault, type Fault, MigratedStorage } from "../world/base-disk.ts";
+import { logsWithBatches } from "../../node/storage/stored.ts";
+import { BaseDisk } from "../world/base-disk.ts";
 import type { Random } from "../world/random.ts";
-
-/** The production storage, with writes that may fail, and a record of its entries for the oracle. */
-class WatchedStorage extends MigratedStorage {
-  /**
-   * The entries of its log by index, except those of snapshots. One step can commit an entry and remove its
-   * row.
-   */
-  readonly appended = new Map<number, Entry>();
-  readonly #drawFault: () => Fault;
-
-  /** `before` has the entries of an earlier instance, for the rows that are damaged now. */
-  constructor(database: UnsyncedDatabase, drawFault: () => Fault, before?: ReadonlyMap<number, Entry>) {
-    super(database);
-    this.#drawFault = drawFault;
-    for (const index of indexesAfterSnapshot({ sql: this.sql }) as Index[]) {
-      const entry = this.#read(index) ?? before?.get(index);
-      if (entry !== undefined) this.appended.set(index, entry);
-    }
-  }
-
-  #read(index: Index): Entry | undefined {
-    try {
-      return this.rows(index, index, 0, 1)[0];
-    } catch (error) {
-      if (!isFault(error, "damaged")) throw error;
-    }
-  }
-
-  override write(write: Write): void {
-    const fault = this.#drawFault();
-    if (fault === "before") throw new DiskFault("before the write");
-    super.write(write);
-    const { truncateFrom, append } = write;
-    if (truncateFrom !== null)
-      for (const index of this.appended.keys()) if (index >= truncateFrom) this.appended.delete(index);
-    for (const entry of append) this.appended.set(entry.index, entry);
-    if (fault === "after") throw new DiskFault("after the write");
-  }
-}
 
 /** The disk of a node of any shard. Its rows can be damaged. */
 export class Disk extends BaseDisk {
-  readonly #drawFault: () => Fault;
-  storage: WatchedStorage;
+  /** The entries that the node has written, by index. One step can commit an entry and compact it. */
+  readonly appended = new Map<number, Entry>();
 
-  constructor(drawFault: () => Fault) {
-    super();
-    this.#drawFault = drawFault;
-    this.storage = new WatchedStorage(this.database, drawFault);
+  protected wrote({ truncateFrom, copy, append }: Write): void {
+    if (copy?.kind === "end") this.appended.clear();
+    if (truncateFrom !== null)
+      for (const index of this.appended.keys()) if (index >= truncateFrom) this.appended.delete(index);
+    for (const entry of append) this.appended.set(entry.index, entry);
   }
 
   override crash(kept: number): void {
     super.crash(kept);
-    this.storage = new WatchedStorage(this.database, this.#drawFault, this.storage.appended);
+    const entries = ifIntact(() => this.#storedLog());
+    if (entries === null) return;
+    this.appended.clear();
+    for (const entry of entries) this.appended.set(entry.index, entry);
+  }
+
+  #storedLog(): readonly Entry[] {
+    const storage = this.reopen();
+    if (storage.load()?.isEmptying !== false) return [];
+    const { log } = storage.store;
+    return [...log.entries(toIndex(log.compacted.index + 1), log.lastIndex)];
   }
 
   /** The incarnations that have records in rows here. */

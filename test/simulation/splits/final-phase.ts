@@ -1,5 +1,6 @@
 import { hasSlot } from "../../../src/core/log/slot.ts";
 import { createCommand } from "../../../src/core/log/state.ts";
+import { AFTER_KEYS } from "../../../src/core/map/keys.ts";
 import { isMember, membersOf } from "../../../src/core/raft/configuration.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { ProblemError } from "../../../src/protocol/http/problem.ts";
@@ -7,6 +8,7 @@ import type { PageQuery, QueryResult } from "../../../src/protocol/transport/req
 import type { Found } from "../../../src/routing/shards.ts";
 import { require } from "../checks/finding.ts";
 import { checkHistory } from "../checks/linearizability.ts";
+import { checkBookkeeping } from "../checks/recount.ts";
 import { pageQuery, probe } from "./answers.ts";
 import type { Ground } from "./clients.ts";
 import { Isolate } from "./isolate.ts";
@@ -145,6 +147,10 @@ export class FinalPhase {
       const index = replica?.readableIndex ?? null;
       require(replica !== null && index !== null, "all shards serve", () => `${name} can't be read`);
       probe(machine, replica, index, ledger);
+      ledger.maps.check(name, machine.storage.store);
+      const { map } = machine.storage.store;
+      require(map !== null, "all shards serve", () => `${name} has no map`);
+      checkBookkeeping(map, ledger.slots());
     });
   }
 
@@ -159,11 +165,13 @@ export class FinalPhase {
 
 /** Checks all rows at once. The scrubber would need a shard that stays awake for long. */
 function scrub(machine: Machine): void {
-  const all = Number.MAX_SAFE_INTEGER;
   machine.step((node) => {
     if (node.status() === null || node.status()?.damage) return;
-    machine.storage.load();
-    machine.storage.check(toIndex(0), toIndex(all), all, all);
+    const storage = machine.disk.reopen();
+    if (storage.load()?.isEmptying) return;
+    const { log, baseMap } = storage.store;
+    Array.from(log.entries(toIndex(log.compacted.index + 1), log.lastIndex));
+    Array.from(baseMap?.scan("", AFTER_KEYS) ?? []);
   });
 }
 
@@ -171,5 +179,7 @@ function scrub(machine: Machine): void {
  * A node whose disk failed in its first call is not abandoned. But without rows and without an alarm it costs
  * as little.
  */
-const isEmptied = ({ isAbandoned, hasAlarm, storage }: Machine): boolean =>
-  (isAbandoned || !hasAlarm) && storage.load()?.lastIndex === 0;
+function isEmptied({ isAbandoned, hasAlarm, storage }: Machine): boolean {
+  const boot = isAbandoned || !hasAlarm ? storage.load() : null;
+  return boot?.lastIndex === 0 && boot.incomingCopy === null && !boot.isEmptying;
+}

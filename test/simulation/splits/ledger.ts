@@ -1,6 +1,5 @@
-import { batchOf } from "../../../src/core/log/entry-codec.ts";
+import { batchOf, toLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
-import { decodeManifestPage, isManifestKey } from "../../../src/core/log/manifest.ts";
 import { toNatural, unpack } from "../../../src/core/log/packed.ts";
 import { hasSlot, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
 import { type SplitStep, stepKey } from "../../../src/core/log/splits.ts";
@@ -8,8 +7,9 @@ import { isIncomplete } from "../../../src/core/log/state.ts";
 import type { Batch, LogEntry, LogState } from "../../../src/core/log/types.ts";
 import { type Configuration, decodeConfiguration } from "../../../src/core/raft/configuration.ts";
 import { type Entry, type Index, toIndex } from "../../../src/core/raft/types.ts";
-import { toLogEntry } from "../../../src/node/storage/row.ts";
+import { EqualMaps } from "../checks/equal-maps.ts";
 import { require } from "../checks/finding.ts";
+import { forgottenBy } from "../checks/forgotten.ts";
 import { decodeBatch } from "../clients/payload.ts";
 
 /** The newest incarnation of a name, as one entry has left it. */
@@ -40,13 +40,14 @@ export class Ledger {
   readonly initializedAt: number;
   /** The shard's own entries, by index. */
   readonly entries = new Map<number, Entry>();
+  readonly maps = new EqualMaps();
   last: number;
   readonly #first: Slots;
   readonly #firstConfiguration: Configuration;
   readonly #configurations: { readonly index: number; readonly configuration: Configuration }[] = [];
   readonly #versions: Map<string, readonly Version[]>;
   readonly #names: Map<number, string>;
-  /** The tombstones that the manifest has dropped, each with the entry that did so. */
+  /** The tombstones that the cleanup has dropped, each with the entry that did so. */
   readonly #dropped: Map<number, number>;
 
   constructor(shard: string, slots: Slots, configuration: Configuration, parent: Ledger | null) {
@@ -101,6 +102,16 @@ export class Ledger {
     return this.version(SHARDS_LOG, index)?.metadata.get(stepKey(at, step))?.version ?? null;
   }
 
+  /** The index of the shard's own plan that is neither released nor cancelled, if there is one. */
+  get openPlan(): number | null {
+    for (const [key, { version }] of this.version(SHARDS_LOG)?.metadata ?? []) {
+      const at = Number(key.split(/[#:]/)[1]);
+      const end = this.step(at, "released") ?? this.step(at, "cancelled");
+      if (key === stepKey(at, "planned") && version > this.initializedAt && end === null) return version;
+    }
+    return null;
+  }
+
   slots(index = this.last): Slots {
     const keys = [...(this.version(SHARDS_LOG, index)?.metadata.keys() ?? [])];
     const splitPoints = keys
@@ -143,8 +154,7 @@ export class Ledger {
       this.#configurations.push({ index, configuration: decodeConfiguration(data) });
     const logged = toLogEntry(entry);
     if (logged === null) return null;
-    if (logged.kind === "metadata" && isManifestKey(logged.key) && logged.value !== null)
-      for (const row of decodeManifestPage(logged.value).dropped) this.#drop(row, index);
+    for (const log of forgottenBy(logged)) this.#drop(log, index);
     const version = changed(this.#before(logged, index), logged, index);
     this.#names.set(version.log, version.name);
     this.#versions.set(version.name, [...(this.#versions.get(version.name) ?? []), version]);
@@ -152,12 +162,12 @@ export class Ledger {
   }
 
   /** The tombstone of a log may only go if it redirects no request. */
-  #drop(row: number, index: number): void {
-    const deleted = [...this.#versions.values()].flat().find((one) => one.index === row && one.deleted);
-    if (deleted === undefined) return;
+  #drop(log: number, index: number): void {
+    const deleted = [...this.#versions.values()].flat().find((one) => one.log === log && one.deleted);
+    if (deleted === undefined) throw new Error(`entry ${index} of ${this.shard} forgets a log that exists`);
     const isLocal = [deleted.slot, slotOf(deleted.name)].every((slot) => hasSlot(this.slots(), slot));
     require(isLocal, "names are found", () => `entry ${index} of ${this.shard} forgets ${deleted.name}`);
-    this.#dropped.set(row, index);
+    this.#dropped.set(deleted.index, index);
   }
 
   #before(logged: LogEntry, index: number): Version {

@@ -1,14 +1,14 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { Index, NodeId } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { isFault, type Storage } from "../../../src/node/storage/contract.ts";
+import { isFault } from "../../../src/node/store/errors.ts";
 import type { Answer, NodeAddress, Reply, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { require } from "../checks/finding.ts";
-import { DiskFault } from "../world/base-disk.ts";
 import { BaseMachine, type Input } from "../world/base-machine.ts";
 import type { Bucket } from "../world/bucket.ts";
 import type { DiskFaults } from "../world/disk-faults.ts";
+import { DiskFault } from "../world/instance-storage.ts";
 import { Disk } from "./disk.ts";
 import type { SplitWorld } from "./world.ts";
 
@@ -25,6 +25,7 @@ export interface Wire {
   readonly oracle: {
     asked(machine: Machine, request: Request): (answer: Answer, readable: number | null) => void;
     committed(machine: Machine, index: number): void;
+    sampleMap(machine: Machine): void;
     left(machine: Machine, answer: Answer): void;
   };
   stepped(machine: Machine, node: Node, before: Status | null): void;
@@ -62,16 +63,16 @@ export class Machine extends BaseMachine<Disk> {
 
   constructor(shard: string, id: NodeId, world: SplitWorld, wire: Wire) {
     const createDisk = (faults: DiskFaults): Disk =>
-      new Disk(() => (world.plan.decay === null ? "none" : faults.draw()));
+      new Disk({
+        options: world.plan.options.store,
+        memory: world.plan.memory,
+        drawFault: () => (world.plan.decay === null ? "none" : faults.draw()),
+      });
     super(`${shard}/${id}`, world, wire.bucket, createDisk);
     this.shard = shard;
     this.id = id;
     this.#world = world;
     this.#wire = wire;
-  }
-
-  get storage(): Storage {
-    return this.#world.plan.decay === null ? this.disk.storage : this.oldInstance.guarding(this.disk.storage);
   }
 
   get isStarted(): boolean {
@@ -81,11 +82,6 @@ export class Machine extends BaseMachine<Disk> {
   /** Whether it is a node of a new shard, and has promised never to be initialized. */
   get isAbandoned(): boolean {
     return this.status?.phase === "prepared" && this.status.isRemoved === true;
-  }
-
-  /** Whether it keeps fewer trailing entries than its peers, as a node of another release may. */
-  get compactsEarly(): boolean {
-    return this.#world.plan.hasRelays && this.id % 3 === 1;
   }
 
   /** Whether a member never votes again. */
@@ -100,6 +96,11 @@ export class Machine extends BaseMachine<Disk> {
     this.crash(0);
     this.status = null;
     this.hasDecayed = true;
+  }
+
+  /** Drops as much of its log as it may, as an erasure would make it. */
+  compact(): void {
+    this.step(({ deps }) => deps?.enter(deps.storage.store.requestErasure));
   }
 
   /** Has a bit flipped in one of its rows. */
@@ -152,7 +153,7 @@ export class Machine extends BaseMachine<Disk> {
         const readable = node.replica?.readableIndex ?? null;
         // An old instance that leads can still hear that its entries are committed.
         if (this.oldInstance.isActive) this.#wire.oracle.committed(this, readable ?? 0);
-        const isSalvage = request.kind === "salvage" || request.kind === "salvage-block";
+        const isSalvage = request.kind.startsWith("salvage");
         if (!isSalvage && !["failure", "bootstrap", "joined", "decommission"].includes(answer.kind))
           this.#checkStarted("gives an answer");
         this.#checks.push(() => check(answer, readable));
@@ -198,6 +199,7 @@ export class Machine extends BaseMachine<Disk> {
     // A leader that commits its own removal steps down in that step.
     else if (before?.role === "leader") this.#wire.oracle.committed(this, this.status?.commitIndex ?? 0);
     for (const check of this.#checks.splice(0)) check();
+    if (!hasFailed) this.#wire.oracle.sampleMap(this);
     return hasFailed ? "failed" : "done";
   }
 
@@ -208,8 +210,7 @@ export class Machine extends BaseMachine<Disk> {
 
   #run(input: Input): [node: Node, hasFailed: boolean] {
     try {
-      const { options } = this.#world.plan;
-      const node = this.loadNode(this.compactsEarly ? { ...options, trailingEntries: 1 } : options);
+      const node = this.loadNode(this.#world.plan.options);
       input(node);
       this.listener?.stepped(node);
       this.status = node.status();

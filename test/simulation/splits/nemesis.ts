@@ -46,6 +46,10 @@ export class Nemesis extends BaseNemesis<Machine> {
     this.every(nemesis.bridgeEveryMs, "shards cut apart", () =>
       this.cut((from, to) => from.shard !== to.shard),
     );
+    this.every(2 * world.timeoutMs, "logs compacted", () => {
+      for (const machine of this.#network.machines)
+        if (machine.status?.asleep === false && random.chance(0.5)) machine.compact();
+    });
     this.startClockJumps();
     if (plan.decay !== null) {
       this.startFullDisks();
@@ -53,8 +57,18 @@ export class Nemesis extends BaseNemesis<Machine> {
       world.repeat((plan.decay === "wipe" ? 10 : 4) * world.timeoutMs, () => this.#decay(this.anyone()));
     }
     this.#network.onStep = (leader) => {
+      if (!world.healed && plan.hasStragglers) this.#leaveBehind(leader);
       if (!world.healed && random.chance(plan.ambush)) this.#ambush(leader);
     };
+  }
+
+  /** The same node under each leader, so that the others stay a majority. */
+  #leaveBehind({ shard, status }: Machine): void {
+    if (status?.split?.step !== "bootstrapping" || status.split.regions.length < 3) return;
+    const { at } = status.split;
+    const ledger = this.#network.oracle.ledgers.find((one) => one.shard === shard);
+    const late = this.#network.machine(shardNameAt("main", at), 1 + ((ledger?.openPlan ?? 0) % 3));
+    this.#network.barriers.add((from, to) => (from === late || to === late) && !ledger?.step(at, "released"));
   }
 
   /** A leader has just written a step, or has learned of one. */

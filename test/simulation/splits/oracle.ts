@@ -3,7 +3,7 @@
  * independent of the storage under test.
  */
 
-import { continues } from "../../../src/core/log/entry-codec.ts";
+import { continues, toLogEntry } from "../../../src/core/log/entry-codec.ts";
 import { ALIASES_LOG, HANDLERS_LOG, SHARDS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
 import { toList, toText, unpack } from "../../../src/core/log/packed.ts";
 import { firstSlotsOf, hasSlot, SHARDS_MAX, shardNameAt, slotOf } from "../../../src/core/log/slot.ts";
@@ -11,9 +11,8 @@ import { stepKey } from "../../../src/core/log/splits.ts";
 import { isIncomplete } from "../../../src/core/log/state.ts";
 import type { LogEntry } from "../../../src/core/log/types.ts";
 import { type Identity, initialConfiguration, isMember } from "../../../src/core/raft/configuration.ts";
-import type { Entry, NodeId } from "../../../src/core/raft/types.ts";
+import { type Entry, type NodeId, toIndex } from "../../../src/core/raft/types.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { toLogEntry } from "../../../src/node/storage/row.ts";
 import type { Answer, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { require } from "../checks/finding.ts";
@@ -103,14 +102,20 @@ export class Oracle {
     this.#lastIndexes.set(name, status.lastIndex);
     const ledger = this.#ledgerOf(machine);
     this.committed(machine, status.commitIndex);
-    const [own, due] = [machine.disk.storage.appended, ledger.entries].map((all) =>
-      all.get(status.commitIndex),
-    );
+    const [own, due] = [machine.disk.appended, ledger.entries].map((all) => all.get(status.commitIndex));
     require(!own || !due || own.checksum === due.checksum, "one log", () =>
       `${name} has committed another entry ${status.commitIndex}`);
     if (status.identity.origin !== undefined && before?.phase !== "started")
       this.#initialization(machine, node, ledger);
     if (status.snapshotIndex !== before?.snapshotIndex) this.#compacted(name, status.snapshotIndex, ledger);
+    if (before?.phase === "started" && status.snapshotIndex > before.lastIndex)
+      this.#world.coverage.count("reached: a member got a copy");
+  }
+
+  /** Only after a step in which no write has failed, since the memory may then be wrong. */
+  sampleMap(machine: Machine): void {
+    if (machine.isStarted)
+      machine.inspect(() => this.#ledgerOf(machine).maps.sample(machine.name, machine.storage.store));
   }
 
   /** An instance of a machine knows that the entries up to `index` are committed. */
@@ -139,19 +144,24 @@ export class Oracle {
     this.#world.coverage.count("reached: a node was initialized");
     // It may find a damaged row in the step of its initialization. Then it never serves a read.
     if (replica === null && node.status()?.damage !== undefined) return;
-    const index = replica?.readableIndex ?? null;
-    // Messages that waited for the initialization may have brought a part of a snapshot.
-    if (index === null && (status?.lastIndex ?? 0) > ledger.initializedAt) return;
-    require(replica !== null && index !== null && index >= ledger.initializedAt, "initialization", () =>
-      `${name} starts, and can't read up to ${ledger.initializedAt}`);
-    machine.inspect(() => probe(machine, replica, index, ledger));
+    if ((status?.commitIndex ?? 0) < ledger.initializedAt) {
+      require(ledger.parent?.step(ledger.from, "released") !== null, "initialization", () =>
+        `${name} starts without entry ${ledger.initializedAt}`);
+      this.#world.coverage.count("reached: a new node started behind");
+      return;
+    }
+    const index = replica?.readableIndex ?? 0;
+    // Its last entries may wait for memory, or messages that waited for it may have begun a copy.
+    if (replica === null || index < ledger.initializedAt) return;
+    machine.inspect(() => {
+      probe(machine, replica, toIndex(index), ledger);
+      ledger.maps.check(name, machine.storage.store);
+    });
   }
 
   #compacted(node: string, index: number, ledger: Ledger): void {
-    for (const { from, shard } of this.ledgers.filter(({ parent }) => parent === ledger))
-      require(index <= (ledger.step(from, "split") ?? index) ||
-        ledger.step(from, "released") !== null, "rows stay", () =>
-        `${node} has compacted up to ${index}, and ${shard} is not released`);
+    require(index <= (ledger.openPlan ?? index), "entries stay", () =>
+      `the log of ${node} begins after ${index}, and the split of ${ledger.openPlan} is open`);
   }
 
   #commit(ledger: Ledger, entry: Entry): void {
@@ -258,17 +268,18 @@ export class Oracle {
     if (heir === undefined) return;
     require(step !== "cancelled", "one owner", () => `${shard} is cancelled after it was split off`);
     if (step !== "released") return;
-    for (const id of toList(regions).map((_, index) => index + 1)) {
-      if (this.#initialized.has(`${shard}/${id}`)) continue;
-      require(!isMember(heir.configuration, id), "rows stay", () =>
-        `${shard} is released without node ${id}`);
-      coverage.count("reached: an uninitialized node was replaced");
-    }
+    const late = heir.regions
+      .map((_, index) => index + 1)
+      .filter((id) => !this.#initialized.has(`${shard}/${id}`));
+    const missing = late.filter((id) => isMember(heir.configuration, id));
+    require(2 * missing.length < heir.regions.length, "entries stay", () =>
+      `${shard} is released without the nodes ${missing}`);
+    if (missing.length < late.length) coverage.count("reached: an uninitialized node was replaced");
   }
 }
 
 function entryAt({ disk, name }: Machine, index: number): Entry {
-  const entry = disk.storage.appended.get(index);
+  const entry = disk.appended.get(index);
   require(entry !== undefined, "one log", () => `${name} is the first to commit ${index}, and lacks it`);
   return entry;
 }

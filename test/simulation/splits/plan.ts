@@ -16,8 +16,10 @@ export interface SplitPlan extends Plan {
   readonly ambush: number;
   /** Whether members change while one is away, and former members lose their storage (`turnover.ts`). */
   readonly hasTurnover: boolean;
-  /** Whether nodes get half of a snapshot, and then lead (`relay.ts`). */
+  /** Whether nodes get their copy from two leaders, and then lead (`relay.ts`). */
   readonly hasRelays: boolean;
+  /** Whether one new node of each split is cut off from the step `split` until the release. */
+  readonly hasStragglers?: true;
   /** Whether requests come from the real client, through the Worker (`../cluster/`). */
   readonly hasRealClients: boolean;
   /**
@@ -30,15 +32,25 @@ export interface SplitPlan extends Plan {
 }
 
 /**
- * A twelfth of the plans have relays, and an eighth of the others have turnover. Each is drawn from a stream
- * of its own.
+ * A twelfth of the plans have relays. About a tenth have stragglers, and as many have turnover. Each is drawn
+ * from a stream of its own.
  */
 export function drawSplitPlan(seed: number): SplitPlan {
   const plan = drawMildPlan(seed);
   const regions = ["weur", "enam", "apac"];
   if (new Random(seed ^ 0x4e47).chance(1 / 12)) {
-    const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, trailingEntries: 10_000 };
+    const store = { ...plan.options.store, chunkBytes: 600, catchUpMax: { rows: 1, bytes: 1 } };
+    const options = { ...plan.options, appendBytesMax: 200, inflightMax: 1, store };
     return { ...plan, hasRelays: true, nodes: regions.length, regions, options };
+  }
+  if (new Random(seed ^ 0x57a6).chance(0.125)) {
+    const split = { ...plan.options.split, afterMs: 4 * plan.options.electionTimeoutMs };
+    return {
+      ...plan,
+      hasStragglers: true,
+      splitEveryMs: plan.splitEveryMs / 4,
+      options: { ...plan.options, split },
+    };
   }
   return { ...plan, hasTurnover: new Random(seed ^ 0x5169).chance(0.125) };
 }
@@ -94,8 +106,7 @@ function drawOptions(options: NodeOptions, cause: SplitPlan["cause"], random: Ra
     inflightMax: random.pick([2, 8]),
     requestsMax: 1_000,
     readersMax: 1_000,
-    trailingEntries: random.pick([1, 3, 10, 10_000]),
-    storageBytesMax: cause === "storage" ? 320_000 : Number.MAX_SAFE_INTEGER,
+    storageBytesMax: cause === "storage" ? 220_000 : Number.MAX_SAFE_INTEGER,
     split: {
       shardsMax: cause === "hand" ? 1 : 4,
       writesPerSecond: cause === "load" ? 1 : 1_000_000,

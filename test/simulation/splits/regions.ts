@@ -1,3 +1,4 @@
+import { defaultMemoryLimits } from "../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
 import type { Call } from "../../../src/routing/world.ts";
@@ -82,6 +83,7 @@ export async function inRegions(
   const world = new SplitWorld(1, false, {
     ...drawn,
     options,
+    memory: defaultMemoryLimits,
     shards,
     regions: nodes,
     nodes: nodes.length,

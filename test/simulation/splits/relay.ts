@@ -12,8 +12,8 @@ import type { Operator } from "./operator.ts";
 import type { SplitWorld } from "./world.ts";
 
 /**
- * Gives a node half of a snapshot from one leader, and the rest as entries from the next. That node then
- * leads, and passes its rows on. Random faults hardly ever get there.
+ * Begins a node's copy under one leader, and ends it under the next. That node then leads, and passes its
+ * state on. Random faults hardly ever get there.
  */
 export class Relay {
   readonly #world: SplitWorld;
@@ -33,9 +33,9 @@ export class Relay {
     while (!this.#world.healed) {
       const ledger = random.pick(this.#network.oracle.ledgers);
       const voters = ledger.configuration.voters.map((id) => this.#network.machine(ledger.shard, id));
-      const sender = voters.find(({ compactsEarly }) => compactsEarly);
+      const sender = random.pick(voters);
       const others = voters.filter((one) => one !== sender);
-      if (sender !== undefined && others.length > 1) await this.#relay(ledger, sender, random.pick(others));
+      if (others.length > 1) await this.#relay(ledger, sender, random.pick(others));
       await this.#world.sleep(timeoutMs);
     }
   }
@@ -43,15 +43,12 @@ export class Relay {
   async #relay(ledger: Ledger, sender: Machine, receiver: Machine): Promise<void> {
     const { random, coverage } = this.#world;
     if (!(await this.#leads(sender))) return;
-    const from = ledger.last;
     await this.#without(receiver, () => this.#replaceState(ledger, sender));
-    const cutAt = from + random.float() * (ledger.last - from);
-    const isHalfway = (): boolean => hasHalf(receiver) && (receiver.status?.snapshotIndex ?? 0) > cutAt;
-    if (!(await this.#leads(sender)) || !(await this.#until(isHalfway))) return;
+    if (!(await this.#leads(sender)) || !(await this.#until(() => hasHalf(receiver)))) return;
     const end = ledger.last;
     await this.#without(sender, () => this.#until(() => (receiver.status?.commitIndex ?? 0) > end));
-    if (!hasHalf(receiver) || !(await this.#leads(receiver))) return;
-    coverage.count("reached: a node with half of a snapshot leads");
+    if (!(await this.#leads(receiver))) return;
+    coverage.count("reached: a node leads after an interrupted copy");
     const { voters } = ledger.configuration;
     const old = random.pick(voters.filter((id) => id !== receiver.id));
     if (random.chance(0.3)) this.#operator.split(receiver);
@@ -59,10 +56,7 @@ export class Relay {
     await this.#until(() => !isMember(ledger.configuration, old));
   }
 
-  /**
-   * Begins a log, and replaces its state some entries later. A snapshot that ends in between has its records,
-   * but no state.
-   */
+  /** Begins a log, trims it some entries later, and compacts those entries. */
   async #replaceState(ledger: Ledger, sender: Machine): Promise<boolean> {
     const { random } = this.#world;
     const isolate = new Isolate(this.#world, this.#network);
@@ -78,6 +72,7 @@ export class Relay {
     await this.#until(() => ledger.last >= trimAt);
     await isolate.command({ kind: "trim", name, before: 1 });
     const { last } = ledger;
+    sender.compact();
     return this.#until(() => (sender.status?.snapshotIndex ?? 0) >= last);
   }
 
@@ -114,8 +109,7 @@ export class Relay {
 function hasHalf(machine: Machine): boolean {
   let hasIt = false;
   machine.inspect(() => {
-    const { index = 0, readableIndex = 0 } = machine.disk.storage.load()?.snapshot ?? {};
-    hasIt = index < readableIndex;
+    hasIt = machine.isStarted && machine.disk.storage.store.baseMap === null;
   });
   return hasIt;
 }

@@ -9,7 +9,6 @@ import "../fatal-invariants.ts";
 import { Finding } from "../checks/finding.ts";
 import { Histories } from "../clients/history.ts";
 import { hasTransactions, startTransactions } from "../clients/transactions.ts";
-import { shadowShards } from "../shadow/ledgers.ts";
 import type { Run } from "../summary.ts";
 import { startQuietPeriods } from "../world/quiet-periods.ts";
 import { startClients } from "./clients.ts";
@@ -29,10 +28,7 @@ export async function simulateSplits(seed: number, events: number, readable = fa
   const world = new SplitWorld(seed, readable);
   const network = new Network(world);
   if (hasTransactions(seed)) startTransactions(world, () => network.machines);
-  return judged(seed, world, network, async () => {
-    await play(world, network, events);
-    shadowShards(seed, network.oracle.ledgers, world.coverage);
-  });
+  return judged(seed, world, network, () => play(world, network, events));
 }
 
 /** Plays a run to its end or to its first finding. */

@@ -1,10 +1,9 @@
 import { expect, test } from "vitest";
 import { replayCommand, splitEvents } from "../replay-command.ts";
-import { neverCompared } from "../shadow/reads.ts";
 import { simulateSplits } from "./simulate.ts";
 
-/** The last two reach rare cases. If a change to the simulator loses one, the test says which. */
-const seeds = [1, 2, 3, 4, 6, 73, 32];
+/** The last four reach rare cases. If a change to the simulator loses one, the test says which. */
+const seeds = [2, 3, 4, 16, 18, 37, 69];
 
 test("some seeds with splits find nothing, and their splits get to the end", async () => {
   const coverage: string[] = [];
@@ -13,11 +12,11 @@ test("some seeds with splits find nothing, and their splits get to the end", asy
     expect(run.finding, replayCommand(seed, splitEvents, "splits")).toBeNull();
     coverage.push(...run.coverage.keys());
   }
-  expect(neverCompared("splits", coverage)).toEqual([]);
   for (const step of ["split", "released", "cleared"]) expect(coverage).toContain(`reached: step ${step}`);
   expect(coverage).toContain("reached: a transaction was committed");
+  expect(coverage).toContain("reached: a new node started behind");
   expect(coverage).toContain("fault: a voter is away while members change");
-  expect(coverage).toContain("reached: a node with half of a snapshot leads");
+  expect(coverage).toContain("reached: a node leads after an interrupted copy");
 });
 
 test("the same seed gives the same run, although the routing is asynchronous", async () => {

@@ -1,15 +1,6 @@
-import type { Identity } from "../../../src/core/raft/configuration.ts";
-import type { Boot } from "../../../src/node/storage/contract.ts";
-import { migrate } from "../../../src/node/storage/schema.ts";
-import { SqliteStorage } from "../../../src/node/storage/sqlite.ts";
-import { insertNode } from "../../../src/node/storage/sqlite-node.ts";
+import type { Write } from "../../../src/node/store/raft-store.ts";
 import { UnsyncedDatabase } from "../../node/storage/unsynced-database.ts";
-
-/** A storage exception that the simulation raised on purpose. */
-export class DiskFault extends Error {}
-
-/** Whether a transaction fails: before or after it takes effect. */
-export type Fault = "none" | "before" | "after";
+import { InstanceStorage, type StorageSetup } from "./instance-storage.ts";
 
 /** Empty databases of earlier runs. New schemas and prepared statements would take a seventh of a run. */
 const spare: UnsyncedDatabase[] = [];
@@ -49,10 +40,41 @@ export class UnsyncedDisk {
   }
 }
 
-/** A disk with the schema of the production storage. */
+/** A disk whose database may have the empty tables of an earlier run. */
 export abstract class BaseDisk extends UnsyncedDisk {
-  constructor() {
-    super(spare.pop() ?? newDatabase());
+  readonly #setup: StorageSetup;
+  #storage: InstanceStorage | null = null;
+
+  constructor(setup: StorageSetup) {
+    super(spare.pop() ?? new UnsyncedDatabase());
+    this.#setup = setup;
+  }
+
+  /** That of the object's current instance. */
+  get storage(): InstanceStorage {
+    this.#storage ??= new InstanceStorage(this.database, this.#setup, (write) => this.wrote(write));
+    return this.#storage;
+  }
+
+  /** Sees each of Raft's writes that takes effect. */
+  protected abstract wrote(write: Write): void;
+
+  /** What a new instance would find now. A check can read it without touching the node's caches. */
+  reopen(): InstanceStorage {
+    return new InstanceStorage(this.database, this.#setup);
+  }
+
+  /** Cuts the current instance off, and returns its storage. If `isStale`, that goes on reading a copy. */
+  supersede(isStale: boolean): InstanceStorage {
+    const { storage } = this;
+    storage.supersede(isStale ? this.database.copy() : null);
+    this.#storage = null;
+    return storage;
+  }
+
+  override crash(kept: number): void {
+    super.crash(kept);
+    this.#storage = null;
   }
 
   /** Empties the database for a later run. */
@@ -63,27 +85,9 @@ export abstract class BaseDisk extends UnsyncedDisk {
 
   empty(): void {
     const { sql } = this.database;
-    const tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name <> 'schema_version'";
+    const tables = "SELECT name FROM sqlite_master WHERE type = 'table'";
     for (const { name } of sql.exec(tables).toArray()) sql.exec(`DELETE FROM ${name}`);
     this.database.markDurable(this.unit);
     this.durableUnit = this.unit;
   }
-}
-
-/** The production storage, on a database that has its schema already. */
-export class MigratedStorage extends SqliteStorage {
-  override load(): Boot | null {
-    return this.sql.exec("SELECT 1 FROM node").toArray().length === 0 ? null : super.load();
-  }
-
-  override prepare(identity: Identity): void {
-    this.transaction(() => insertNode(this.sql, identity));
-  }
-}
-
-function newDatabase(): UnsyncedDatabase {
-  const database = new UnsyncedDatabase();
-  database.transactionSync(() => migrate(database.sql));
-  database.markDurable(database.written);
-  return database;
 }

@@ -9,7 +9,7 @@ import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Alarm as NodeAlarm } from "../../../src/node/alarm.ts";
 import type { Host, ObjectStore } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
-import type { Storage } from "../../../src/node/storage/contract.ts";
+import type { Storage } from "../../../src/node/storage/storage.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
 import { Finding } from "../checks/finding.ts";
@@ -72,13 +72,17 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
     this.archive = world.plan.archive.isThere ? bucket.from(way) : null;
   }
 
-  abstract readonly storage: Storage;
   abstract send(...call: Parameters<Host["send"]>): void;
   abstract forward(...call: Parameters<Host["forward"]>): void;
   abstract ask(...call: Parameters<Host["ask"]>): void;
 
   /** Runs one event in the current instance, and then the checks. "failed": the storage threw. */
   protected abstract runAndCheck(input: Input): "done" | "failed";
+
+  /** That of the instance that is at work now. */
+  get storage(): Storage {
+    return this.oldInstance.storage ?? this.disk.storage;
+  }
 
   get isUp(): boolean {
     return this.#world.scheduler.now >= this.#downUntil;
@@ -143,13 +147,14 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   /**
    * The platform begins another instance of the object, and the old one goes on for `overlapMs`. This only
-   * happens if all writes are on disk, because the others would be lost, as in a crash. If `copyStorage` is
-   * given, the old instance goes on reading that copy, and only a write shows it that it is superseded.
+   * happens if all writes are on disk, because the others would be lost, as in a crash. If `isStale`, the old
+   * instance goes on reading a copy of the database, and only a write shows it that it is superseded.
    */
-  supersede(overlapMs: number, copyStorage?: () => Storage): void {
+  supersede(overlapMs: number, isStale = false): void {
     if (this.node === null || this.disk.unsyncedUnits > 0) return;
     this.say(() => "begins another instance");
-    this.oldInstance.begin(this.node, this.instance, overlapMs, copyStorage?.() ?? null);
+    const storage = this.disk.supersede(isStale);
+    this.oldInstance.begin({ node: this.node, instance: this.instance, storage, isStale }, overlapMs);
     this.superseded();
     this.forget();
   }

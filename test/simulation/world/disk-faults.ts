@@ -1,4 +1,4 @@
-import type { Fault } from "./base-disk.ts";
+import type { Fault } from "./instance-storage.ts";
 import type { Surroundings } from "./world.ts";
 
 /** Which of a machine's writes fail, and how. */

@@ -5,6 +5,7 @@
  * that tests use may no longer reach the cases they expect. Add new draws at the end.
  */
 
+import { defaultStoreOptions, type StoreOptions } from "../../../src/core/store-options.ts";
 import {
   defaultDiscovery,
   defaultForgetting,
@@ -28,16 +29,21 @@ export function drawPlan(seed: number, timeoutMs?: number): Plan {
   const electionTimeoutMs = timeoutMs ?? random.between(50, 300);
   const every = (timeouts: number): number =>
     random.chance(on) ? electionTimeoutMs * timeouts * (0.3 + random.float()) : 0;
+  const sizes = new Random(seed ^ 0x5702e);
   const plan = {
     nodes,
     regions: Array.from({ length: nodes }, () => random.pick(regions)),
     options: {
       ...drawOptions(random, electionTimeoutMs),
-      ...drawTrailing(random),
+      store: drawStore(sizes, electionTimeoutMs),
       ...endless,
       sleepAfterMs: 0,
       forgetting: forgettingOf(seed, electionTimeoutMs),
       ...speedOf(seed, electionTimeoutMs),
+    },
+    memory: {
+      cacheBytes: sizes.pick([30_000, 1_000_000, 1_000_000]),
+      changeBytes: sizes.pick([1_500, 6_000, 1_000_000]),
     },
     network: drawNetwork(random, electionTimeoutMs, rate),
     disk: drawDisk(random, electionTimeoutMs, rate, every),
@@ -72,7 +78,7 @@ function forgettingOf(seed: number, timeoutMs: number): NodeOptions["forgetting"
   return {
     afterMs: timeoutMs * random.pick([0, 0, 2]),
     everyMs: timeoutMs * random.pick([0.5, 2]),
-    pageRows: random.pick([6, 20, 500]),
+    stepKeys: random.pick([9, 50, 1_024]),
   };
 }
 
@@ -202,19 +208,27 @@ function withSummarizers(plan: Plan, seed: number): Plan {
   };
 }
 
-type Trailing = Pick<NodeOptions, "trailingEntries" | "trailingBytes" | "obsoleteRowsMax">;
-
-/**
- * In half of the runs so few entries are kept that a node that falls behind for a moment needs a snapshot.
- */
-function drawTrailing(random: Random): Trailing {
-  const trailingEntries = random.chance(on) ? random.pick([1, 3, 10, 40]) : Number.MAX_SAFE_INTEGER;
-  const trailingBytes = random.pick([200, 2_000, Number.MAX_SAFE_INTEGER]);
-  return { trailingEntries, trailingBytes, obsoleteRowsMax: random.pick([1, 2, 5, 1_000]) };
+/** In half of the runs the log is so short that a node that falls behind for a moment needs a copy. */
+function drawStore(random: Random, timeoutMs: number): StoreOptions {
+  const logSize = (...rows: number[]) => ({ rows: random.pick(rows), bytes: 20_000 });
+  const isEager = random.chance(on);
+  return {
+    ...defaultStoreOptions,
+    pageBytes: random.pick([400, 1_500, 4_000]),
+    stepBytes: random.pick([2_000, 8_000, 50_000]),
+    rowBytes: random.pick([300, 100_000]),
+    spareRows: random.pick([4, 32]),
+    replayMax: isEager ? logSize(2, 4, 8) : logSize(12, 40),
+    replayAsleepMax: logSize(3, 12),
+    catchUpMax: isEager ? logSize(1, 4) : logSize(20, 200),
+    chunkBytes: random.pick([200, 600, 4_000]),
+    pinBytesMax: random.pick([4_000, 40_000]),
+    pinIdleMsMax: 10 * timeoutMs,
+  };
 }
 
 type DrawnLater =
-  | keyof Trailing
+  | "store"
   | keyof ReturnType<typeof speedOf>
   | "forgetting"
   | "sleepAfterMs"

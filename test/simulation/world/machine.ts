@@ -1,16 +1,15 @@
 import type { Message } from "../../../src/core/raft/messages.ts";
 import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
-import type { Node } from "../../../src/node/node.ts";
 import { Decommissioner } from "../../../src/node/tasks/decommissioner.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { Watch } from "../checks/watch.ts";
-import { DiskFault } from "./base-disk.ts";
 import { BaseMachine, type Input } from "./base-machine.ts";
 import type { Bucket } from "./bucket.ts";
 import { Disk } from "./disk.ts";
 import type { DiskFaults } from "./disk-faults.ts";
+import { DiskFault } from "./instance-storage.ts";
 import type { World } from "./world.ts";
 
 /** How a machine reaches the others. */
@@ -28,7 +27,6 @@ export interface Wire {
 /** A machine in the simulation of the core. The oracle sees its writes, its restarts and its steps. */
 export class Machine extends BaseMachine<Disk> {
   readonly id: NodeId;
-  readonly storage: Disk;
   /** The clocks of the other machines, as far as it knows them. */
   readonly clocks = new Clocks();
   /** Checks its steps. */
@@ -40,13 +38,13 @@ export class Machine extends BaseMachine<Disk> {
 
   constructor(id: NodeId, world: World, wire: Wire, bucket: Bucket) {
     const { oracle, plan } = world;
+    const sizes = { options: plan.options.store, memory: plan.memory };
     const createDisk = (faults: DiskFaults): Disk =>
-      new Disk(oracle.observer(id), plan.disk.bytesMax, () => faults.draw());
+      new Disk({ ...sizes, drawFault: () => faults.draw() }, oracle.observer(id), plan.disk.bytesMax);
     super(`n${id}`, world, bucket, createDisk);
     this.id = id;
     this.#world = world;
     this.#wire = wire;
-    this.storage = this.oldInstance.guarding(this.disk);
     oracle.attach(id, this.disk, () => this.now());
     this.watch = new Watch(id, this.disk, world);
   }
@@ -88,18 +86,11 @@ export class Machine extends BaseMachine<Disk> {
     this.#arrive(
       (node) =>
         node.request(request, timeoutMs, mayForward, (result) => {
-          const readable = this.#readableIn(node);
+          const readable = node.replica?.readableIndex ?? 0;
           this.leave(() => answer(result, readable));
         }),
       () => request.kind === "query" || request.kind === "read-index",
     );
-  }
-
-  /** Half of a snapshot can't be read. */
-  #readableIn(node: Node): number {
-    const commitIndex = node.status()?.commitIndex ?? 0;
-    const { snapshot } = (this.oldInstance.isActive ? this.storage.load() : null) ?? this.storage.written;
-    return commitIndex < snapshot.readableIndex ? 0 : commitIndex;
   }
 
   unreachable(peer: NodeId, instance: number): void {
@@ -152,9 +143,17 @@ export class Machine extends BaseMachine<Disk> {
 
   override wakeAt(at: number): void {
     if (this.oldInstance.isActive) return;
+    super.wakeAt(at);
+    if (this.#isErasureAlarm(at)) return;
     if (this.#sleepsWithout.length === 0 && !this.#callsFormerMember) this.watch.deeds += 1;
     this.watch.hasAlarm = true;
-    super.wakeAt(at);
+  }
+
+  /** A node that has something to erase keeps that alarm even in its sleep. It is too late to drive Raft. */
+  #isErasureAlarm(at: number): boolean {
+    const { isErasing, log } = this.storage.store;
+    const tasks = this.node?.deps?.tasks ?? [];
+    return (isErasing || log.erasureDueAt !== null) && tasks.some(({ alarmAt }) => alarmAt === at);
   }
 
   /** A leader keeps its alarm in its sleep until each former member has said that it is empty. */
@@ -165,7 +164,7 @@ export class Machine extends BaseMachine<Disk> {
 
   /** The members that this node may probe in its sleep. */
   get #sleepsWithout(): readonly NodeId[] {
-    return this.oldInstance.isActive ? [] : (this.storage.written.sleepState?.absent ?? []);
+    return this.oldInstance.isActive ? [] : (this.disk.written.sleepState?.absent ?? []);
   }
 
   protected override forget(): void {

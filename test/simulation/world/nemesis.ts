@@ -101,7 +101,7 @@ export class Nemesis extends BaseNemesis<Machine> {
       term: leader.status?.currentTerm ?? 0,
       until: scheduler.now + overlapMs,
     };
-    twice.supersede(overlapMs, () => twice.disk.copy());
+    twice.supersede(overlapMs, true);
     this.#cutFor(this.#links().filter((link) => link.includes(partner.id) && !link.includes(twice.id)));
   }
 

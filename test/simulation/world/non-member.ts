@@ -14,7 +14,7 @@ export function interfere(machine: Machine, random: Random): void {
   const status = machine.status;
   if (!machine.isUp || status === null) return;
   const before = essence(machine, status);
-  const { sleepState } = machine.storage.written;
+  const { sleepState } = machine.disk.written;
   const message = drawMessage(random, status);
   const said = (): string => `a non-member's ${message.type} of term ${message.term} to node ${machine.id}`;
   machine.receive([message], (answers) =>
@@ -23,14 +23,14 @@ export function interfere(machine: Machine, random: Random): void {
   // Any step may compact, and meet a disk fault.
   if (machine.status === null) return;
   const after = essence(machine, machine.status);
-  const sleepsOn = sleepState === null || machine.storage.written.sleepState === sleepState;
+  const sleepsOn = sleepState === null || machine.disk.written.sleepState === sleepState;
   require(sleepsOn, "deafness to non-members", () => `${said()} woke it`);
   require(after === before, "deafness to non-members", () => `${said()} changed ${before} to ${after}`);
 }
 
-function essence({ storage }: Machine, status: Status): string {
+function essence({ disk }: Machine, status: Status): string {
   const { role, currentTerm, leader, commitIndex, lastIndex, lastTerm, configurationIndex, phase } = status;
-  const { hardState, sleepState } = storage.written;
+  const { hardState, sleepState } = disk.written;
   // Once it is time, a leader sweeps its logs and falls asleep in the next step, whatever that is.
   const leads = role === "leader";
   const log = { commitIndex, ...(leads ? {} : { lastIndex, lastTerm }), configurationIndex };

@@ -26,17 +26,17 @@ function setUp() {
     healed: true,
     quietUntil: 0,
   };
-  const disk = new Disk(oracle.observer(1), plan.disk.bytesMax, () => "none");
+  const setup = { options: plan.options.store, memory: plan.memory, drawFault: () => "none" as const };
+  const disk = new Disk(setup, oracle.observer(1), plan.disk.bytesMax);
   const out: string[] = [];
   const gate = new OutputGate(disk, world, (done) => done());
-  disk.prepare(bootstrapIdentity("c", 1, ["weur"]));
+  disk.storage.prepare(bootstrapIdentity("c", 1, ["weur"]));
   disk.markNextDurable();
   const write = (index: number): void =>
-    disk.write({
+    disk.storage.write({
       hardState: { currentTerm: 1, votedFor: null },
       sleep: null,
       truncateFrom: null,
-      snapshot: null,
       append: [createEntry(toIndex(index), 1, "noop", new Uint8Array(0))],
     });
   const flush = (): void => {
@@ -68,7 +68,7 @@ test("a crash takes what was held back, and what was not on disk", () => {
   flush();
   expect(out).toEqual([]);
   expect(disk.onDisk.log.lastIndex).toBe(1);
-  expect(disk.load()?.lastIndex).toBe(1);
+  expect(disk.storage.load()?.lastIndex).toBe(1);
 });
 
 test("a sync is done once all that was written before it is on disk", () => {

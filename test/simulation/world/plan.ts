@@ -3,6 +3,7 @@
  * from a seed.
  */
 
+import type { MemoryLimits } from "../../../src/node/store/memory.ts";
 import type { NodeOptions } from "../../../src/protocol/platform/node-options.ts";
 
 /** Probabilities apply to one call, one write or one alarm; `…EveryMs` are means, 0 for never. */
@@ -11,6 +12,8 @@ export interface Plan {
   /** The region of each node. */
   readonly regions: readonly string[];
   readonly options: NodeOptions;
+  /** What each instance of an object has for its store. */
+  readonly memory: MemoryLimits;
   readonly network: NetworkPlan;
   readonly disk: DiskPlan;
   readonly clock: ClockPlan;

@@ -5,6 +5,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { copyStart, encodeChanges } from "../../../src/core/backup/changes.ts";
 import { encodeSection, type Section } from "../../../src/core/backup/sections.ts";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import { Program } from "./program.ts";
@@ -15,13 +16,19 @@ const head = (lastTerm: number): Section => ({
   since: 0,
   salvagedFrom: { node: 3, lastTerm },
 });
-const rows = (upTo: number): Section => ({
-  kind: "rows",
-  after: toIndex(0),
-  upTo: toIndex(upTo),
-  entries: [],
+const part = (index: number): Section => ({
+  kind: "changes",
+  from: copyStart,
+  to: { index: toIndex(index), key: null },
+  data: encodeChanges([]),
 });
-const end: Section = { kind: "end", index: toIndex(4), at: 5, slots: { from: 0, until: 0x1_0000 } };
+const end: Section = {
+  kind: "end",
+  index: toIndex(4),
+  at: 5,
+  isCurrent: true,
+  slots: { from: 0, until: 0x1_0000 },
+};
 
 /** Salvages from a server that gives these answers, one after the other. */
 async function salvageFrom(answers: (readonly Section[])[]) {
@@ -42,13 +49,13 @@ async function salvageFrom(answers: (readonly Section[])[]) {
 }
 
 test("a salvage begins again if its survivor may have replaced entries", async () => {
-  const { stdout, directory } = await salvageFrom([[head(1), rows(9)], [head(2)], [head(2), rows(4), end]]);
+  const { stdout, directory } = await salvageFrom([[head(1), part(9)], [head(2)], [head(2), part(4), end]]);
   expect(JSON.parse(stdout).salvaged).toEqual([{ shard: "0", from: 3, index: 4, losses: [], gaps: [] }]);
   expect(readdirSync(directory)).toEqual(["file"]);
 });
 
-const whole = (lastTerm: number) => [head(lastTerm), rows(4), end];
-const neverEnding = [1, 2, 3].flatMap((term) => [[head(term), rows(9)], [head(term + 1)]]);
+const whole = (lastTerm: number) => [head(lastTerm), part(4), end];
+const neverEnding = [1, 2, 3].flatMap((term) => [[head(term), part(9)], [head(term + 1)]]);
 
 test("the report tells the operator to repeat the changes that the survivor has missed", async () => {
   const { stdout, run } = await salvageFrom([whole(1), whole(1)]);

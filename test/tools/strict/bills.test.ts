@@ -74,8 +74,8 @@ describe("after many commits of positions", size.options, () => {
           expect(response.status, await response.text()).toBe(200);
           const { requests, rowsWritten, rowsRead } = await usageAtRest();
           const cost = { requests, rowsWritten, rowsRead: starts.rowsRead + rowsRead };
-          // An append scans runs of the sparse index.
-          expect(cost.rowsRead).toBeLessThanOrEqual(name === "append" ? 500 : 300);
+          // Each new instance replays its log since the last checkpoint.
+          expect(cost.rowsRead).toBeLessThanOrEqual(isEvicted ? 3 * 300 : 100);
           expect(cost.rowsWritten).toBeLessThanOrEqual(12);
           expect(cost.requests).toBeLessThanOrEqual(5);
           await annotate(`${name}, evicted: ${isEvicted}: ${JSON.stringify(cost)}`);

@@ -49,7 +49,7 @@ function fill(file: BackupFile, salvage: boolean): Promise<readonly WholeShard[]
   const onLost = async (error: unknown) => say(`${await reasonOf(error, target, salvage)} Trying again.`);
   const fetchAll = (onProgress: ProgressReporter) =>
     download(connection, file, { salvage, onProgress, onLost });
-  return withProgress("Backing up", fetchAll, "entries").finally(() => file.close());
+  return withProgress("Backing up", fetchAll, "bytes").finally(() => file.close());
 }
 
 const isOther = (error: unknown): boolean => error instanceof BackupError && error.fault === "other";
@@ -167,9 +167,9 @@ export class BackupFile implements Destination {
         end = section.kind === "end" ? section : null;
         if (end === null) position.pass(section);
         read += frame(payload).length;
-        // Archived sections belong to the rows that follow them. If those rows are missing, the server sends
+        // Archived sections belong to the changes that follow them. If those are missing, the server sends
         // the sections again.
-        if (section.kind === "head" || section.kind === "rows") length = read;
+        if (section.kind === "head" || section.kind === "changes") length = read;
       }
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;

@@ -1,6 +1,8 @@
 /** The report that `timberline backup --salvage` prints: where each shard came from, and what may be lost. */
+
 import { type Contents, contentsOf } from "../../../core/backup/contents.ts";
-import type { Loss, WholeShard } from "../../../core/backup/sections.ts";
+import type { WholeShard } from "../../../core/backup/sections.ts";
+import type { FoundLoss } from "../../../core/backup/suspect-states.ts";
 import { shardIdAt, shardIdOf } from "../../../core/log/slot.ts";
 import { sectionsIn } from "./sections-in.ts";
 
@@ -22,12 +24,16 @@ export async function reportOn(path: string) {
 
 const NAMES_MAX = 10;
 
+function someOf(names: readonly string[]): string {
+  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more (see --json)` : "";
+  return names.slice(0, NAMES_MAX).join(", ") + more;
+}
+
 /** The warning about logs whose states may not match their positions. */
 export function suspectText(names: readonly string[]): string {
-  const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more (see --json)` : "";
   return (
     "The states of these logs may be wrong, because the salvage lacks rows: " +
-    `${names.slice(0, NAMES_MAX).join(", ")}${more}. Check them before you let clients in.`
+    `${someOf(names)}. Check them before you let clients in.`
   );
 }
 
@@ -45,7 +51,7 @@ function factsOf({ head, end }: WholeShard, { losses, logs }: Contents) {
     shard: shardIdOf(name),
     from: typeof from === "string" ? from : from.node,
     index: end.index,
-    losses: losses.filter(({ shard }) => shard === name).map(({ cause, at, log }) => ({ cause, at, log })),
+    losses: losses.filter(({ shard }) => shard === name).map(({ shard: _, ...loss }) => loss),
     gaps: logs.flatMap((log) =>
       log.shard === name && log.hasGap ? { log: log.name, earliest: log.state.earliest } : [],
     ),
@@ -70,16 +76,17 @@ function sourceText(from: number | string, index: number): string {
   );
 }
 
-function lossText({ cause, at, log }: Omit<Loss, "kind">): string {
+function lossText({ cause, at, logs }: Omit<FoundLoss, "shard">): string {
   switch (cause) {
-    case "damaged-row":
-      return (
-        `${log ?? "An unknown log"} has an unreadable row, at index ${at}. ` +
-        "It may lack records or a change."
-      );
+    case "damaged-page":
+      return logs.length === 0
+        ? "A page is unreadable. Logs may be missing, or lack archived records."
+        : `A page is unreadable. These logs may be missing or incomplete: ${someOf(logs)}.`;
+    case "damaged-log":
+      return `Some entries from index ${at} on are unreadable. Any log may lack records or a change.`;
     case "partial-snapshot":
       return (
-        "This node was still copying its shard's rows, so whole logs may be missing, and handlers may " +
+        "This node was still receiving a copy, so whole logs may be missing, and handlers may " +
         "apply records twice."
       );
     case "lost-split":

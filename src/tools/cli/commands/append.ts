@@ -2,7 +2,7 @@
  * `timberline append`. Files are sent in reproducible batches, so that an interrupted run can be resumed
  * without duplicates. Input from a pipe or a terminal is normally sent as it arrives.
  */
-import { randomId } from "../../../client/appending.ts";
+import { sortedId } from "../../../client/appending.ts";
 import { OutcomeUnknownError } from "../../../client/errors.ts";
 import { argument, command, log, name, option, whole } from "../command.ts";
 import { connect } from "../connect.ts";
@@ -57,7 +57,7 @@ export const append = command({
     const { connection, timberline } = connect();
     const onCreated = (): void => say(`Created the log ${log}.`);
     const isMixed = format === "records";
-    const target = { connection, log, id: id ?? randomId(), ...terms, onCreated, isMixed };
+    const target = { connection, log, id: id ?? sortedId(), ...terms, onCreated, isMixed };
     // Only a batch can carry a condition, so to close on a condition, the last batch must wait for the end of
     // the input.
     const closesOnCondition = terms.close === true && (terms.expectedSeq ?? terms.fencingToken) !== undefined;

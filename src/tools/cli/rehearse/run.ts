@@ -8,7 +8,6 @@ import { type Runtime, startRuntime } from "../../local/runtime.ts";
 import { trialObjects } from "../../rehearsal/protocol.ts";
 import { freeDay } from "../../strict/rules.ts";
 import { fullPriceOf, prices, type Work } from "../cost.ts";
-import { ROWS_OF_ENTRY } from "../cost-rows.ts";
 import { exitCodes } from "../failure.ts";
 import { askToConfirm, printOutput, say, table } from "../output.ts";
 import { CloudflareDeployment } from "./cloudflare.ts";
@@ -140,7 +139,7 @@ function estimatedWork(plan: RehearsalPlan): Work {
   const appends = throughputAppends(plan);
   return {
     requests: steady.requests + nodes * (appends + restOfNode.requests),
-    rows: steady.rows + nodes * (appends * ROWS_OF_ENTRY + restOfNode.rows),
+    rows: steady.rows + nodes * (2 * appends + restOfNode.rows),
     activeS: (nodes * (plan.time + REST_MS)) / 1_000,
   };
 }

@@ -1,8 +1,10 @@
 /**
  * The rehearsal's steady load, which checks that no record is lost or duplicated, and tests the cost model.
  */
+
 import type { LogRecord } from "../../../client/codec.ts";
 import { pause } from "../../../client/pause.ts";
+import { defaultStoreOptions } from "../../../core/store-options.ts";
 import { count, rounded, span } from "../../../wording/text.ts";
 import { TRIAL_RECORD_BYTES } from "../../rehearsal/protocol.ts";
 import { fullPriceOf, type Work, workOf } from "../cost.ts";
@@ -94,7 +96,9 @@ export function steadyWork({ time, regions }: RehearsalPlan, roundTripMs: number
     roundTripMs,
   });
   const seconds = time / 1_000;
-  return { requests: requests * seconds, rows: rows * seconds, activeS: activeS * seconds };
+  // A new node also inserts each row of its Raft log, until it can reuse them.
+  const inserted = regions.length * Math.min(APPENDS_PER_S * seconds, defaultStoreOptions.replayMax.rows);
+  return { requests: requests * seconds, rows: rows * seconds + inserted, activeS: activeS * seconds };
 }
 
 /** Compares what the platform counted with the model. */

@@ -1,18 +1,21 @@
+import { type CopyPosition, isCopyStart } from "../../../core/backup/changes.ts";
 import { encodeSection, type Head, type Section } from "../../../core/backup/sections.ts";
-import { continues, decodeLogEntry } from "../../../core/log/entry-codec.ts";
-import type { ArchiveEntry } from "../../../core/log/types.ts";
-import type { Entry, Index, NodeId } from "../../../core/raft/types.ts";
-import type { QueryAnswer, Rows } from "../../../protocol/transport/requests.ts";
+import { isWhole, SLOTS, type Slots } from "../../../core/log/slot.ts";
+import type { LogId, Segment } from "../../../core/log/types.ts";
+import type { NodeId } from "../../../core/raft/types.ts";
+import type { BackupQuery, BackupResult } from "../../../protocol/transport/backup.ts";
+import type { QueryAnswer } from "../../../protocol/transport/requests.ts";
 import {
   askShard,
   type Freshness,
   newest,
   notOlderThan,
   type RequestContext,
+  requestOf,
 } from "../../../routing/context.ts";
 
-/** The maximum number of rows of one section. */
-export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
+/** About the size of one section. */
+export const SECTION_BYTES = 1_048_576;
 
 /**
  * The maximum number of queries of one request. Each is a subrequest, and the free plan allows 1,000. A
@@ -20,23 +23,23 @@ export const sectionLimits = { bytesMax: 1_048_576, countMax: 5_000 };
  */
 const QUERIES_MAX = 900;
 
-/** A page of rows, the node that served it, and the highest index that this node could serve. */
-export type RowsPage = Pick<QueryAnswer<Rows>, "result" | "index"> & { readonly node: NodeId };
-
 /**
- * Reads the backup of one shard from its nodes, page by page, while the shard keeps accepting writes. The
- * backup is complete once a page reaches its node's commit index.
- *
- * A page omits rows that a later committed entry has made obsolete, so the backup must also contain that
- * entry. If the next page came from a node that lags, the backup could end too early, and have neither. So no
- * page may come from a node that is behind the previous one.
+ * The shards take turns, and share this time by their slots. Suppose that each was read to its end instead.
+ * By the time of the hold, the first one would have dropped the entries that the backup has yet to read.
  */
+const ROUND_MS = 20_000;
+
+/** A part of the copy, the node that served it, and the highest index that this node could serve. */
+export type ServedPart = Pick<QueryAnswer<BackupResult>, "result" | "index"> & { readonly node: NodeId };
+
+/** Reads the backup of one shard from its nodes, part by part, while the shard keeps accepting writes. */
 export class BackupSource {
   /** Each query has a deadline of its own. */
   protected readonly context: () => RequestContext;
+  protected readonly withMoved: boolean = false;
   protected queries = 0;
   /**
-   * The backup must reach at least this index. Suppose that a trim commits after we read a segment's row, but
+   * The backup must reach at least this index. Suppose that a trim commits after we read a segment's key, but
    * before we read its records. The backup then lacks those records, so it must also contain the trim.
    */
   protected endMin = 0;
@@ -45,91 +48,92 @@ export class BackupSource {
     this.context = context;
   }
 
-  /**
-   * Reads the first page. This read is linearizable, so the backup has every write acknowledged before it.
-   */
-  firstAfter(after: Index): Promise<RowsPage> {
-    return this.rowsAfter(after, newest);
+  /** This read is linearizable, so the backup has every write acknowledged before it. */
+  firstPart(from: CopyPosition): Promise<ServedPart> {
+    return this.part(from, newest);
   }
 
-  protected async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
+  protected async part(from: CopyPosition, consistency: Freshness): Promise<ServedPart> {
     this.queries += 1;
-    const page = await askShard(this.context(), { kind: "rows", after, ...sectionLimits }, consistency);
-    // A follower may know only of the commit of a transaction's first entries. A backup that ended there
-    // would have a handler's outputs without its position.
-    const last = page.result.entries.at(-1);
-    if (last !== undefined && continues(last)) this.endMin = Math.max(this.endMin, last.index + 1);
-    return page;
+    const query = { kind: "backup", from, bytesMax: SECTION_BYTES, withMoved: this.withMoved } as const;
+    const part = await askShard(this.context(), query, consistency);
+    this.endMin = Math.max(this.endMin, part.index);
+    return continues(part) || isCopyStart(from) ? part : ((await this.#fromOthers(query, part.node)) ?? part);
+  }
+
+  /** Only the node of the last part has a pin. One answer by another node must not cost the whole scan. */
+  async #fromOthers(query: BackupQuery, asked: NodeId): Promise<ServedPart | undefined> {
+    const { api, call, shard } = this.context();
+    const request = requestOf(query, notOlderThan(query.from.index));
+    const others = api.membership.present(shard).members.filter(({ id }) => id !== asked);
+    this.queries += others.length;
+    const answers = await Promise.allSettled(
+      others.map(async ({ id }) => ({ ...(await api.router.toNode(call, shard, id, request)), node: id })),
+    );
+    return answers.flatMap((one) => (one.status === "fulfilled" ? one.value : [])).find(continues);
   }
 
   /**
-   * Yields the sections after an index, starting with the page `first`. If it runs out of queries, it stops
-   * without an `end` section, and the client asks for the rest.
+   * Yields the sections of the shard's turn, starting with the part `first`. If it runs out of queries, it
+   * stops without an `end` section, and the client asks for the rest.
    */
-  async *sectionsAfter(
-    after: Index,
-    first: RowsPage,
+  async *sections(
+    first: ServedPart,
     head: Pick<Head, "since" | "salvagedFrom">,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    yield encodeSection({ kind: "head", shard: this.context().shard.name, ...head });
-    let reached = after;
-    let page = first;
-    for (;;) {
-      for await (const section of this.sectionsOf(page, reached)) {
-        yield encodeSection(section);
-        if (section.kind === "rows") reached = section.upTo;
-        if (section.kind === "rows" && reached < page.index && this.queries >= QUERIES_MAX) return;
+    const { api, shard } = this.context();
+    const beganAt = api.world.now();
+    yield encodeSection({ kind: "head", shard: shard.name, ...head });
+    for (let part = first; ; ) {
+      for await (const section of this.#sectionsOf(part)) yield encodeSection(section);
+      const { to } = part.result.changes;
+      // A node applies only whole transactions, so its own index is never inside one.
+      const isCurrent = to.key === null && to.index === part.index;
+      const isOver = api.world.now() - beganAt >= this.turnMs(part.result.slots);
+      // A node that lags may not know of a split yet, and would name the wrong slots.
+      if (part.index >= this.endMin && (isCurrent || isOver)) {
+        for await (const section of this.ending(part, isCurrent)) yield encodeSection(section);
+        return;
       }
-      const endMin = Math.max(page.index, this.endMin);
-      if (reached === endMin) break;
-      page = await this.rowsAfter(reached, notOlderThan(endMin));
+      if (this.queries >= QUERIES_MAX) return;
+      part = await this.part(to, notOlderThan(Math.max(part.index, this.endMin)));
     }
-    for await (const section of this.ending(page)) yield encodeSection(section);
   }
 
-  /** The sections after the last page. */
-  protected async *ending({ index, result: { slots } }: RowsPage): AsyncGenerator<Section, void> {
-    yield { kind: "end", index, at: this.context().api.world.now(), slots };
+  protected turnMs(slots: Slots): number {
+    return isWhole(slots) ? Number.POSITIVE_INFINITY : (ROUND_MS * (slots.until - slots.from)) / SLOTS;
   }
 
-  /**
-   * Yields the sections for a page of rows. The records of a segment come just before its row. So a backup
-   * with the row always has the records too, and a fork's records come after the rows of its source.
-   */
-  protected async *sectionsOf({ result, index }: RowsPage, after: Index): AsyncGenerator<Section, void> {
-    const { entries, upTo, isArchived } = result;
-    let reached = after;
-    let begin = 0;
-    for (const [at, entry] of entries.entries()) {
-      const archive = isArchived ? archiveIn(entry) : null;
-      if (archive === null) continue;
-      const earlier = entries.slice(begin, at);
-      const last = earlier.at(-1)?.index ?? reached;
-      if (last > reached) yield { kind: "rows", after: reached, upTo: last, entries: earlier };
-      yield* this.archived(archive, index);
-      yield { kind: "rows", after: last, upTo: entry.index, entries: [entry] };
-      reached = entry.index;
-      begin = at + 1;
-    }
-    if (reached < upTo) yield { kind: "rows", after: reached, upTo, entries: entries.slice(begin) };
+  /** The changes come last, because an interrupted download resumes after them. */
+  async *#sectionsOf(part: ServedPart): AsyncGenerator<Section, void> {
+    const { changes, archived, losses } = part.result;
+    yield* losses;
+    if (archived !== null) yield* this.archived(archived.log, archived.segment, part);
+    yield changes;
   }
 
-  /** The records of a segment. `index` is that of the page with its row. */
-  protected async *archived({ log, segment }: ArchiveEntry, index: Index): AsyncGenerator<Section, void> {
-    const { from, until } = segment;
+  /** The sections after the last part. */
+  protected async *ending({ result }: ServedPart, isCurrent: boolean): AsyncGenerator<Section, void> {
+    const at = this.context().api.world.now();
+    yield { kind: "end", index: result.changes.to.index, at, slots: result.slots, isCurrent };
+  }
+
+  /** The records of the segment that a part adds. */
+  protected async *archived(
+    log: LogId,
+    { from, until }: Segment,
+    { index }: ServedPart,
+  ): AsyncGenerator<Section, void> {
     for (let next = from; next < until; ) {
       this.queries += 1;
-      const query = { kind: "archived", log, from: next, until, bytesMax: sectionLimits.bytesMax } as const;
+      const query = { kind: "archived", log, from: next, until, bytesMax: SECTION_BYTES } as const;
       const answer = await askShard(this.context(), query, notOlderThan(index));
-      const { result } = answer;
-      this.endMin = Math.max(this.endMin, answer.index);
-      if (result.entries.length > 0) yield { kind: "archived", entries: result.entries };
-      next = result.next;
+      const { batches } = answer.result;
+      if (batches[0]?.start !== next) this.endMin = Math.max(this.endMin, answer.index);
+      if (batches.length > 0) yield { kind: "archived", log, batches };
+      next = answer.result.next;
     }
   }
 }
 
-function archiveIn({ kind, data }: Entry): ArchiveEntry | null {
-  const logged = kind === "command" ? decodeLogEntry(data) : null;
-  return logged?.kind === "archive" ? logged : null;
-}
+const continues = ({ result }: ServedPart): boolean => !isCopyStart(result.changes.from);

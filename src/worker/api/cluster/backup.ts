@@ -1,4 +1,5 @@
 import { streamOf } from "../../../client/stream-of.ts";
+import { copyStart } from "../../../core/backup/changes.ts";
 import { BACKUPS_LOG } from "../../../core/log/limits.ts";
 import { isRefused } from "../../../core/log/outcome.ts";
 import { createCommand } from "../../../core/log/state.ts";
@@ -19,10 +20,14 @@ import { shardWith } from "./survivors.ts";
 const BACKUP_TYPE = "application/vnd.timberline.backup";
 
 const backupQuery = queryWith({
-  after: naturalParameter().default(0).meta({
-    description: "Resumes an interrupted backup. Pass the last index of its last complete section.",
-    default: 0,
+  after: naturalParameter().optional().meta({
+    description: "Continues a backup. Pass the index at which its last section of changes ends.",
   }),
+  key: z
+    .string()
+    .regex(/^[ -~]+$/)
+    .optional()
+    .meta({ description: "The key at which that section ends, if it has one." }),
   ...shardQuery,
   salvage: z
     .enum(["true", "false"])
@@ -30,8 +35,8 @@ const backupQuery = queryWith({
     .meta({
       description:
         "If the shard has no leader, read the surviving node with the newest log, up to its last " +
-        "index. The result may lack acknowledged records, and contain unacknowledged ones. Nothing is " +
-        "written.",
+        "whole transaction. The result may lack acknowledged records, and contain unacknowledged ones. " +
+        "Nothing is written.",
     }),
 });
 
@@ -39,11 +44,9 @@ const backupQuery = queryWith({
 export const backupCluster = route({
   summary: "Back up a cluster",
   description:
-    "A backup contains the cluster's entire state at one index, in checksummed sections. It is " +
-    "complete when it has an `end` section. A large backup takes several requests: ask for the rest " +
-    "with `after`, and skip the head section of that response. Each response covers one shard. With " +
-    "several shards, use `timberline backup`, which reads them in rounds and takes a hold for the " +
-    "last one. A backup contains all records, so the token also needs `read`.",
+    "A backup contains the cluster's entire state, in checksummed sections. Each response continues " +
+    "one shard for a while. Use `timberline backup`, which reads the shards in rounds and takes a " +
+    "hold for the last one. A backup contains all records, so the token also needs `read`.",
   allows: "admin",
   problems: ["not-found"],
   query: backupQuery,
@@ -56,30 +59,31 @@ export const backupCluster = route({
   },
   async handle({ c, api, query, grant, context }) {
     assertAllowed(grant, "read", "");
-    const after = toIndex(query.after);
+    const from =
+      query.after === undefined ? copyStart : { index: toIndex(query.after), key: query.key ?? null };
     const isSalvage = query.salvage === "true";
     const ctx = await context();
     const shard = isSalvage ? await shardWith(ctx, query.shard) : (await reachShard(ctx, query.shard)).shard;
     const inShard = (): RequestContext => ({ api, shard, call: callOf(c, api.world, query.timeout_ms) });
     const source = isSalvage ? new SalvageSource(inShard) : new BackupSource(inShard);
-    const first = await source.firstAfter(after);
-    if (after > first.index)
+    const first = await source.firstPart(from);
+    if (from.index > first.index)
       throw invalidParameter("query", "after", `is beyond the last index, ${first.index}`);
     const head =
       source instanceof SalvageSource
         ? { since: 0, salvagedFrom: source.from }
         : { since: await firstBackupAt(inShard()) };
-    return c.body(streamOf(source.sectionsAfter(after, first, head), 1), 200, {
+    return c.body(streamOf(source.sections(first, head), 1), 200, {
       "Content-Type": BACKUP_TYPE,
       "Cache-Control": "no-store",
-      "Timberline-Index": String(first.index),
+      "Timberline-Size": String(first.result.storedBytes),
     });
   },
 });
 
 /**
  * The time of the shard's first backup. It distinguishes the backups of two clusters with the same name. No
- * ordinary row can provide this time, because compaction may remove it. So the first backup creates a log
+ * ordinary log can provide this time, because a client may delete it. So the first backup creates a log
  * that is never deleted, and all replicas keep the time of that log's creation. Each shard has this log, so
  * that no backup of a shard needs another shard. Returns 0 if even the reserve has no room for that log: it
  * must be possible to back up a full cluster before trimming it.

@@ -2,7 +2,7 @@
 // field is validated here first.
 
 import { RESULT_BYTES_MAX, STATE_BYTES_MAX } from "../../../core/handlers/app-state.ts";
-import { LETTER_COPY_BYTES_MAX, letterId, pageOf } from "../../../core/handlers/letters.ts";
+import { LETTER_COPY_BYTES_MAX } from "../../../core/handlers/letters.ts";
 import { handlerNamePattern } from "../../../core/handlers/state.ts";
 import { ENTRY_BYTES_MAX, EXPIRES_AT_MAX } from "../../../core/log/limits.ts";
 import { SLOTS } from "../../../core/log/slot.ts";
@@ -77,9 +77,7 @@ function isJson(text: string): boolean {
 }
 
 const json = (lengthMax: number) => z.string().max(lengthMax).refine(isJson);
-const state = z
-  .strictObject({ json: json(STATE_BYTES_MAX), version: natural, fields: z.array(z.string()) })
-  .nullable();
+const state = z.strictObject({ json: json(STATE_BYTES_MAX), version: natural, fields: z.array(z.string()) });
 const bound = z.string().regex(/^[ -~]{1,512}$/);
 
 const cursor = z.strictObject({
@@ -112,8 +110,6 @@ const letter = z.strictObject({
   emits: z.boolean(),
 });
 
-const letters = z.array(letter).refine((all) => new Set(all.map(letterId).map(pageOf)).size === 1);
-
 const timer = z.strictObject({
   handler,
   log: logName,
@@ -128,6 +124,9 @@ const results = z.array(
     .strictObject({ seq, at: timeSchema, json: json(RESULT_BYTES_MAX).nullable() })
     .or(z.strictObject({ seq, at: timeSchema, error })),
 );
+
+/** Each result or letter of a step becomes an entry. */
+const ITEMS_MAX = 100;
 
 /** Leaves room in the entry, because the leader may later add an error to the cursor. */
 const VALUE_BYTES_MAX = ENTRY_BYTES_MAX - 100_000;
@@ -145,10 +144,10 @@ const step = <Kind extends string>(kind: Kind, value: z.ZodType) =>
 
 /** The kinds of `HandlerStep`. */
 export const handlerStepInputs = [
-  step("results", results.min(1)),
-  step("letters", letters),
+  step("results", results.min(1).max(ITEMS_MAX)),
+  step("letters", z.array(letter).min(1).max(ITEMS_MAX)),
   step("timer", timer),
   step("cursor", cursor).extend({
-    state: encoded(z.strictObject({ state, revision: natural, results })).nullable(),
+    state: encoded(z.strictObject({ state, revision: natural })).nullable(),
   }),
 ] as const;

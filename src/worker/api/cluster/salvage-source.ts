@@ -1,15 +1,15 @@
+import { type CopyPosition, encodeChanges } from "../../../core/backup/changes.ts";
 import type { Loss, SalvagedFrom, Section } from "../../../core/backup/sections.ts";
 import { nameOf } from "../../../core/log/archive.ts";
 import { firstSlotsOf, type Slots } from "../../../core/log/slot.ts";
-import type { ArchiveEntry } from "../../../core/log/types.ts";
+import type { LogId, Segment } from "../../../core/log/types.ts";
 import { votersIn } from "../../../core/raft/configuration.ts";
-import { type Index, type NodeId, toIndex } from "../../../core/raft/types.ts";
+import { type NodeId, toIndex } from "../../../core/raft/types.ts";
 import { ProblemError } from "../../../protocol/http/problem.ts";
 import type { DoneAnswer } from "../../../protocol/transport/answers.ts";
-import type { SalvageBlockRequest, Salvaged, SalvageRequest } from "../../../protocol/transport/salvage.ts";
-import type { Status } from "../../../protocol/transport/status.ts";
+import type { SalvageRequest, SalvageSummary } from "../../../protocol/transport/backup.ts";
 import { type Freshness, newest } from "../../../routing/context.ts";
-import { BackupSource, type RowsPage, sectionLimits } from "./backup-source.ts";
+import { BackupSource, SECTION_BYTES, type ServedPart } from "./backup-source.ts";
 import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survivors.ts";
 
 /**
@@ -18,36 +18,33 @@ import { endOfSlots, possibleSplits, type Survivors, survivorsOf } from "./survi
  *
  * That node keeps running. A backup already tolerates new entries and compaction. But if a leader appears, it
  * may truncate entries that we have read, and the salvage would mix two histories. A truncation changes the
- * log's last term, so every page must report the same last term.
+ * log's last term, so every part must report the same last term.
  */
 export class SalvageSource extends BackupSource {
+  protected override readonly withMoved = true;
   #survivors: Survivors = { newest: null, silent: [] };
   #isLed = true;
-  /** The node of the last page. */
-  #node: NodeId = 0;
-  /** The survivor's last answer. */
-  #last: Salvaged | null = null;
 
   /** Null if the shard has a leader, or no node has a log. */
-  get #survivor(): Status | null {
+  get #survivor(): Survivors["newest"] {
     return this.#survivors.newest;
   }
 
-  /** Where the rows come from. Call `firstAfter` first. */
+  /** Where the changes come from. Call `firstPart` first. */
   get from(): SalvagedFrom {
     if (this.#survivor === null) return this.#isLed ? "leader" : "nobody";
     return { node: this.#survivor.identity.id, lastTerm: this.#survivor.lastTerm };
   }
 
-  override async firstAfter(after: Index): Promise<RowsPage> {
+  override async firstPart(from: CopyPosition): Promise<ServedPart> {
     try {
-      return await super.firstAfter(after);
+      return await super.firstPart(from);
     } catch (error) {
       if (!(error instanceof ProblemError) || !["no-leader", "unreadable"].includes(error.kind)) throw error;
     }
     this.#isLed = false;
-    this.#survivors = await survivorsOf(this.context());
-    return super.firstAfter(after);
+    this.#survivors = await survivorsOf(this.context);
+    return super.firstPart(from);
   }
 
   /** The slots that the shard would have without any split of its own. */
@@ -57,40 +54,38 @@ export class SalvageSource extends BackupSource {
     return firstSlotsOf({ shard: shard.name, shards: shards ?? 1 });
   }
 
-  protected override async rowsAfter(after: Index, consistency: Freshness): Promise<RowsPage> {
-    if (this.#isLed) {
-      const page = await super.rowsAfter(after, consistency);
-      this.#node = page.node;
-      return page;
-    }
-    if (this.#survivor !== null) {
-      this.#node = this.#survivor.identity.id;
-      this.#last = await this.#ask({ kind: "salvage", after, ...sectionLimits });
-      if (this.#last.lastTerm !== this.#survivor.lastTerm) throw this.#changed();
-    }
-    const { entries = [], upTo = toIndex(0), lastIndex: index = toIndex(0) } = this.#last ?? {};
-    const result = { kind: "rows", entries, upTo, isArchived: true, slots: this.#firstSlots } as const;
-    return { result, index, node: this.#node };
+  /** A salvage takes no hold, so it reads each shard to its end. */
+  protected override turnMs(): number {
+    return Number.POSITIVE_INFINITY;
   }
 
-  #changed(): ProblemError {
-    return new ProblemError(
-      "no-leader",
-      `The log of ${this.context().shard.name}/${this.#node} has changed. Ask again.`,
-    );
+  protected override async part(from: CopyPosition, consistency: Freshness): Promise<ServedPart> {
+    if (this.#isLed) return super.part(from, consistency);
+    const shard = {
+      kind: "backup",
+      slots: this.#firstSlots,
+      storedBytes: this.#survivor?.storedBytes ?? 0,
+    } as const;
+    if (this.#survivor === null) {
+      const to = { index: toIndex(0), key: null };
+      const changes = { kind: "changes", from, to, data: encodeChanges([]) } as const;
+      return { result: { ...shard, changes, archived: null, losses: [] }, index: to.index, node: 0 };
+    }
+    const node = this.#survivor.identity.id;
+    const part = await this.#ask(node, { kind: "salvage", from, bytesMax: SECTION_BYTES });
+    if (part.lastTerm !== this.#survivor.lastTerm) throw this.#changed(node);
+    return { result: { ...part, ...shard }, index: part.lastIndex, node };
   }
 
-  #ask<R extends SalvageRequest | SalvageBlockRequest>(request: R): Promise<DoneAnswer<R>> {
+  #changed(node: NodeId): ProblemError {
+    const detail = `The log of ${this.context().shard.name}/${node} has changed. Ask again.`;
+    return new ProblemError("no-leader", detail);
+  }
+
+  #ask<R extends SalvageRequest>(node: NodeId, request: R): Promise<DoneAnswer<R>> {
     const { api, call, shard } = this.context();
     this.queries += 1;
-    return api.router.toNode(call, shard, this.#node, request);
-  }
-
-  protected override async *sectionsOf(page: RowsPage, after: Index): AsyncGenerator<Section, void> {
-    const damaged = this.#last?.damaged;
-    // An interrupted download resumes after its last rows. If the loss came after them, it could be skipped.
-    if (damaged) yield { kind: "loss", cause: "damaged-row", at: damaged.index, log: damaged.log };
-    yield* super.sectionsOf(page, after);
+    return api.router.toNode(call, shard, node, request);
   }
 
   /**
@@ -98,43 +93,45 @@ export class SalvageSource extends BackupSource {
    * log then has a gap, unless the trim follows later in the backup.
    */
   protected override async *archived(
-    { log, segment }: ArchiveEntry,
-    index: Index,
+    log: LogId,
+    segment: Segment,
+    { node, result }: ServedPart,
   ): AsyncGenerator<Section, void> {
     let offset = 0;
     let isWhole = true;
     for (const block of segment.blocks) {
       const name = nameOf(log, segment);
-      const { entries } = await this.#ask({ kind: "salvage-block", name, offset, block });
-      if (entries === null) isWhole = false;
-      else yield { kind: "archived", entries };
+      const { batches } = await this.#ask(node, { kind: "salvage-block", name, offset, block });
+      if (batches === null) isWhole = false;
+      else yield { kind: "archived", log, batches };
       offset += block.length;
     }
-    if (isWhole || !this.#isLed) return;
-    const page = await this.rowsAfter(index, newest);
-    this.endMin = Math.max(this.endMin, page.index);
+    // This read raises `endMin` past any such trim.
+    if (!isWhole && this.#isLed) await this.part(result.changes.to, newest);
   }
 
-  protected override async *ending(page: RowsPage): AsyncGenerator<Section, void> {
-    const { slots } = page.result;
-    const until = await (this.#isLed ? this.#endWithLeader(page) : this.#endWithoutLeader());
-    const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, log: null });
-    if (this.#last?.isPartial) yield loss("partial-snapshot", page.index);
+  protected override async *ending(part: ServedPart, isCurrent: boolean): AsyncGenerator<Section, void> {
+    const { slots } = part.result;
+    const summary = this.#survivor && (await this.#ask(part.node, { kind: "salvage-summary" }));
+    const splits = summary?.splits ?? [];
+    const until = await (this.#isLed ? this.#endWithLeader(part) : this.#endWithoutLeader(splits));
+    const loss = (cause: Loss["cause"], at: number): Loss => ({ kind: "loss", cause, at, keys: null });
+    yield* summary?.losses ?? [];
     if (this.#isLed && until > slots.until) yield loss("lost-split", slots.until);
-    for (const { at, isSplit } of this.#last?.splits ?? [])
+    for (const { at, isSplit } of splits)
       if (isSplit && at > slots.from && at < until) yield loss("lost-split", at);
     for (const id of this.#survivors.silent) yield loss("silent-node", id);
-    yield* super.ending({ ...page, result: { ...page.result, slots: { ...slots, until } } });
+    yield* super.ending({ ...part, result: { ...part.result, slots: { ...slots, until } } }, isCurrent);
   }
 
   /**
    * Where the shard's slots end. It gets the slots of a split back if the new shard was lost before the step
-   * `release`. We ask the node of the last page, because it knows all steps up to that page.
+   * `release`. We ask the node of the last part, because it knows all steps up to that part.
    */
-  async #endWithLeader({ index, result: { slots } }: RowsPage): Promise<number> {
+  async #endWithLeader({ node, result: { slots } }: ServedPart): Promise<number> {
     if (slots.until === this.#firstSlots.until) return slots.until;
-    const { splits } = await this.#ask({ kind: "salvage", after: index, bytesMax: 0, countMax: 1 });
-    if (splits === null) throw this.#changed();
+    const { splits } = await this.#ask(node, { kind: "salvage-summary" });
+    if (splits === null) throw this.#changed(node);
     return endOfSlots(
       this.context(),
       this.#firstSlots,
@@ -142,11 +139,11 @@ export class SalvageSource extends BackupSource {
     );
   }
 
-  #endWithoutLeader(): Promise<number> {
+  #endWithoutLeader(known: NonNullable<SalvageSummary["splits"]>): Promise<number> {
     const ctx = this.context();
     const voters = this.#survivor === null ? ctx.shard.members : votersIn(this.#survivor.configuration);
     const possible = possibleSplits(voters.map(({ region }) => region));
-    const splits = new Map([...possible, ...(this.#last?.splits ?? [])].map((split) => [split.at, split]));
+    const splits = new Map([...possible, ...known].map((split) => [split.at, split]));
     return endOfSlots(ctx, this.#firstSlots, [...splits.values()]);
   }
 }

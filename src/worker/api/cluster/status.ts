@@ -202,7 +202,7 @@ export const memberFacts = {
   ),
   counters: fact(
     z.object({ alarms: z.int(), calls: z.int(), rows: z.int() }),
-    "The number of alarms, calls to peers and written rows since the member's object started.",
+    "The number of alarms, calls to peers and writes to the Raft log since the member's object started.",
     ({ own }) => own?.counters,
   ),
 

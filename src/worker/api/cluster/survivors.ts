@@ -3,7 +3,7 @@
 
 import { firstSlotOf, SHARDS_MAX, SLOTS, type Slots } from "../../../core/log/slot.ts";
 import type { NodeId } from "../../../core/raft/types.ts";
-import type { Salvaged } from "../../../protocol/transport/salvage.ts";
+import type { SalvageSummary } from "../../../protocol/transport/backup.ts";
 import type { Status } from "../../../protocol/transport/status.ts";
 import { failureProblem } from "../../../routing/attempts.ts";
 import { leftMs, type RequestContext } from "../../../routing/context.ts";
@@ -26,12 +26,13 @@ export async function shardWith(ctx: RequestContext, id: string): Promise<Shard>
 const shardStatusOf = (ctx: RequestContext): Promise<ShardStatus> =>
   ctx.api.router.status(ctx.call, ctx.shard, leftMs(ctx));
 
-/** A node of a new shard has a log of its own only once it is initialized. */
-const hasLog = ({ phase, lastIndex }: Status): boolean => phase === "started" && lastIndex > 0;
+/** A node of a new shard has a log of its own only once it is initialized. Damage may hide its end. */
+const hasLog = ({ phase, lastIndex, damage }: Status): boolean =>
+  phase === "started" && (lastIndex > 0 || damage !== undefined);
 
 /** The node with a shard's newest log, if any has one, and the nodes that don't answer. */
 export interface Survivors {
-  readonly newest: Status | null;
+  readonly newest: (Pick<Status, "identity" | "configuration" | "damage"> & SalvageSummary) | null;
   readonly silent: readonly NodeId[];
 }
 
@@ -40,19 +41,24 @@ export interface Survivors {
  * problem `no-leader` if no reachable node has a log but some node is unreachable, because that node may
  * still have one.
  */
-export async function survivorsOf(ctx: RequestContext): Promise<Survivors> {
-  const { statuses, found } = await shardStatusOf(ctx);
-  const damage = (status: Status): number => Number(status.damage !== undefined);
-  const [newest = null] = statuses
-    .filter(hasLog)
-    .sort((a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b));
+export async function survivorsOf(context: () => RequestContext): Promise<Survivors> {
+  const { statuses, found } = await shardStatusOf(context());
+  const { api, call, shard } = context();
+  const summaryOf = async (status: Status) => ({
+    ...status,
+    ...(await api.router.toNode(call, shard, status.identity.id, { kind: "salvage-summary" })),
+  });
+  const damage = (status: Pick<Status, "damage">): number => Number(status.damage !== undefined);
+  const [newest = null] = (await Promise.all(statuses.filter(hasLog).map(summaryOf))).sort(
+    (a, b) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || damage(a) - damage(b),
+  );
   const silent = [...found.keys()].filter((id) => found.get(id) === "unreachable");
-  if (newest === null && silent.length > 0) throw failureProblem("not-leader", ctx.shard.name);
+  if (newest === null && silent.length > 0) throw failureProblem("not-leader", shard.name);
   return { newest, silent };
 }
 
 /** A split that may have happened. */
-type Candidate = Omit<NonNullable<Salvaged["splits"]>[number], "isSplit">;
+type Candidate = Omit<NonNullable<SalvageSummary["splits"]>[number], "isSplit">;
 
 /** How many slots in a row may begin a shard. A split that was cancelled moves the next one by a slot. */
 const ATTEMPTS_MAX = 4;

@@ -2,6 +2,7 @@
 //
 // A caller only ever finds a result through its call's id and record, never by its position.
 
+import { sortedId } from "../../../client/appending.ts";
 import { handles } from "../../../core/handlers/plan.ts";
 import type { AppendOutcome } from "../../../core/log/outcome.ts";
 import { appendCommand } from "../../../core/log/state.ts";
@@ -89,7 +90,7 @@ export const callHandler = route({
     const isHandled = !(declaration instanceof ProblemError);
     const deadlock = deadlockIn(handler, log);
     if (deadlock !== null) throw new ProblemError("call-deadlock", deadlock);
-    const id = headers["idempotency-key"] ?? crypto.randomUUID();
+    const id = headers["idempotency-key"] ?? sortedId();
     const batch = await callBatch(c.req.raw, handler, isHandled ? declaration.schema : undefined);
     // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat
     // were refused, its caller would deposit again. So the log is asked whether it has the record already.

@@ -25,7 +25,7 @@ import { emittedOutput, limitParameter, limitPerShard, mergedPage, outputJson, P
 
 const selectionFields = {
   log: logName.optional().meta({ description: "Select only the dead letters of this log." }),
-  cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \S+ \d+\.\d+$/)).cursor,
+  cursor: listQuery("letters", z.string().regex(/^\S+ \d+ \S+ \d+$/)).cursor,
 };
 
 const selectionInput = z

@@ -1,4 +1,4 @@
-// Erases a log or a prefix in all shards. `node/handlers/erasure.ts` has the steps.
+// Erases a log or a prefix in all shards. `node/handlers/requests/erasure.ts` has the steps.
 //
 // All shards finish a pass before any begins the next. So no backup has a log without its waiting outputs,
 // and the check comes after the last of those is gone. If it finds a new log, another round follows.

@@ -149,7 +149,7 @@ function shardsText({ name: cluster }: Shard, reports: readonly ShardReport[]): 
   );
 }
 
-/** The nearest node's own rows are enough, so a cluster that sleeps is not woken. */
+/** The nearest node's own map is enough, so a cluster that sleeps is not woken. */
 const here = notOlderThan(0);
 
 /** The maximum number of consumers of one log that are reported. Reading them is work for a node. */

@@ -1,5 +1,6 @@
 import type { RaftInit } from "../../../../src/core/raft/boot.ts";
 import type { Configuration } from "../../../../src/core/raft/configuration.ts";
+import type { Chunk } from "../../../../src/core/raft/copy.ts";
 import type { Message } from "../../../../src/core/raft/messages.ts";
 import { Raft } from "../../../../src/core/raft/raft.ts";
 import type { ConfirmedRead, Persist } from "../../../../src/core/raft/ready.ts";
@@ -7,23 +8,21 @@ import {
   type Entry,
   type HardState,
   type Index,
+  invariant,
   type LogReader,
   type NodeId,
   noSnapshot,
   type SleepState,
-  type SnapshotMetadata,
   type Term,
   toIndex,
 } from "../../../../src/core/raft/types.ts";
 import { entriesOf } from "./entries.ts";
+import { afterCopyWrite, type MapImage, scan } from "./map.ts";
 
 /** All that a node stores, as immutable values, so that the written and the durable state can differ. */
-export interface Image {
+export interface Image extends MapImage {
   readonly hardState: HardState;
   readonly sleepState: SleepState | null;
-  readonly snapshot: SnapshotMetadata;
-  /** In order. Up to the snapshot's end some may be missing. */
-  readonly log: readonly Entry[];
 }
 
 /**
@@ -39,20 +38,19 @@ export function imageOf(
     sleepState: null,
     snapshot: noSnapshot,
     log: entriesOf(terms),
+    incomingCopy: null,
+    parts: [],
   };
 }
 
-/** The last index and term of a log. */
-export function endOf({ log, snapshot }: Image): { readonly lastIndex: Index; readonly lastTerm: Term } {
-  const last = log.at(-1);
-  if (last === undefined || last.index <= snapshot.index)
-    return { lastIndex: snapshot.index, lastTerm: snapshot.term };
-  return { lastIndex: last.index, lastTerm: last.term };
+/** The same image, with its log compacted up to `index`. */
+export function compactedTo(image: Image, index: number): Image {
+  const term = image.log[index - 1]?.term ?? 0;
+  return { ...image, snapshot: { ...image.snapshot, index: toIndex(index), term } };
 }
 
 /** What a core needs besides its disk. `configuration` precedes the log. */
-export interface CoreSetup
-  extends Pick<RaftInit, "id" | "options" | "random" | "trace" | "map" | "incomingCopy"> {
+export interface CoreSetup extends Pick<RaftInit, "id" | "options" | "random" | "trace"> {
   readonly configuration: Configuration;
 }
 
@@ -88,22 +86,21 @@ export class Disk implements LogReader {
     return this.written.log;
   }
 
-  /** Starts a core from what is written. */
-  boot(
-    { id, options, random, trace = null, configuration, map, incomingCopy = null }: CoreSetup,
-    now: number,
-  ): Raft {
-    const { hardState, sleepState, snapshot } = this.written;
-    const stored = {
-      hardState,
-      sleepState,
-      snapshot,
-      incomingCopy,
-      ...(map && { map }),
-      ...endOf(this.written),
-    };
+  /** Starts a core from what is written. Its map has each entry as soon as that is committed. */
+  boot({ id, options, random, trace = null, configuration }: CoreSetup, now: number): Raft {
+    const { hardState, sleepState, snapshot, incomingCopy, log } = this.written;
+    const end = { lastIndex: toIndex(log.length), lastTerm: log.at(-1)?.term ?? 0 };
+    const stored = { hardState, sleepState, snapshot, incomingCopy, ...end };
     const base = { configuration, index: toIndex(0) };
-    return new Raft({ id, options, random, trace, continues, base, log: this, ...stored }, now);
+    let raft: Raft | undefined;
+    const appliedIndex = (): Index => raft?.state.commitIndex ?? snapshot.index;
+    const chunkAt = (start: string): Chunk => {
+      invariant(appliedIndex() >= this.written.snapshot.readableIndex, "a node gives a copy before E");
+      return scan(this.log.slice(0, appliedIndex()), start);
+    };
+    const map = { appliedIndex, baseIndex: appliedIndex, chunkAt, isEmpty: () => true };
+    raft = new Raft({ id, options, random, trace, continues, base, log: this, map, ...stored }, now);
+    return raft;
   }
 
   /** Takes the effects of the core's last input, and writes them. */
@@ -134,19 +131,15 @@ export class Disk implements LogReader {
   }
 
   configuration(upTo: Index): Entry | null {
-    return this.#between(toIndex(1), upTo).findLast(({ kind }) => kind === "configuration") ?? null;
+    return this.log.slice(0, upTo).findLast(({ kind }) => kind === "configuration") ?? null;
   }
 
   entries(from: Index, to: Index, bytesMax: number): readonly Entry[] {
     return firstBytes(this.#between(from, to), bytesMax);
   }
 
-  rows(from: Index, to: Index, bytesMax: number, countMax: number): readonly Entry[] {
-    return firstBytes(this.#between(from, to).slice(0, countMax), bytesMax);
-  }
-
   #between(from: Index, to: Index): readonly Entry[] {
-    return this.log.filter(({ index }) => index >= from && index <= to);
+    return this.log.slice(Math.max(from - 1, this.written.snapshot.index), to);
   }
 }
 
@@ -155,15 +148,15 @@ export const both = (a: Outputs, b: Outputs): Outputs => ({
   reads: [...a.reads, ...b.reads],
 });
 
-/** The image after a write: hard state, sleep, truncation, snapshot, entries, in that order. */
-function imageAfter(image: Image, { hardState, sleep, truncateFrom, snapshot, append }: Persist): Image {
+/** The image after a write: hard state, sleep, truncation, entries, a chunk, in that order. */
+function imageAfter(image: Image, { hardState, sleep, truncateFrom, copy, append }: Persist): Image {
   const kept = truncateFrom === null ? image.log : image.log.filter(({ index }) => index < truncateFrom);
   return {
     ...image,
     hardState: hardState ?? image.hardState,
     sleepState: sleep === "awake" ? null : (sleep ?? image.sleepState),
-    snapshot: snapshot?.metadata ?? image.snapshot,
-    log: [...kept, ...(snapshot?.rows ?? []), ...append],
+    log: [...kept, ...append],
+    ...(copy && afterCopyWrite(image, copy)),
   };
 }
 

@@ -1,11 +1,11 @@
+import { SCAN_START } from "../../../../src/core/raft/copy.ts";
 import { NEWEST_FORMAT } from "../../../../src/core/raft/format.ts";
 import {
   type AppendEntries,
   type AppendEntriesAccepted,
   type AppendEntriesRejected,
-  chunkChecksum,
-  type InstallSnapshot,
-  type InstallSnapshotResponse,
+  type CopyChunk,
+  copyChecksum,
   type Message,
   type PreVote,
   type PreVoteResponse,
@@ -13,6 +13,7 @@ import {
   type RequestVoteResponse,
 } from "../../../../src/core/raft/messages.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../../src/core/raft/types.ts";
+import { scan } from "./map.ts";
 
 type Envelope = Pick<Message, "from" | "to" | "term">;
 
@@ -95,35 +96,15 @@ function craft(head: Envelope) {
       hintTerm,
       commitIndex: toIndex(commitIndex),
     }),
-    installed: (prevIndex: number, commitIndex: number): InstallSnapshotResponse => ({
-      type: "InstallSnapshotResponse",
-      ...head,
-      prevIndex: toIndex(prevIndex),
-      commitIndex: toIndex(commitIndex),
-    }),
-    chunk: ({ prevIndex, lastIndex, lastTerm, snapshotIndex, entries }: ChunkFields): InstallSnapshot => {
-      const chunk = {
-        type: "InstallSnapshot",
-        ...head,
-        configurationIndex: toIndex(0),
-        prevIndex: toIndex(prevIndex),
-        lastIndex: toIndex(lastIndex),
-        lastTerm,
-        snapshotIndex: toIndex(snapshotIndex ?? lastIndex),
-        entries,
-      } as const;
-      return { ...chunk, checksum: chunkChecksum(chunk) };
+    /** A chunk of the copy whose base is the last of these entries. */
+    chunk: (entries: readonly Entry[], start = SCAN_START): CopyChunk => {
+      const configuration = entries.findLast(({ kind }) => kind === "configuration") ?? null;
+      const base = { index: toIndex(entries.length), term: entries.at(-1)?.term ?? 0, configuration };
+      const chunk = scan(entries, start);
+      const checksum = copyChecksum(base, chunk);
+      return { type: "CopyChunk", ...head, configurationIndex: toIndex(0), base, chunk, checksum };
     },
   };
-}
-
-interface ChunkFields {
-  readonly prevIndex: number;
-  readonly lastIndex: number;
-  readonly lastTerm: Term;
-  /** By default its own last index. */
-  readonly snapshotIndex?: number;
-  readonly entries: readonly Entry[];
 }
 
 interface AppendFields {

@@ -5,7 +5,7 @@ import type { Raft } from "../../../../src/core/raft/raft.ts";
 import type { ConfirmedRead, Persist, WritePosition } from "../../../../src/core/raft/ready.ts";
 import type { Leader } from "../../../../src/core/raft/state.ts";
 import { type Entry, type NodeId, type Term, toIndex } from "../../../../src/core/raft/types.ts";
-import { type CoreSetup, Disk, type Effects, type Image } from "./disk.ts";
+import { type CoreSetup, compactedTo, Disk, type Effects, type Image } from "./disk.ts";
 import { bytesOf } from "./entries.ts";
 
 interface NodeSetup extends CoreSetup {
@@ -151,11 +151,10 @@ export class TestNode {
     this.#input((raft) => raft.unreachable(peer));
   }
 
-  /** The host compacts up to `index`, after it removed the rows at `obsolete`. */
-  compact(index: number, ...obsolete: readonly number[]): void {
+  compact(index: number): void {
     this.#input((raft) => raft.compact(toIndex(index)));
     const disk = this.#disk;
-    disk.written = { ...disk.written, log: disk.log.filter((entry) => !obsolete.includes(entry.index)) };
+    disk.written = compactedTo(disk.written, this.state.snapshot.index);
     if (!this.holdWrites) disk.durable = disk.written;
   }
 

@@ -62,7 +62,6 @@ export class BankCode {
     this.#habits = {
       failures: random.pick([0, 0.1]),
       waits: features.includes("corrections") ? 0.5 : random.pick([0, 0.3]),
-      // Large results leave the entry of the state, and get pages of their own.
       resultBytes: random.pick([0, 1_500]),
       maxBatchSize: random.pick([2, 100]),
     };

@@ -1,6 +1,6 @@
 import type { Timberline } from "../../../../src/client/timberline.ts";
+import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import { keys, type Timer } from "../../../../src/core/handlers/state.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 import type { SplitWorld } from "../../splits/world.ts";
@@ -73,7 +73,7 @@ export class ClockLeap {
 function hasOldOutputs({ ledgers }: Oracle, handler: string, before: number): boolean {
   const times = ledgers.flatMap((ledger) => [
     ...outboxesIn(ledger, handler).map(({ decidedAt }) => decidedAt),
-    ...valuesIn<Timer>(ledger, keys.timer(handler, "")).map(({ at }) => at),
+    ...valuesIn(ledger, handlerKeys.timers(handler)).map(({ at }) => at),
   ]);
   return times.some((time) => time < before);
 }

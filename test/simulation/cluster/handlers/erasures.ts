@@ -1,7 +1,7 @@
 import { TimberlineError } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
+import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import { keys, type Timer } from "../../../../src/core/handlers/state.ts";
 import { require } from "../../checks/finding.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Oracle } from "../../splits/oracle.ts";
@@ -65,10 +65,9 @@ export class Erasures {
       for (const { name } of this.#stages) {
         for (const { log, records } of outboxesIn(ledger, name).flatMap(({ outputs }) => outputs))
           yield* copiesOf(log, decodeBatch(records), "an outbox");
-        for (const { output } of valuesIn<Timer>(ledger, keys.timer(name, "")))
+        for (const { output } of valuesIn(ledger, handlerKeys.timers(name)))
           yield* copiesOf(output.log, decodeBatch(output.records), "a timer");
-        for (const letter of valuesIn<Letter[]>(ledger, keys.letters(name, "")).flat())
-          yield* this.#copiesIn(letter);
+        for (const letter of valuesIn(ledger, handlerKeys.letters(name))) yield* this.#copiesIn(letter);
       }
   }
 

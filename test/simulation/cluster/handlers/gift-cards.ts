@@ -1,6 +1,6 @@
 import { isProblem } from "../../../../src/client/errors.ts";
 import type { Timberline } from "../../../../src/client/timberline.ts";
-import { type AppState, appKeys } from "../../../../src/core/handlers/app-state.ts";
+import { sourceKeys } from "../../../../src/core/handlers/keys.ts";
 import { createCommand } from "../../../../src/core/log/state.ts";
 import { drawSimpleCommand } from "../../../bank/commands.ts";
 import { type Account, bankOptions } from "../../../bank/handler.ts";
@@ -9,7 +9,6 @@ import type { SplitWorld } from "../../splits/world.ts";
 import { asProblem } from "../checker.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { accountIn, accountLogs, BANK } from "./bank-code.ts";
-import { valuesOf } from "./stored.ts";
 import { Teller } from "./teller.ts";
 
 /** Accounts that expire amid their calls. Each is right until then, and its state ends with it. */
@@ -61,8 +60,9 @@ export class GiftCards {
   /** No client can read the state of an expired log, so this one comes from the committed entries. */
   #lastStateOf(card: string): Account {
     const versions = this.#network.oracle.history(card);
-    const last = versions.flatMap((version) => valuesOf<AppState>(version, appKeys.state(BANK))).at(-1);
-    return last?.state ? accountIn(JSON.parse(last.state.json)) : bankOptions.state;
+    const key = sourceKeys.state(BANK, card);
+    const last = versions.flatMap(({ metadata }) => metadata.get(key.key) ?? []).at(-1);
+    return last ? accountIn(JSON.parse(key.decode(last.value).state.json)) : bankOptions.state;
   }
 
   /** A new teller knows none of the old commands, so its check fails if anything is left of them. */

@@ -1,11 +1,12 @@
-import { type HandlerProgress, keys, type StoredCursor } from "../../../../src/core/handlers/state.ts";
+import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
+import { schema } from "../../../../src/core/state-machine/schema.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import { decodeBatch } from "../../clients/payload.ts";
 import type { Ledger } from "../../splits/ledger.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { Barrier, Network } from "../../splits/network.ts";
 import type { SplitWorld } from "../../splits/world.ts";
-import { valuesIn } from "./stored.ts";
+import { committedMap, handlersIn, outboxesIn, valueIn } from "./stored.ts";
 
 /** Causes faults at the worst moments for handlers, and counts the rare states that a run reaches. */
 export class HandlerNemesis {
@@ -58,7 +59,7 @@ export class HandlerNemesis {
     if (ledger === undefined) return;
     if (before?.role !== "leader" || before.currentTerm !== status.currentTerm) this.#elected(ledger);
     else if (hasRestarted && before.asleep) {
-      const work = valuesIn(ledger, keys.due).length > 0 ? "with" : "without";
+      const work = valueIn(ledger, handlerKeys.due()) !== null ? "with" : "without";
       world.coverage.count(`handlers: a sleeping leader restarts from its hints, ${work} work`);
     } else if (status.asleep && !before.asleep && world.strikes(this.#evictions, "eviction in sleep"))
       world.scheduler.after(world.random.float() * 300, () => world.healed || machine.crash(0));
@@ -67,12 +68,12 @@ export class HandlerNemesis {
   #elected(ledger: Ledger): void {
     const { coverage } = this.#world;
     const { oracle } = this.#network;
-    const lists = valuesIn<HandlerProgress>(ledger, keys.progress("")).map(({ cursors }) => cursors);
-    for (const { length } of lists)
-      coverage.count(`handlers: a new leader has a watermark, ${length > 0 ? "with" : "without"} cursors`);
-    const stored = valuesIn<StoredCursor>(ledger, "cursor ").map(({ cursor }) => cursor);
-    const cursors = [...stored, ...lists.flat().map(([, cursor]) => cursor)];
-    const outputs = cursors.flatMap(({ outbox }) => outbox?.outputs ?? []);
+    const handlers = handlersIn(ledger);
+    for (const handler of handlers) {
+      const [unread] = schema.unread(handler).ids(committedMap(ledger));
+      coverage.count(`handlers: a new leader has ${unread ? "" : "no "}unread logs`);
+    }
+    const outputs = handlers.flatMap((one) => outboxesIn(ledger, one)).flatMap((outbox) => outbox.outputs);
     if (
       outputs.some(({ log, records }) => !oracle.find(log)?.records.includes(decodeBatch(records)[0] ?? -1))
     )

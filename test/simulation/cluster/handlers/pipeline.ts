@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Timberline } from "../../../../src/client/timberline.ts";
+import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
 import { CRASHED } from "../../../../src/core/handlers/results.ts";
-import { type Control, type HandlerProgress, keys } from "../../../../src/core/handlers/state.ts";
 import type { Definition } from "../../../../src/runner/definition.ts";
 import { require } from "../../checks/finding.ts";
 import type { Ledger } from "../../splits/ledger.ts";
@@ -11,13 +11,13 @@ import type { SplitWorld } from "../../splits/world.ts";
 import type { ClusterNetwork } from "../network.ts";
 import { Audit } from "./audit.ts";
 import { ClockLeap, isLateTimer } from "./clock-leap.ts";
-import { checkCounts } from "./counts.ts";
 import { Deployments } from "./deployments.ts";
+import { checkDerivedKeys } from "./derived-keys.ts";
 import { SimulatedHandlerHost } from "./host.ts";
 import { HandlerNemesis } from "./nemesis.ts";
 import { type OperatorTurn, operate, operators, replay, send } from "./operators.ts";
 import type { Chain, Stage } from "./stage.ts";
-import { allLetters, openLetters, stoppedLogs, valuesIn } from "./stored.ts";
+import { allLetters, openLetters, progressIn, stoppedLogs, valueIn } from "./stored.ts";
 
 /** How long the remaining work may take without faults. It is more than the longest backoff. */
 const timeoutMs = 400_000;
@@ -61,7 +61,7 @@ export class Pipeline {
   /** Whether each shard has stored the progress of each handler. */
   get isRegistered(): boolean {
     const { ledgers } = this.#network.oracle;
-    return ledgers.every((ledger) => valuesIn(ledger, keys.progress("")).length === this.#names.length);
+    return ledgers.every((ledger) => progressIn(ledger).length === this.#names.length);
   }
 
   /** Shuts this cluster down, and moves to one that will be restored from a backup with these `tails`. */
@@ -123,10 +123,8 @@ export class Pipeline {
   }
 
   #isPaused({ name }: Stage): boolean {
-    const controls = this.#network.oracle.ledgers.flatMap((one) =>
-      valuesIn<Control>(one, keys.control(name)),
-    );
-    return controls.some(({ isPaused }) => isPaused);
+    const control = handlerKeys.controls().at(name);
+    return this.#network.oracle.ledgers.some((ledger) => valueIn(ledger, control)?.isPaused);
   }
 
   #stopped({ name, definition }: Stage): ReadonlyMap<string, number> {
@@ -217,7 +215,7 @@ export class Pipeline {
       const restless = oracle.ledgers.find((ledger) => !this.#isIdle(ledger));
       return work ?? (restless ? `${restless.shard} is not idle` : null);
     });
-    for (const ledger of oracle.ledgers) for (const name of this.#names) checkCounts(ledger, name);
+    for (const ledger of oracle.ledgers) checkDerivedKeys(ledger, this.#names);
     return audits.flatMap((audit) => audit.finish());
   }
 
@@ -236,9 +234,9 @@ export class Pipeline {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
     // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
     const rests = ({ status, isInMemory, hasAlarm }: Machine) => status?.asleep || (!isInMemory && !hasAlarm);
-    const counts = valuesIn<HandlerProgress>(ledger, keys.progress("")).map((progress) => progress.counts);
+    const counts = progressIn(ledger).map((progress) => progress.counts);
     const hasWork =
-      valuesIn(ledger, keys.due).length > 0 || counts.some((one) => one.waiting + one.timers > 0);
+      valueIn(ledger, handlerKeys.due()) !== null || counts.some((one) => one.waiting + one.timers > 0);
     return running.every(rests) && !hasWork;
   }
 

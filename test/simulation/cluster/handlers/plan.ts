@@ -1,3 +1,5 @@
+import { defaultStoreOptions } from "../../../../src/core/store-options.ts";
+import { defaultMemoryLimits } from "../../../../src/node/store/memory.ts";
 import { defaultDiscovery, pools } from "../../../../src/protocol/platform/node-options.ts";
 import type { SplitPlan } from "../../splits/plan.ts";
 import { Random } from "../../world/random.ts";
@@ -72,18 +74,19 @@ export function drawHandlerPlan(seed: number): HandlerPlan {
   const limits = hasManyLogs
     ? { discovery: defaultDiscovery, pool: pools.paid, appendBytesMax: 65_536, uncommittedBytesMax: 1e6 }
     : {
-        discovery: { ...plan.options.discovery, checkpointRows: random.pick([4, 16, 256, 256]) },
         pool: random.pick([pools.paid, pools.paid, pools.free, tinyPool]),
       };
-  const trailingEntries = !hasManyLogs && random.chance(0.15) ? 8 : 10_000;
+  const hasTinyStore = !hasManyLogs && random.chance(0.5);
+  const store = hasTinyStore ? plan.options.store : defaultStoreOptions;
   const logs = hasManyLogs ? random.between(MANY_LOGS, 300) : random.between(2, 8);
   const features = drawFeatures(random, ending);
   const forgetting = features.includes("forgetting")
-    ? { afterMs: 0, everyMs: 1_000, pageRows: hasManyLogs ? 500 : random.pick([20, 500]) }
+    ? { afterMs: 0, everyMs: 1_000, stepKeys: hasManyLogs ? 4_000 : random.pick([160, 4_000]) }
     : plan.options.forgetting;
   const heldBackMax = { ...plan.options.heldBackMax, ...random.pick([{}, { records: 1 }, { bytes: 200 }]) };
   return {
     ...plan,
+    memory: hasTinyStore ? plan.memory : defaultMemoryLimits,
     logs,
     features,
     clock: { ...plan.clock, isExact: plan.clock.isExact && !features.includes("clock leaps") },
@@ -91,7 +94,7 @@ export function drawHandlerPlan(seed: number): HandlerPlan {
     nodes,
     regions: regions.slice(0, nodes),
     splitEveryMs: splits ? random.pick([2_000, 5_000]) : 0,
-    options: { ...plan.options, ...limits, trailingEntries, forgetting, heldBackMax },
+    options: { ...plan.options, ...limits, store, forgetting, heldBackMax },
     // A backup only refers to archived records, and the restored cluster has a bucket of its own.
     archive: { ...plan.archive, isThere: plan.archive.isThere && !hasManyLogs && ending !== "restore" },
   };

@@ -4,7 +4,6 @@
  */
 
 import { Timberline } from "../../../../src/client/timberline.ts";
-import { shadowShards } from "../../shadow/ledgers.ts";
 import { endFaults } from "../../splits/final-phase.ts";
 import { bootstrap, judged } from "../../splits/simulate.ts";
 import { SplitWorld } from "../../splits/world.ts";
@@ -34,15 +33,10 @@ export async function simulateHandlers(seed: number, events: number, readable = 
   await edge.load();
   const run = new HandlerRun(world, plan, network, edge);
   const restoreGlobals = simulateGlobals(world);
-  return judged(seed, world, network, async () => {
-    await run.play(events);
-    for (const { oracle } of run.clusters) shadowShards(seed, oracle.ledgers, world.coverage);
-  }).finally(restoreGlobals);
+  return judged(seed, world, network, () => run.play(events)).finally(restoreGlobals);
 }
 
 class HandlerRun {
-  /** The first cluster, and the one into which a backup was restored. */
-  readonly clusters: ClusterNetwork[];
   readonly #world: SplitWorld;
   readonly #plan: HandlerPlan;
   readonly #network: ClusterNetwork;
@@ -63,7 +57,6 @@ class HandlerRun {
     this.#world = world;
     this.#plan = plan;
     this.#network = network;
-    this.clusters = [network];
     this.#edge = edge;
     this.#client = new Timberline({ ...edge.clientOptions, WebSocket: null });
     this.#bankCode = new BankCode(world, plan.features);
@@ -187,7 +180,6 @@ class HandlerRun {
   async #restore(backup: Backup): Promise<void> {
     const world = this.#world;
     const network = new ClusterNetwork(world);
-    this.clusters.push(network);
     world.say(() => "the backup is restored");
     const pipeline = this.#pipeline.moveTo(network, await backup.tails(), [this.#bankCode.inWorker]);
     this.#bank.goBackTo(backup.beganAt);

@@ -1,50 +1,93 @@
 /** Reads the committed state of handlers from the ledgers. */
+
+import { handlerKeys } from "../../../../src/core/handlers/keys.ts";
 import type { Letter } from "../../../../src/core/handlers/letters.ts";
-import {
-  type Control,
-  decodeValue,
-  type HandlerProgress,
-  keys,
-  type Outbox,
-  type StoredCursor,
-} from "../../../../src/core/handlers/state.ts";
+import type { HandlerProgress, LogCursor, Outbox } from "../../../../src/core/handlers/state.ts";
+import type { MetadataFamily, MetadataKey } from "../../../../src/core/handlers/typed-metadata.ts";
 import { HANDLERS_LOG } from "../../../../src/core/log/limits.ts";
 import { hasSlot } from "../../../../src/core/log/slot.ts";
+import { AFTER_KEYS, type MapView } from "../../../../src/core/map/keys.ts";
+import { Memtable } from "../../../../src/core/map/memtable.ts";
+import type { Entry } from "../../../../src/core/raft/types.ts";
+import { applyEntry } from "../../../../src/core/state-machine/apply.ts";
+import { schema } from "../../../../src/core/state-machine/schema.ts";
+import { MapPage } from "../../../../src/node/store/page.ts";
 import type { Ledger, Version } from "../../splits/ledger.ts";
 import type { Oracle } from "../../splits/oracle.ts";
 
-const cache = new WeakMap<Uint8Array, unknown>();
-
-/** Like `decodeValue`. The checks read the same values many times. */
-export function decoded<T>(value: Uint8Array): T {
-  if (!cache.has(value)) cache.set(value, decodeValue(value));
-  return cache.get(value) as T;
+export function valueIn<T>(ledger: Ledger, key: MetadataKey<T>): T | null {
+  const entry = ledger.version(key.log)?.metadata.get(key.key);
+  return entry === undefined ? null : key.decode(entry.value);
 }
 
-/** The values whose keys have a prefix. */
-export function valuesOf<T>(version: Version | null, prefix: string): T[] {
-  const entries = [...(version?.metadata ?? [])];
-  return entries.filter(([key]) => key.startsWith(prefix)).map(([, { value }]) => decoded<T>(value));
+/** The ids of a family in one version of its log, with their encoded values. */
+export function* itemsOf<T>(
+  version: Version | null,
+  family: MetadataFamily<T>,
+): Generator<readonly [id: string, value: Uint8Array]> {
+  for (const [key, { value }] of version?.metadata ?? []) {
+    const id = family.idOf(key);
+    if (id !== null) yield [id, value];
+  }
 }
 
-export const valuesIn = <T>(ledger: Ledger, prefix: string): T[] =>
-  valuesOf(ledger.version(HANDLERS_LOG), prefix);
+export const valuesIn = <T>(ledger: Ledger, family: MetadataFamily<T>): T[] =>
+  Array.from(itemsOf(ledger.version(family.log), family), ([id, value]) => family.at(id).decode(value));
 
-export function outboxesIn(ledger: Ledger, handler: string): readonly Outbox[] {
-  const listed = valuesIn<HandlerProgress>(ledger, keys.progress(handler))[0]?.cursors ?? [];
-  const stored = valuesIn<StoredCursor>(ledger, keys.cursor(handler, "")).map(({ cursor }) => cursor);
-  return [...stored, ...listed.map(([, cursor]) => cursor)].flatMap(({ outbox }) => outbox ?? []);
+/** The handlers that a shard knows, even those that are no longer in the code. */
+export const handlersIn = (ledger: Ledger): string[] =>
+  Array.from(itemsOf(ledger.version(HANDLERS_LOG), handlerKeys.controls()), ([handler]) => handler);
+
+export const progressIn = (ledger: Ledger): HandlerProgress[] =>
+  handlersIn(ledger).flatMap((handler) => valueIn(ledger, handlerKeys.progress(handler)) ?? []);
+
+export const outboxesIn = (ledger: Ledger, handler: string): readonly Outbox[] =>
+  valuesIn(ledger, handlerKeys.pending(handler)).flatMap(({ outbox }) => outbox ?? []);
+
+/** A ledger has only records and metadata. This applies its entries to a map, for the other keys. */
+export class ReplayedMap {
+  readonly #ledger: Ledger;
+  readonly #map = new Memtable(MapPage.of("", AFTER_KEYS, []));
+  #applied = 0;
+
+  constructor(ledger: Ledger) {
+    this.#ledger = ledger;
+  }
+
+  /** It can only go forward. */
+  at(index: number): MapView {
+    while (this.#applied < index) {
+      this.#applied += 1;
+      const entry = entryAt(this.#ledger, this.#applied);
+      for (const change of entry ? applyEntry(entry) : []) this.#map.apply(change);
+    }
+    return this.#map;
+  }
+}
+
+const entryAt = ({ parent, initializedAt, entries }: Ledger, index: number): Entry | undefined =>
+  parent !== null && index < initializedAt ? entryAt(parent, index) : entries.get(index);
+
+const maps = new WeakMap<Ledger, ReplayedMap>();
+
+export function committedMap(ledger: Ledger): MapView {
+  const replayed = maps.get(ledger) ?? new ReplayedMap(ledger);
+  maps.set(ledger, replayed);
+  return replayed.at(ledger.last);
+}
+
+export function cursorIn(map: MapView, handler: string, name: string): LogCursor | null {
+  const log = schema.names().at(name).get(map);
+  return log === null ? null : schema.cursors(log).at(handler).get(map);
 }
 
 /** The logs in which a handler waits for an operator, each with its position. */
 export function stoppedLogs(oracle: Oracle, handler: string): ReadonlyMap<string, number> {
   const stopped = new Map<string, number>();
   for (const ledger of oracle.ledgers) {
-    const [control] = valuesIn<Control>(ledger, keys.control(handler));
-    const listed = new Map(valuesIn<HandlerProgress>(ledger, keys.progress(handler))[0]?.cursors);
+    const control = valueIn(ledger, handlerKeys.controls().at(handler));
     for (const log of ledger.names) {
-      const own = ledger.version(HANDLERS_LOG)?.metadata.get(keys.cursor(handler, log));
-      const { retry, position = 0 } = own ? decoded<StoredCursor>(own.value).cursor : (listed.get(log) ?? {});
+      const { retry, position = 0 } = cursorIn(committedMap(ledger), handler, log) ?? {};
       const isStopped = retry?.backoff === null && retry.resumedAt === control?.resumedAt;
       if (isStopped && ledger.pointer(log) === null) stopped.set(log, position);
     }
@@ -55,17 +98,17 @@ export function stoppedLogs(oracle: Oracle, handler: string): ReadonlyMap<string
 /** A split copies all letters. Only those in the shard of their log count. */
 export function openLetters(oracle: Oracle, handler: string): readonly Letter[] {
   return oracle.ledgers.flatMap((ledger) =>
-    valuesIn<Letter[]>(ledger, keys.letters(handler, ""))
-      .flat()
-      .filter(({ log }) => hasSlot(ledger.slots(), oracle.find(log)?.slot ?? -1)),
+    valuesIn(ledger, handlerKeys.letters(handler)).filter(({ log }) =>
+      hasSlot(ledger.slots(), oracle.find(log)?.slot ?? -1),
+    ),
   );
 }
 
 /** Each letter that was ever written, closed or not. */
 export function allLetters(oracle: Oracle, handler: string): readonly Letter[] {
-  const prefix = keys.letters(handler, "");
-  const values = new Set<Uint8Array>();
-  for (const { metadata } of oracle.ledgers.flatMap((ledger) => ledger.history(HANDLERS_LOG)))
-    for (const [key, { value }] of metadata) if (key.startsWith(prefix)) values.add(value);
-  return Array.from(values, decoded<Letter[]>).flat();
+  const letters = handlerKeys.letters(handler);
+  const ids = new Map<Uint8Array, string>();
+  for (const version of oracle.ledgers.flatMap((ledger) => ledger.history(HANDLERS_LOG)))
+    for (const [id, value] of itemsOf(version, letters)) ids.set(value, id);
+  return Array.from(ids, ([value, id]) => letters.at(id).decode(value));
 }

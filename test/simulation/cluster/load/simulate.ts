@@ -1,6 +1,7 @@
 /** Runs the whole path under open load. See "How load is simulated" in docs/development/internals.md. */
 
 import { ordersLog, producers, regions } from "../../../../scripts/bench/reference/workload.ts";
+import { defaultMemoryLimits } from "../../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
 import { require } from "../../checks/finding.ts";
 import { Histories } from "../../clients/history.ts";
@@ -68,7 +69,15 @@ export async function simulateLoad(seed: number, scenario: Scenario, readable = 
 function planOf(seed: number): SplitPlan {
   const plan = drawClusterPlan(seed);
   const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
-  return { ...plan, nodes: regions.length, regions, shards: 1, options, decay: null };
+  return {
+    ...plan,
+    nodes: regions.length,
+    regions,
+    shards: 1,
+    options,
+    memory: defaultMemoryLimits,
+    decay: null,
+  };
 }
 
 async function observe(

@@ -28,16 +28,17 @@ async function sectionsIn(response: Response): Promise<readonly Section[]> {
 }
 
 describe("a backup", () => {
-  test("has a head, the rows and an end, at the newest index", async () => {
-    const [head, rows, end] = await backup();
+  test("has a head, the changes and an end, at the newest index", async () => {
+    const [head, changes, end] = await backup();
     expect(head).toEqual({ kind: "head", shard: "main", since: expect.any(Number) });
-    expect(rows).toMatchObject({
-      kind: "rows",
-      after: 0,
-      upTo: 3,
-      entries: [{ index: 1 }, { index: 2 }, { index: 3 }],
+    expect(changes).toMatchObject({ kind: "changes", from: { key: "" }, to: { index: 3, key: null } });
+    expect(end).toEqual({
+      kind: "end",
+      index: 3,
+      at: api.cluster.now,
+      isCurrent: true,
+      slots: { from: 0, until: 0x1_0000 },
     });
-    expect(end).toEqual({ kind: "end", index: 3, at: api.cluster.now, slots: { from: 0, until: 0x1_0000 } });
   });
 
   test("names the time of the cluster's first backup, by which clusters are told apart", async () => {
@@ -58,17 +59,17 @@ describe("a backup", () => {
       if (request.kind !== "command") return ask(address, request, options);
       return { answer: { kind: "failure", reason: "storage-full", leader: 1 }, members: null };
     });
-    expect(await backup()).toMatchObject([{ since: 0 }, { upTo: 3 }, { index: 3 }]);
+    expect(await backup()).toMatchObject([{ since: 0 }, { to: { index: 3 } }, { index: 3 }]);
   });
 
-  test("reads pages from other nodes if one fails, but never one that is older", async () => {
+  test("reads parts from other nodes if one fails, but never one that is older", async () => {
     const large = Array.from({ length: 3 }, () => ({ data: "x".repeat(900_000) }));
     for (const record of large) await api.appendRecords("a", record);
     api.nodes.asked.length = 0;
     api.nodes.faults.set("main/1", ["lost-before", "unreadable", "timeout"]);
     expect((await backup()).at(-1)).toMatchObject({ index: 7 });
     const asked = api.nodes.asked.flatMap(({ request }) => (request.kind === "query" ? request : []));
-    const [first, ...later] = asked.filter(({ query }) => query.kind === "rows");
+    const [first, ...later] = asked.filter(({ query }) => query.kind === "backup");
     expect(first).toMatchObject({ consistency: "linearizable" });
     expect(later.at(-1)).toMatchObject({ consistency: "local", minIndex: 7 });
   });

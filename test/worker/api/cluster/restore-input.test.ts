@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { EXPIRES_AT_MAX, RESTORED_SEQ_MAX, TTL_SECONDS_MAX } from "../../../../src/core/log/limits.ts";
 import { pack } from "../../../../src/core/log/packed.ts";
 import { encodeRecords } from "../../../../src/core/log/records.ts";
+import { eagerStore } from "../../../simulation/scripted/world.ts";
 import { searchSize } from "../../../suite/nightly.ts";
 import { Harness, newNodes, oneRegion } from "../harness.ts";
 
@@ -83,7 +84,7 @@ test("no body of a restore makes a log that a node fails at", async () => {
   const steps = fc.constantFrom(0, RESTORED_SEQ_MAX - 4, RESTORED_SEQ_MAX).chain(stepsAt);
   await fc.assert(
     fc.asyncProperty(steps, async (all) => {
-      const api = new Harness(oneRegion, newNodes({ trailingEntries: 0 }));
+      const api = new Harness(oneRegion, newNodes({ store: eagerStore }));
       await api.send("PUT", "/v1/logs/a");
       for (const one of all) {
         const body = new Uint8Array(pack([{ kind: "restore", from: "file", ...one }]));

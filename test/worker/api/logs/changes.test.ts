@@ -45,9 +45,6 @@ describe("a trim", () => {
     const body = '{"records":[{"data":"x"}]}';
     for (const seq of [0, 1]) await api.append("a", body, producer(seq));
     await change("trim", { before: 5 });
-    expect((await api.append("a", body, producer(0))).json).toMatchObject({ start: 4, duplicate: true });
-    await api.send("PUT", "/v1/logs/another");
-    api.cluster.untilAsleep();
     const members = { earliest: 5, tail: 6, producer_seq: 1, closed: false };
     const retry = await api.append("a", body, producer(0));
     expect(retry).toMatchObject(problem(410, "batch-trimmed", members));

@@ -1,0 +1,30 @@
+import type { Work } from "../../../src/tools/cli/cost.ts";
+
+export interface Figure {
+  readonly what: string;
+  readonly value: number;
+  /** The most that the value may be. */
+  readonly goal: number | undefined;
+  readonly detail?: string;
+  /** The whole bill of one action, if the value is its rows. */
+  readonly work?: Work;
+}
+
+/** The bills of `test/workerd/bills/goals.ts`, the quickest first. */
+export const billNames = [
+  "log",
+  "lone",
+  "replacement",
+  "young",
+  "tenth",
+  "shop",
+  "timers",
+  "calls",
+  "states",
+  "idle",
+  "customers",
+  "ids",
+  "copies",
+] as const;
+
+export type BillName = (typeof billNames)[number];

@@ -1,0 +1,21 @@
+/** The changes that entries make to the state, which is an ordered map (decision 50). */
+
+/** The keys from `from` up to `until`, which is left out. */
+export interface KeyRange {
+  readonly from: string;
+  readonly until: string;
+}
+
+export interface MapPut {
+  readonly kind: "put";
+  readonly key: string;
+  readonly value: Uint8Array;
+}
+
+/** A change does not depend on what the map has. So applying a sequence of them again is harmless. */
+export type MapChange =
+  | MapPut
+  | { readonly kind: "delete"; readonly key: string }
+  | { readonly kind: "delete-range"; readonly from: string; readonly until: string };
+
+export const deleteRange = ({ from, until }: KeyRange): MapChange => ({ kind: "delete-range", from, until });

@@ -1,0 +1,129 @@
+/**
+ * The state machine (paper §2): what each entry changes in the ordered map. `schema.ts` lists the keys.
+ *
+ * Applying reads nothing. An entry says "the tail is 8", never "add one to the tail". So a key ends up as its
+ * last change left it, whatever it was before, and it is harmless to apply the log again from an earlier
+ * index. A restart inside a checkpoint relies on that, and so does a copy of a map that is changing.
+ */
+
+import { batchOf, continues, decodeLogEntry } from "../log/entry-codec.ts";
+import type { MapChange } from "../log/map-change.ts";
+import { deleteRange } from "../log/map-change.ts";
+import {
+  type AlterEntry,
+  type AppendEntry,
+  type CreateEntry,
+  type DeleteEntry,
+  type LogEntry,
+  type LogId,
+  type SetMetadataEntry,
+  toSeq,
+} from "../log/types.ts";
+import type { Tail } from "../log/view.ts";
+import type { Entry, Index } from "../raft/types.ts";
+import { toProducerBatch, zoneOf } from "./producers.ts";
+import { dueId, schema } from "./schema.ts";
+
+/** Where an entry is in the Raft log. */
+export type EntryId = Pick<Entry, "index" | "term">;
+
+/** What the store needs to know about entries. */
+export const stateMachine = { apply: applyEntry, continues };
+
+/** The changes of an entry, in the order in which they must be made. Throws `CodecError`. */
+export function applyEntry(entry: Entry): readonly MapChange[] {
+  // No-ops and configurations only concern Raft.
+  return entry.kind === "command" ? applyLogEntry(decodeLogEntry(entry.data), entry) : [];
+}
+
+/** Like `applyEntry`, for a command that is decoded already. */
+export function applyLogEntry(entry: LogEntry, id: EntryId): readonly MapChange[] {
+  const log = logOfEntry(entry, id.index);
+  const changes = [schema.tail(log).put(tailOfEntry(entry)), ...changesOfKind(entry, log, id)];
+  if ("state" in entry) {
+    const { name, state, kind } = entry;
+    changes.push(
+      schema.incarnation(log).put({ id: log, name, state, deleted: kind === "delete", index: id.index }),
+    );
+  }
+  return entry.derived ? changes.concat(entry.derived) : changes;
+}
+
+/** The incarnation that the entry at `index` belongs to. */
+export const logOfEntry = (entry: LogEntry, index: Index): LogId =>
+  entry.kind === "create" ? index : entry.log;
+
+/** The end of an entry's log, with the entry's batch. */
+export function tailOfEntry(entry: LogEntry): Tail {
+  const batch = batchOf(entry);
+  return {
+    seq: toSeq(entry.start + (batch?.count ?? 0)),
+    bytes: entry.bytes + (batch?.records.length ?? 0),
+    timestamp: entry.timestamp,
+  };
+}
+
+function changesOfKind(entry: LogEntry, log: LogId, id: EntryId): Iterable<MapChange> {
+  switch (entry.kind) {
+    case "create":
+      return [...create(entry, log), ...append(entry, log, id)];
+    case "append":
+    case "alter":
+      return append(entry, log, id);
+    case "delete":
+      return remove(entry);
+    case "metadata":
+      return setMetadata(entry, id.index);
+    case "archive": {
+      const { until } = entry.segment;
+      return [
+        schema.segments(log).at(until).put(entry.segment),
+        deleteRange(schema.batches(log).upTo(until)),
+      ];
+    }
+  }
+}
+
+function* create({ name, state }: CreateEntry, log: LogId): Generator<MapChange> {
+  yield schema.names().at(name).put(log);
+  yield schema.existingNames().at(name).put(null);
+  if (state.fork !== null) yield schema.forks(state.fork.source).at(log).put(null);
+}
+
+const noBatch = { count: 0, records: new Uint8Array(0) };
+
+/** A producer can come without records: if it closes the log, or if its trimmed batch is restored. */
+function* append(
+  entry: CreateEntry | AppendEntry | AlterEntry,
+  log: LogId,
+  { index, term }: EntryId,
+): Generator<MapChange> {
+  const { start, timestamp, producer } = entry;
+  const { count, records } = batchOf(entry) ?? noBatch;
+  const { seq: end, bytes } = tailOfEntry(entry);
+  const batch = { index, term, start, count, timestamp, bytes, producer, records };
+  if (records.length > 0) yield schema.batches(log).at(end).put(batch);
+  if (producer === null) return;
+  const key = schema.producers(log).at([producer.id, zoneOf(batch)]);
+  yield key.put(toProducerBatch(batch, producer));
+}
+
+/** Forks may still read the records, so the entry's `derived` says which of those go. */
+function* remove({ name, log }: DeleteEntry): Generator<MapChange> {
+  yield schema.existingNames().at(name).delete();
+  yield deleteRange(schema.cursors(log).all);
+  yield deleteRange(schema.metadata(log).all);
+  yield deleteRange(schema.producers(log).all);
+  yield deleteRange(schema.removals(log).all);
+}
+
+function* setMetadata(entry: SetMetadataEntry, version: Index): Generator<MapChange> {
+  const { log, key, value, timestamp, due = null } = entry;
+  if (value === null) {
+    yield schema.metadata(log).at(key).delete();
+    yield schema.removals(log).at(key).put(timestamp);
+  } else {
+    yield schema.metadata(log).at(key).put({ version, timestamp, due, value });
+    if (due !== null) yield schema.due().at(dueId(due, version)).put({ log, key });
+  }
+}

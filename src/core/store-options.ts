@@ -1,0 +1,42 @@
+/** The sizes and limits of a node's store (decision 50). Tests and simulations make them tiny. */
+
+export interface LogSize {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
+export interface StoreOptions {
+  /** The largest page with more than one key. */
+  readonly pageBytes: number;
+  /** A step ends once it has read or written about this much. */
+  readonly stepBytes: number;
+  /** A larger write takes several rows. An entry is never cut. */
+  readonly rowBytes: number;
+  /** How many unused rows are kept, so that they can be overwritten. */
+  readonly spareRows: number;
+  /** A checkpoint begins once a restart would replay this much. */
+  readonly replayMax: LogSize;
+  /** The same before a sleep. It is less, because a request waits for each wake. */
+  readonly replayAsleepMax: LogSize;
+  /** How much the log keeps beyond a checkpoint for a member that is behind. */
+  readonly catchUpMax: LogSize;
+  /** The size of a chunk. A single key always fits. */
+  readonly chunkBytes: number;
+  /** How much the log may grow after the base of a copy. */
+  readonly pinBytesMax: number;
+  /** A reader that gets no further for this long loses its pin. */
+  readonly pinIdleMsMax: number;
+}
+
+export const defaultStoreOptions: StoreOptions = {
+  pageBytes: 32_768,
+  stepBytes: 524_288,
+  rowBytes: 1_950_000,
+  spareRows: 5_120,
+  replayMax: { rows: 4_096, bytes: 8_388_608 },
+  replayAsleepMax: { rows: 128, bytes: 262_144 },
+  catchUpMax: { rows: 16_384, bytes: 67_108_864 },
+  chunkBytes: 524_288,
+  pinBytesMax: 268_435_456,
+  pinIdleMsMax: 60_000,
+};

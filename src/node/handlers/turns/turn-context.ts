@@ -1,0 +1,180 @@
+/**
+ * A turn is one round of a handler's work on one log. This file lets it wait for a write, a commit, or a call
+ * to another object.
+ *
+ * A node runs in synchronous cycles, so a turn is a generator instead of an async function. As with `await`,
+ * anything may change across a `yield`, except for the term: a deposed leader drops its turns.
+ */
+
+import {
+  type Declaration,
+  invocationMs,
+  type Job,
+  type JobResult,
+} from "../../../core/handlers/invocation.ts";
+import { hasWork } from "../../../core/handlers/plan.ts";
+import type { HandlerSource } from "../../../core/handlers/position.ts";
+import { isOnlyCursor, type JobEffects, type ResultContext } from "../../../core/handlers/results.ts";
+import type { Cursor } from "../../../core/handlers/state.ts";
+import type { Cursors } from "../cursors/cursors.ts";
+import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import type { HandlerDeps } from "../stored/metadata.ts";
+import type { TermContext } from "../term-context.ts";
+import { type Finished, weightOf } from "./commit.ts";
+import { bytesOf, type Pool } from "./pool.ts";
+
+/** Work that spans several cycles. The scheduler resumes it once in each cycle. */
+export type Coroutine<T> = Generator<void, T, void>;
+
+/** What the turns of one handler share. */
+export interface HandlerParts {
+  readonly term: TermContext;
+  readonly cursors: Cursors;
+  readonly pool: Pool;
+  /** The steps that wait for the next transaction. */
+  readonly finished: Set<Finished>;
+  /** The logs in which an earlier leader may have lost a call without counting it: see `run`. */
+  readonly inDoubt: Set<string>;
+}
+
+/** A call keeps its shard awake for this long. If it takes longer, the shard may sleep while it waits. */
+const SHORT_CALL_MS = 2_000;
+
+/** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
+const UNSAVED_SHARE = 0.1;
+
+/** What the steps of one turn share. */
+export class TurnContext {
+  readonly term: TermContext;
+  readonly deps: HandlerDeps;
+  readonly cursors: Cursors;
+  readonly pool: Pool;
+  readonly handler: Declaration;
+  readonly item: LoadedCursor;
+  /** About how much memory its job and its effects take, once the pool no longer counts them. */
+  heldBytes = 0;
+  /** The log's committed end when the turn began. `item.tail` moves on while a job runs. */
+  tailAtStart = 0;
+  readonly #parts: HandlerParts;
+  readonly #generation: number;
+  /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
+  #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
+
+  constructor(parts: HandlerParts, item: LoadedCursor) {
+    this.term = parts.term;
+    this.deps = parts.term.deps;
+    this.cursors = parts.cursors;
+    this.pool = parts.pool;
+    this.handler = parts.pool.handler;
+    this.item = item;
+    this.#parts = parts;
+    this.#generation = item.generation;
+  }
+
+  /** The time until which the shard may sleep, or 0 if it must stay awake. */
+  get dueAt(): number {
+    const calls = this.#calls;
+    return calls !== null && this.deps.now() - calls.beganAt >= SHORT_CALL_MS ? calls.endsAt : 0;
+  }
+
+  resultContext({ control, incarnation }: HandlerSource): ResultContext {
+    const { host } = this.deps;
+    return { handler: this.handler, control, incarnation, now: host.now(), random: () => host.random() };
+  }
+
+  /** Like `apply`, unless a replay or the log's end has moved the cursor since the turn began. */
+  *finish(rule: (latest: Cursor) => JobEffects | null): Coroutine<void> {
+    yield* this.apply((latest) => (this.item.generation === this.#generation ? rule(latest) : null));
+  }
+
+  /**
+   * Applies a rule to the latest cursor, and usually waits for the commit. Otherwise a partitioned leader
+   * would run the handler through the whole backlog, and the real leader would repeat all those side effects.
+   * The rule may be called twice.
+   */
+  *apply(rule: (latest: Cursor) => JobEffects | null): Coroutine<void> {
+    const { item, cursors } = this;
+    const effects = rule(item.cursor);
+    if (effects === null) return;
+    item.unsavedRecords += effects.cursor.position - item.cursor.position;
+    if (this.#mayStoreLater(effects)) {
+      cursors.set(item, effects.cursor);
+      return;
+    }
+    const hasResults = effects.results.length > 0;
+    // Suppose that a call arrives just after another. Waiting for this commit would cost it a third round
+    // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
+    const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
+    const holdsUpLog = () => hasWork(effects.cursor, item.tail) || cursors.expectsCall(item.log);
+    const step = { item, decide: () => rule(item.cursor), hasResults, holdsUpLog, at: this.deps.now() };
+    this.heldBytes += weightOf(effects);
+    this.#parts.finished.add(step);
+    while (this.#parts.finished.has(step)) yield;
+    if (!mayGoOn) yield* this.committed(item.savedAt);
+  }
+
+  /**
+   * Whether the log's next job needs a record after `tail`, whose commit proves that this node still led. A
+   * changed count of lost calls must be committed first, because the next job may crash this node.
+   */
+  #hasCaughtUp({ cursor }: JobEffects, tail: number): boolean {
+    return cursor.position >= tail && cursor.lostCalls === this.item.cursor.lostCalls;
+  }
+
+  /** A log that has caught up, or has only failed, needs no write of its own. */
+  #mayStoreLater(effects: JobEffects): boolean {
+    const { cursor: before, unsavedRecords } = this.item;
+    const { position, lostCalls } = effects.cursor;
+    if (!isOnlyCursor(effects) || isLarge(effects.cursor) || lostCalls !== before.lostCalls) return false;
+    const areFew = unsavedRecords <= this.handler.maxBatchSize * UNSAVED_SHARE;
+    return (areFew && this.#hasCaughtUp(effects, this.item.tail)) || position === before.position;
+  }
+
+  *committed(index: number): Coroutine<void> {
+    while (this.deps.raft.state.commitIndex < index) yield;
+  }
+
+  /**
+   * Waits until this leader has committed an entry since it last slept. Suppose that it is partitioned while
+   * asleep, and its successor handles an hour of records. Then its alarm fires for a retry. Without this
+   * check, it would pass that old record to the handler again, long after the newer ones.
+   */
+  *#confirmed(): Coroutine<void> {
+    const { raft, write } = this.deps;
+    while (raft.state.commitIndex <= this.term.sleptAt) {
+      // Any new entry will do, so add one only if there is none.
+      if (raft.state.lastIndex === this.term.sleptAt) raft.appendNoop();
+      write();
+      yield;
+    }
+  }
+
+  /**
+   * Gives a job to a runner, unless an earlier call may have been lost without being counted.
+   *
+   * A runner may share its isolate with the leader. A record that exhausts the memory then restarts both, and
+   * nobody is left to count the lost call, so the record would crash them forever. That is why a new leader
+   * counts one lost call for each of the first logs in which it finds work.
+   */
+  *run(job: Job): Coroutine<JobResult> {
+    if (this.#parts.inDoubt.delete(job.log)) return { kind: "lost" };
+    if (this.deps.raft.state.commitIndex <= this.term.sleptAt) {
+      yield* this.#confirmed();
+      return { kind: "declined" };
+    }
+    const results: JobResult[] = [];
+    this.pool.submit(job, (result) => results.push(result));
+    yield* this.until(() => results.length > 0, invocationMs(this.handler));
+    this.heldBytes += bytesOf(job);
+    const result = results[0] ?? { kind: "lost" };
+    while (result.kind === "handled" && !this.term.store.versions.record(result.version)) yield;
+    return result;
+  }
+
+  /** Waits for calls that end within `timeoutMs`, and that then resume the term. */
+  *until(isDone: () => boolean, timeoutMs: number): Coroutine<void> {
+    this.#calls = { beganAt: this.deps.now(), endsAt: this.deps.host.now() + timeoutMs };
+    while (!isDone()) yield;
+    this.#calls = null;
+  }
+}

@@ -1,0 +1,143 @@
+import type { Sql } from "../store/database.ts";
+
+/** The maximum size of one row of ballast. */
+const PIECE_BYTES_MAX = 1_048_576;
+
+/** Whether the platform has refused a write, because the object or its account has no space. */
+export const isFullError = (error: unknown): boolean => String(error).includes("database or disk is full");
+
+/**
+ * Rows of zeros that reserve space for an emergency. To free space, a shard must commit a trim or a deletion,
+ * and it may have to elect a leader first. Both need writes, which a full database refuses. But it can still
+ * delete rows, so the node drops its ballast to make room. No other state depends on these rows.
+ */
+export class Ballast {
+  /** Whether the previous instance of this object ended because the database was full. */
+  readonly wasFull: boolean;
+  readonly #sql: Sql;
+
+  constructor(sql: Sql, wasFull: boolean) {
+    this.#sql = sql;
+    this.wasFull = wasFull;
+  }
+
+  /** The size of the ballast in bytes, or null if it was dropped. */
+  read(): number | null {
+    return this.#sql.exec<{ bytes: number | null }>("SELECT max(until) AS bytes FROM ballast").one().bytes;
+  }
+
+  drop(): void {
+    this.#sql.exec("DELETE FROM ballast");
+  }
+
+  /** Rewrites a row without using more space. Throws if the platform refuses all writes. */
+  touch(): void {
+    this.#sql.exec("UPDATE ballast SET zeros = x'' WHERE until = 0");
+  }
+
+  /**
+   * Reserves `bytes`, which must be a power of two, if the database has room for twice that much. Otherwise
+   * it leaves the node without ballast.
+   */
+  take(bytes: number): void {
+    const piece = Math.min(bytes, PIECE_BYTES_MAX);
+    // If an INSERT with SELECT runs out of space, SQLite rolls back only that statement. With VALUES it would
+    // roll back the whole transaction, and the platform would reset the object.
+    const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
+    this.drop();
+    try {
+      for (let until = piece; until <= 2 * bytes; until += piece) this.#sql.exec(insert, until, piece);
+      // The platform may accept the write that exceeds a limit, and refuse only the next write.
+      this.#sql.exec(insert, 0, 0);
+      this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
+    } catch (error) {
+      if (!isFullError(error)) throw error;
+      // If SQLite rolled back more than the statement, this throws too, and the platform lets no further
+      // message leave the object.
+      this.drop();
+    }
+  }
+}
+
+/** The ballast's approximate size, as a share of the data. */
+const BALLAST_SHARE = 1 / 8;
+const BALLAST_BYTES_MIN = 131_072;
+/**
+ * Up to this size, the ballast is twice as large as the data. Dropping it must free more than one batch,
+ * which can be 1 MiB.
+ */
+const BATCH_SPACE_BYTES = 2_097_152;
+/** The ballast never needs to be larger than what a leader can have in flight. */
+const BALLAST_BYTES_MAX = 16_777_216;
+
+const powerOfTwoBelow = (bytes: number): number => 2 ** Math.floor(Math.log2(bytes));
+
+/** The largest ballast is about a quarter of the node's reserve. */
+export const ballastBytesMax = (reserveBytes: number): number =>
+  powerOfTwoBelow(Math.min(BALLAST_BYTES_MAX, Math.max(BALLAST_BYTES_MIN, reserveBytes / 4)));
+
+/** How often an exhausted node checks whether the platform has space again. */
+const RETRY_MS = 60_000;
+
+/**
+ * Keeps a node working if the platform has no more space before the node reaches its own limit. The node then
+ * drops its ballast, and counts as full until it can write the ballast again.
+ */
+export class BallastKeeper {
+  readonly #ballast: Ballast;
+  readonly #bytesMax: number;
+  /** The size of the ballast, or null if it has been dropped. */
+  #held: number | null;
+  /** When this instance last found the platform out of space, and how much data it had then. */
+  #refused: { readonly at: number; readonly dataBytes: number } | null = null;
+  #mustWait: boolean;
+
+  constructor(ballast: Ballast, bytesMax: number) {
+    this.#ballast = ballast;
+    this.#bytesMax = bytesMax;
+    this.#mustWait = ballast.wasFull;
+    if (ballast.wasFull) ballast.drop();
+    this.#held = ballast.read();
+  }
+
+  get isInUse(): boolean {
+    return this.#held === null;
+  }
+
+  /**
+   * Probes for space with a write. Suppose that the platform is full, and the other nodes can't store their
+   * votes. Without a leader this node writes nothing, so it would never notice, and never drop the ballast
+   * whose space they need.
+   */
+  leaderless(): void {
+    if (this.#held !== null) this.#ballast.touch();
+  }
+
+  /**
+   * Resizes the ballast to suit the storage, in powers of two so that this is rare. Returns whether it wrote.
+   * It covers `roomBytes`, which the next checkpoint needs before a deletion frees anything.
+   */
+  review(storageBytes: number, roomBytes: number, now: number): boolean {
+    const dataBytes = storageBytes - (this.#held ?? 0);
+    if (this.#mustWait) this.#refused = { at: now, dataBytes };
+    this.#mustWait = false;
+    const enough = Math.max(
+      BALLAST_BYTES_MIN,
+      Math.min(BATCH_SPACE_BYTES, 2 * dataBytes),
+      dataBytes * BALLAST_SHARE,
+    );
+    const wanted = powerOfTwoBelow(Math.min(this.#bytesMax, Math.max(enough, 2 * roomBytes)));
+    // The room grows again after each checkpoint, so the ballast only shrinks with the data.
+    const isRight =
+      this.#held !== null && this.#held >= wanted && this.#held <= 2 * Math.max(wanted, dataBytes);
+    if (isRight) return false;
+    const refused = this.#refused;
+    const isProbablyStillFull =
+      refused !== null && now < refused.at + RETRY_MS && dataBytes > refused.dataBytes - wanted;
+    if (isProbablyStillFull) return false;
+    this.#ballast.take(wanted);
+    this.#held = this.#ballast.read();
+    this.#refused = this.#held === null ? { at: now, dataBytes } : null;
+    return true;
+  }
+}

@@ -1,0 +1,60 @@
+/** The row that says who a node is, and the version of the tables. Both change very rarely. */
+
+import { toBoolean, toText, tuple } from "../../core/log/packed.ts";
+import type { Identity } from "../../core/raft/configuration.ts";
+import { OTHER_FORMAT } from "../../core/raft/format.ts";
+import { damage, readChecked, withChecksum } from "../store/checksums.ts";
+import { firstValue, type Sql } from "../store/database.ts";
+import { StorageError } from "../store/errors.ts";
+
+/** Read decision 17 before you change this. Version 1 was never released. */
+const SCHEMA_VERSION = 2;
+
+export interface NodeRow {
+  readonly identity: Identity;
+  readonly isStarted: boolean;
+  /** Whether the store is partly deleted, so that it can't be opened. */
+  readonly isEmptying: boolean;
+}
+
+const codec = tuple<NodeRow>({
+  identity: { write: (identity) => JSON.stringify(identity), read: (json) => JSON.parse(toText(json)) },
+  isStarted: toBoolean,
+  isEmptying: toBoolean,
+});
+
+/** Whether there are tables, of any version. */
+export const hasSchema = (sql: Sql): boolean =>
+  firstValue(sql, "SELECT 1 FROM sqlite_master WHERE name = 'schema_version' LIMIT 1") !== null;
+
+/** Needs a transaction. It also mends tables that have lost a row. */
+export function createSchema(sql: Sql): void {
+  sql.exec("CREATE TABLE IF NOT EXISTS schema_version (version INTEGER)");
+  sql.exec("CREATE TABLE IF NOT EXISTS node (one INTEGER PRIMARY KEY, data BLOB, damage TEXT)");
+  sql.exec("CREATE TABLE IF NOT EXISTS ballast (until INTEGER PRIMARY KEY, zeros BLOB)");
+  sql.exec("REPLACE INTO schema_version (rowid, version) VALUES (1, ?)", SCHEMA_VERSION);
+  sql.exec("REPLACE INTO ballast VALUES (0, x'')");
+}
+
+/** Throws `StorageError` unless the tables are those of this version. */
+export function checkSchema(sql: Sql): void {
+  const version = firstValue(sql, "SELECT version FROM schema_version");
+  if (version === null) throw damage("the schema has no version");
+  if (version !== SCHEMA_VERSION) throw new StorageError("other-format", OTHER_FORMAT);
+}
+
+/** `damage` is the text of `writeDamage`. Throws `StorageError`. */
+export function readNodeRow(sql: Sql): NodeRow & { readonly damage: string | null } {
+  const [row] = sql.exec<{ data: ArrayBuffer; damage: string | null }>("SELECT * FROM node").toArray();
+  return { ...readChecked(codec, row?.data, "the node's identity"), damage: row?.damage ?? null };
+}
+
+/** Also removes the mark of damage. */
+export function writeNodeRow(sql: Sql, row: NodeRow): void {
+  sql.exec("REPLACE INTO node VALUES (1, ?, NULL)", withChecksum(codec, row));
+}
+
+/** It reads nothing, because this very row may be the damaged one. */
+export function writeDamage(sql: Sql, reason: string): void {
+  sql.exec("UPDATE node SET damage = ?", reason);
+}

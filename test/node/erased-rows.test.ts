@@ -1,0 +1,166 @@
+/** When deleted bytes leave the rows of the nodes: see docs/guides/erasure.md. */
+import { describe, expect, it } from "vitest";
+import { createCommand } from "../../src/core/log/state.ts";
+import type { Command } from "../../src/core/log/types.ts";
+import type { ErasurePosition } from "../../src/protocol/transport/erasure.ts";
+import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";
+import { high, split } from "./splitting.ts";
+import { appendTo, snapshotOf } from "./storage/fixture.ts";
+import { isPage, rowsContaining, storedRows } from "./storage/stored.ts";
+
+const SECRET = "s".repeat(12);
+const dayMs = 86_400_000;
+
+const secretRecord = (name: string): Command => appendTo(name, { fill: SECRET.charCodeAt(0), bytes: 400 });
+
+function plant(cluster: ScriptedCluster, name: string): void {
+  const consumer = { consumer: SECRET, position: 0, expectedVersion: null, holder: null, leaseMs: null };
+  run(cluster, ...times(70, secretRecord(name)), snapshotOf(name, 0, SECRET), {
+    kind: "consumer",
+    name,
+    ...consumer,
+  });
+  run(cluster, appendTo(name, { producer: { id: SECRET, epoch: 0, seq: 0 } }));
+}
+
+/** The log "a" has the secret in values and keys, which are in pages and in rows of the log. */
+function planted(sleepAfterMs = 0): ScriptedCluster {
+  const cluster = shardWith({ sleepAfterMs });
+  plant(cluster, "a");
+  for (const id of ids) storeAt(cluster, id).requestCheckpoint();
+  run(cluster, secretRecord("a"));
+  cluster.pass(1_000);
+  expect(holders(cluster)).toEqual(["main/1", "main/2", "main/3"]);
+  return cluster;
+}
+
+function erase(cluster: ScriptedCluster, name = "a"): void {
+  for (const pass of ["logs", "copies"] as const)
+    for (let position: ErasurePosition | null = { pass, after: "", nonce: null }; position !== null; ) {
+      const answer = cluster.ask(1, { kind: "erase", name, isPrefix: false, position });
+      if (answer.kind !== "erase") throw new Error(JSON.stringify(answer));
+      position = answer.next;
+    }
+}
+
+const holders = ({ machines }: ScriptedCluster): string[] =>
+  machines.filter(({ database }) => rowsContaining(database, SECRET) > 0).map(({ name }) => name);
+
+function stayBusy(cluster: ScriptedCluster, ms: number): void {
+  for (const command of times(ms / 100, appendTo("b"))) {
+    run(cluster, command);
+    cluster.pass(100);
+  }
+}
+
+describe("an erased log leaves all rows", () => {
+  it.each([false, true])("within ten seconds, and costs no copy. It was deleted before: %s", (isDeleted) => {
+    const cluster = planted();
+    if (isDeleted) run(cluster, { kind: "delete", name: "a" });
+    erase(cluster);
+    stayBusy(cluster, 9_000);
+    expect([holders(cluster), ids.filter((id) => hasHadCopy(cluster, id))]).toEqual([[], []]);
+  });
+
+  it("of the leader before it sleeps, and of its followers a moment later", () => {
+    const cluster = planted(200);
+    erase(cluster);
+    cluster.untilAsleep();
+    expect(holders(cluster)).not.toContain("main/1");
+    cluster.pass(100);
+    expect(holders(cluster)).toEqual([]);
+    cluster.pass(10_000);
+    expect([2, 3].map((id) => cluster.machine(id).hasAlarm)).toEqual([false, false]);
+  });
+
+  it("although another erasure has just begun", () => {
+    const cluster = planted();
+    erase(cluster, "other");
+    stayBusy(cluster, 300);
+    erase(cluster);
+    stayBusy(cluster, 11_000);
+    expect(holders(cluster)).toEqual([]);
+  });
+
+  it.each([0, 1, 3, 5, 100])("although all nodes are evicted after %i ms, and no request follows", (ms) => {
+    const cluster = planted(200);
+    // No alarm of Raft must be left, since it would continue the erasure by chance.
+    cluster.pass(5_000);
+    erase(cluster);
+    cluster.pass(ms);
+    for (const machine of cluster.machines) machine.crash(0);
+    cluster.pass(11_000);
+    expect(holders(cluster)).toEqual([]);
+  });
+
+  it("of a member that was down, once it is back. The others don't wait for it", () => {
+    const cluster = planted();
+    cluster.stop(3);
+    erase(cluster);
+    stayBusy(cluster, 11_000);
+    expect(holders(cluster)).toEqual(["main/3"]);
+    cluster.restart(3);
+    cluster.pass(3_000);
+    expect(holders(cluster)).toEqual([]);
+  });
+});
+
+describe("an erasure costs a member that lags no copy,", () => {
+  it.each([
+    ["even if the leader fails", 1_000, [1]],
+    ["if it catches up within ten seconds", 8_000, []],
+  ])("%s", (_, ms, away) => {
+    const cluster = planted();
+    cluster.isolate(3);
+    erase(cluster);
+    cluster.pass(ms);
+    cluster.isolate(...away);
+    cluster.pass(10_000);
+    expect([holders(cluster), hasHadCopy(cluster, 3)]).toEqual([[], false]);
+  });
+});
+
+it("a log that a split has moved leaves the old shard at once, where its erasure would not find it", () => {
+  const cluster = shardWith();
+  run(cluster, createCommand(high));
+  plant(cluster, high);
+  split(cluster);
+  cluster.pass(11_000);
+  expect(holders(cluster).toSorted()).toEqual(["main~8/1", "main~8/2", "main~8/3"]);
+});
+
+describe("a small trim or deletion", () => {
+  it.each([0, 20])("causes no checkpoint, with sleepAfterMs %i", (sleepAfterMs) => {
+    const cluster = shardWith({ sleepAfterMs });
+    for (let before = 1; before <= 15; before += 1) {
+      run(cluster, secretRecord("a"), { kind: "trim", name: "a", before });
+      run(cluster, { kind: "delete", name: "b" }, createCommand("b"));
+      cluster.pass(1_000);
+    }
+    for (const { database } of cluster.machines)
+      expect(storedRows(database, isPage)).toMatchObject([{ items: [] }]);
+  });
+
+  it("nor do many of them, while the shard is busy", () => {
+    const cluster = shardWith();
+    for (let before = 1; before <= 300; before += 1)
+      run(cluster, secretRecord("a"), { kind: "trim", name: "a", before });
+    expect(cluster.node(1).measures?.storageObsoleteBytes).toBeGreaterThan(150_000);
+    expect(storedRows(cluster.machine(1).database, isPage)).toMatchObject([{ items: [] }]);
+  });
+
+  it("leaves all rows after a day, although the nodes sleep and restart", () => {
+    const cluster = planted(200);
+    run(cluster, { kind: "delete", name: "a" });
+    cluster.pass(1_000);
+    // The entry is not applied again after this.
+    for (const id of ids) storeAt(cluster, id).requestCheckpoint();
+    run(cluster, appendTo("b"));
+    cluster.pass(dayMs / 2);
+    expect(holders(cluster)).toHaveLength(3);
+    for (const machine of cluster.machines) machine.crash(0);
+    cluster.pass(dayMs / 2 + 10_000);
+    expect(holders(cluster)).toEqual([]);
+  });
+});

@@ -1,0 +1,83 @@
+import { logOfKey, SOURCE_PREFIX } from "../../../src/core/handlers/keys.ts";
+import { ALIASES_LOG, HANDLERS_LOG, systemLogs } from "../../../src/core/log/limits.ts";
+import { APP_SNAPSHOT_KEY, ITEM_BYTES, producerBytes } from "../../../src/core/log/metadata.ts";
+import { allSlots, hasSlot, holds, type Slots, slotOf, slotOfLog } from "../../../src/core/log/slot.ts";
+import { sweepTime } from "../../../src/core/log/sweep.ts";
+import { firstNeeded } from "../../../src/core/log/view.ts";
+import type { MapView } from "../../../src/core/map/keys.ts";
+import type { LogHead } from "../../../src/core/state-machine/ranges.ts";
+import { MapReads } from "../../../src/core/state-machine/reads.ts";
+import { schema } from "../../../src/core/state-machine/schema.ts";
+import { chargedBytes, HANDLER_KEY_BYTES } from "../../../src/core/state-machine/usage.ts";
+import { require } from "./finding.ts";
+
+/** Throws unless the counters and the due keys of a shard's own logs follow from its other keys. */
+export function checkBookkeeping(map: MapView, slots = allSlots): void {
+  const view = new MapReads(map);
+  const heads = view.heads([...schema.names().ids(map)]).filter((head) => holds(slots, head.incarnation));
+  const counters = [...schema.usage().scan(map)].filter(([, { slot }]) => hasSlot(slots, slot));
+  const living = heads.filter(({ incarnation: { deleted, name } }) => !deleted && !systemLogs.includes(name));
+  requireSame(
+    "bytes",
+    counters.map(([name, usage]) => [name, chargedBytes(usage)]),
+    [...recountBytes(view, heads, slots)],
+  );
+  requireSame(
+    "logs",
+    counters.flatMap(([name, { logs }]) => Array(logs).fill(name)),
+    living.map(({ incarnation }) => incarnation.name),
+  );
+  const dueKeys = [...schema.sweeps().ids(map)].filter(([, id]) => {
+    const log = view.incarnationOf(id);
+    return log === null || log.deleted || holds(slots, log);
+  });
+  const times = living.map((head) => [sweepTime({ ...head, view }), head.incarnation.id]);
+  requireSame(
+    "due keys",
+    dueKeys,
+    times.filter(([time]) => time !== null),
+  );
+}
+
+function requireSame(what: string, ...lists: readonly (readonly unknown[])[]): void {
+  const [stored, recounted] = lists.map((list) => list.map(String).sort().join(" "));
+  require(stored === recounted, "what is alive is left", () =>
+    `the ${what} are ${stored}, but a recount finds ${recounted}`);
+}
+
+function recountBytes(view: MapReads, heads: readonly LogHead[], slots: Slots): Map<string, number> {
+  const sums = new Map<string, number>();
+  const add = (name: string, bytes: number) => sums.set(name, (sums.get(name) ?? 0) + bytes);
+  const isOwn = (name: string): boolean => {
+    const log = view.incarnation(name);
+    return name !== "" && hasSlot(slots, log === null ? slotOf(name) : slotOfLog(log));
+  };
+  for (const head of heads) {
+    const { id, name } = head.incarnation;
+    for (const [key, { value }] of schema.metadata(id).scan(view.map)) {
+      const ofHandler = HANDLER_KEY_BYTES + key.length + value.length;
+      const ofClient = ITEM_BYTES + (key === APP_SNAPSHOT_KEY ? value.length : 0);
+      if (name === HANDLERS_LOG && isOwn(logOfKey(key))) add(logOfKey(key), ofHandler);
+      if (name === ALIASES_LOG && hasSlot(slots, slotOf(key))) add(`${key}#alias`, ITEM_BYTES);
+      if (!systemLogs.includes(name)) add(name, key.startsWith(SOURCE_PREFIX) ? ofHandler : ofClient);
+    }
+    if (systemLogs.includes(name)) continue;
+    add(name, ITEM_BYTES * (1 + [...schema.removals(id).ids(view.map)].length) + recordBytes(head, view));
+    for (const producer of new Set(Array.from(schema.producers(id).ids(view.map), ([one]) => one)))
+      add(name, producerBytes(producer));
+  }
+  return sums;
+}
+
+/** It asks the forks what they need, where the counters look at what is stored. */
+function recordBytes({ incarnation: { id, state, deleted }, tail }: LogHead, view: MapReads): number {
+  const needed = firstNeeded(id, view);
+  const segment = view.segments(id, 0, Infinity).find(({ until }) => until > needed);
+  if (segment === undefined) {
+    const batches = [...schema.batches(id).values(view.map)].filter((one) => one.start + one.count > needed);
+    return batches.reduce((sum, { records }) => sum + records.length, 0);
+  }
+  if (!deleted && segment.until > state.earliest) return tail.bytes - state.trimmedBytes;
+  const length = segment.blocks.reduce((sum, block) => sum + block.length, 0);
+  return tail.bytes - segment.bytes + Math.min(length, segment.bytes);
+}

@@ -1,0 +1,56 @@
+import type { TestedMutant } from "./mutant.ts";
+
+const salvaged = "src/node/store/salvaged-store.ts";
+const source = "src/worker/api/cluster/backup-source.ts";
+
+/** Faults in backups and salvages. Those of a backup's pin are in `copy-mutants.ts`. */
+export const backupMutants: readonly TestedMutant[] = [
+  {
+    name: "salvage, rule 4: a damaged page passes for empty, which resets its states",
+    file: salvaged,
+    original: "yield { from, until }",
+    fault: "yield* []",
+    tests: "test/core/backup/salvaged-states.test.ts",
+    named: "a damaged state",
+  },
+  {
+    name: "salvage, rule 4: it ends inside a transaction",
+    file: salvaged,
+    original: " && !machine.continues(entry)",
+    fault: "",
+    tests: "test/core/backup/transactions.test.ts",
+    named: "a salvage",
+  },
+  {
+    name: "salvage: damaged entries are skipped without a word",
+    file: "src/node/backup.ts",
+    original: "      this.#skipTo(toIndex(entry.index - 1));\n",
+    fault: "",
+    tests: "test/core/backup/salvage.test.ts",
+    named: "a damaged row of the log",
+  },
+  {
+    name: "salvage: an old log is applied to half of a copy",
+    file: salvaged,
+    original: "incomingCopy === null ? ifIntact",
+    fault: "true ? ifIntact",
+    tests: "test/core/backup/salvage.test.ts",
+    named: "receiving a copy",
+  },
+  {
+    name: "backup: one shard's turn outlasts the pins of the others",
+    file: source,
+    original: "isCurrent || isOver",
+    fault: "isCurrent",
+    tests: "test/core/backup/load.test.ts",
+    named: "take turns",
+  },
+  {
+    name: "backup: it begins again although another node could continue",
+    file: source,
+    original: ".find(continues)",
+    fault: ".find(() => false)",
+    tests: "test/core/backup/load.test.ts",
+    named: "without the pin",
+  },
+];

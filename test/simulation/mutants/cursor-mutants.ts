@@ -1,0 +1,61 @@
+import type { TestedMutant } from "./mutant.ts";
+
+/** Known faults in how a leader stores cursors and finds work. */
+export const cursorMutants: readonly TestedMutant[] = [
+  {
+    name: "cursors: a cursor takes a log with uncommitted records off the list",
+    file: "src/node/handlers/cursors/cursors.ts",
+    original: "tail?.seq ?? 0);",
+    fault: "item.tail);",
+    tests: "test/node/handlers/unread.test.ts",
+    named: "uncommitted",
+  },
+  {
+    name: "cursors: a deleted log stays listed as unread",
+    file: "src/node/handlers/cursors/unread.ts",
+    original: 'entry.kind === "delete"',
+    fault: "false",
+    tests: "test/node/handlers/unread.test.ts",
+    named: "deleted log",
+  },
+  {
+    name: "cursors: a trim leaves a position in memory",
+    file: "src/node/handlers/cursors/lifecycle.ts",
+    original: "isChanged && saved.position < earliest",
+    fault: "false",
+    tests: "test/node/handlers/unread.test.ts",
+    named: "only in memory",
+  },
+  {
+    name: "cursors: a log that finds no room in the queue is forgotten",
+    file: "src/node/handlers/cursors/cursors.ts",
+    original: "else this.hasMissed = true;",
+    fault: "",
+    tests: "test/node/handlers/many-logs.test.ts",
+    named: "more failing logs",
+  },
+  {
+    name: "cursors: a new pattern has no pass",
+    file: "src/node/handlers/cursors/discovery.ts",
+    original: 'this.#pattern, after: ""',
+    fault: "this.#pattern, after: null",
+    tests: "test/node/handlers/sources.test.ts",
+    named: "gains it again",
+  },
+  {
+    name: "cursors: a call waits for a shared cycle",
+    file: "src/node/handlers/turns/turn-context.ts",
+    original: " || cursors.expectsCall(item.log)",
+    fault: "",
+    tests: "test/node/handlers/shared-cycles.test.ts",
+    named: "a call",
+  },
+  {
+    name: "cursors: a backlog waits for shared cycles",
+    file: "src/node/handlers/turns/turn-context.ts",
+    original: "hasWork(effects.cursor, item.tail) || ",
+    fault: "",
+    tests: "test/node/handlers/shared-cycles.test.ts",
+    named: "last job",
+  },
+];

@@ -1,0 +1,133 @@
+/** The storage of one instance of an object. Each has its own caches, and its own way to the disk. */
+
+import type { Identity } from "../../../src/core/raft/configuration.ts";
+import { hasSchema } from "../../../src/node/storage/node-row.ts";
+import { Storage } from "../../../src/node/storage/storage.ts";
+import { type Database, firstValue, type Sql } from "../../../src/node/store/database.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import type { Write } from "../../../src/node/store/raft-store.ts";
+import { isRead } from "../../node/storage/node-database.ts";
+import type { Plan } from "./plan.ts";
+
+/** A storage exception that the simulation raised on purpose. */
+export class DiskFault extends Error {}
+
+/** Whether a transaction fails: before or after it takes effect. */
+export type Fault = "none" | "before" | "after";
+
+/** The platform has started another instance of this object: the storage belongs to that one now. */
+export class SupersededError extends Error {}
+
+export interface StorageSetup {
+  readonly options: Plan["options"]["store"];
+  readonly memory: Plan["memory"];
+  drawFault(): Fault;
+}
+
+/** The production storage. All writes can fail, except those that change what kind of node this is. */
+export class InstanceStorage extends Storage {
+  /** Pushes all pages and rows out of the cache, as a busy neighbor in the isolate would. */
+  readonly evictCache: () => void;
+  readonly memory: StoreMemory;
+  readonly #connection: Connection;
+  readonly #wrote: (write: Write) => void;
+
+  /** `wrote` sees each of Raft's writes that takes effect, even if it then throws. */
+  constructor(database: Database, setup: StorageSetup, wrote: (write: Write) => void = () => {}) {
+    const connection = new Connection(database, setup.drawFault);
+    const memory = new StoreMemory(setup.memory);
+    super(connection, memory, setup.options);
+    this.evictCache = () => memory.cache({}, setup.memory.cacheBytes, () => {});
+    this.memory = memory;
+    this.#connection = connection;
+    this.#wrote = wrote;
+  }
+
+  /** From now on, writes throw `SupersededError`. So do reads, unless there is a `stale` copy for them. */
+  supersede(stale: Database | null): void {
+    this.#connection.supersede(stale);
+  }
+
+  override write(write: Write): void {
+    this.#connection.write(() => {
+      super.write(write);
+      this.#wrote(write);
+    });
+  }
+
+  override prepare(identity: Identity): void {
+    this.#connection.write(() => super.prepare(identity), "none");
+  }
+
+  override start(): void {
+    this.#connection.write(() => super.start(), "none");
+  }
+
+  override markDamaged(reason: string): void {
+    this.#connection.write(() => super.markDamaged(reason), "none");
+  }
+
+  override reset(identity: Identity): boolean {
+    return this.#connection.write(() => super.reset(identity), "none");
+  }
+
+  /** The database may have the empty tables of an earlier run. */
+  protected override get isBlank(): boolean {
+    const { sql } = this.#connection;
+    return !hasSchema(sql) || firstValue(sql, "SELECT 1 FROM schema_version") === null;
+  }
+}
+
+class Connection implements Database {
+  readonly sql: Sql;
+  readonly kv = { get: (key: string): unknown => this.#readable().kv.get(key) };
+  readonly #drawFault: () => Fault;
+  #database: Database | null;
+  #isSuperseded = false;
+  #isWriting = false;
+
+  constructor(database: Database, drawFault: () => Fault) {
+    this.#database = database;
+    this.#drawFault = drawFault;
+    const inner = (): Sql => this.#readable().sql;
+    this.sql = {
+      exec: (query, ...bindings) =>
+        this.#isWriting || isRead(query)
+          ? inner().exec(query, ...bindings)
+          : this.write(() => inner().exec(query, ...bindings)),
+      get databaseSize() {
+        return inner().databaseSize;
+      },
+    };
+  }
+
+  supersede(stale: Database | null): void {
+    this.#database = stale;
+    this.#isSuperseded = true;
+  }
+
+  transactionSync<T>(body: () => T): T {
+    return this.write(() => this.#readable().transactionSync(body));
+  }
+
+  /** All that `body` writes meets one fault at most. */
+  write<T>(body: () => T, chosen?: Fault): T {
+    if (this.#isSuperseded) throw new SupersededError("a superseded object writes");
+    if (this.#isWriting) return body();
+    const fault = chosen ?? this.#drawFault();
+    if (fault === "before") throw new DiskFault("before the write");
+    this.#isWriting = true;
+    try {
+      const result = body();
+      if (fault === "after") throw new DiskFault("after the write");
+      return result;
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+
+  #readable(): Database {
+    if (this.#database === null) throw new SupersededError("a superseded object reads");
+    return this.#database;
+  }
+}
