@@ -17,7 +17,7 @@ struck. Exits with 1 if a check fails, and prints the command that replays the s
   --splits       Simulates several shards that split, instead of one shard
   --cluster      Simulates the whole path: client, Worker, routing, nodes and storage
   --handlers     Simulates handlers on that path: a chain over customers' logs, and a bank
-  --copy         Simulates Raft on the next storage engine, with members that need copies of the map
+  --copy         Simulates Raft on the store alone, with members that need copies of the map
   --seeds N      The number of seeds (default ${SEEDS})
   --from SEED    The first seed (default 1)
   --events N     The number of events per seed before the faults stop (default ${defaultEvents};

@@ -81,6 +81,19 @@ function* seedsFor(mutant: HandlerMutant): Generator<number> {
     if (isOfItsKind(seed) && suits(drawPlan(seed)) && (needs?.(drawHandlerPlan(seed)) ?? true)) yield seed;
 }
 
+/** The seeds that find nothing in the project itself, each after the name of its simulation. */
+const cleanSeeds = new Set<string>();
+
+/** Whether a seed finds nothing without the fault. Many faults share a seed, which then runs only once. */
+async function isCleanWithout(mutant: Mutant, seed: number): Promise<boolean> {
+  const key = `${simulationOf(mutant)} ${seed}`;
+  if (cleanSeeds.has(key)) return true;
+  const { found } = await searchIn(root, mutant, [seed]);
+  if (found === undefined) cleanSeeds.add(key);
+  else console.log(`  without the fault: ${found.finding}`);
+  return found === undefined;
+}
+
 /** Whether the simulator finds the fault, by a seed that finds nothing without it. */
 async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
   const takeOut = copy.put(mutant);
@@ -92,9 +105,7 @@ async function hunt(copy: MutatedCopy, mutant: Mutant): Promise<boolean> {
     console.log(`  npm run sim:mutants -- --only "${RegExp.escape(mutant.name).replaceAll("\\x20", " ")}"`);
     return false;
   }
-  const { found: without } = await searchIn(root, mutant, [found.seed]);
-  if (without !== undefined) console.log(`  without the fault: ${without.finding}`);
-  return without === undefined;
+  return isCleanWithout(mutant, found.seed);
 }
 
 /** Whether its tests pass without the fault, and fail with it. */
@@ -126,6 +137,8 @@ await runProgram(USAGE, async () => {
   const simulated = [...mutants, ...splitMutants, ...wholePathMutants, ...allHandlerMutants, ...copyMutants];
   const [chosen, tested] = [simulated.filter(isChosen), testedMutants.filter(isChosen)];
   const copy = new MutatedCopy();
+  // Each fault needs a new thread, which would otherwise spend seconds on compiling the same modules.
+  process.env.NODE_COMPILE_CACHE ??= join(copy.directory, "compiled");
   let isRight = true;
   try {
     // All texts first, so that a stale one shows at once.
