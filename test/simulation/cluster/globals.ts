@@ -1,3 +1,4 @@
+import { Decoder } from "@msgpack/msgpack";
 import type { SplitWorld } from "../splits/world.ts";
 import { epochMs } from "../world/wall-clock.ts";
 import { scopedCallback } from "./request-scope.ts";
@@ -14,6 +15,8 @@ export function simulateGlobals(world: SplitWorld): () => void {
     replace(Date, { now: () => epochMs + Math.floor(scheduler.now) }),
     replace(performance, { now: () => scheduler.now }),
     replace(Math, { random: () => random.float() }),
+    // All decoders share a cache of keys, which evicts at random. So earlier seeds could change our draws.
+    replace(Reflect.get(new Decoder(), "keyDecoder"), { maxLengthPerKey: Infinity }),
     replace(crypto, {
       randomUUID: () => `${word()}-${word()}`,
       getRandomValues: (words: Uint32Array) => Object.assign(words, words.map(word)),
