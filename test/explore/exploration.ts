@@ -7,12 +7,12 @@ import { initialConfiguration } from "../../src/core/raft/configuration.ts";
 import { type Bounds, budgets } from "./bounds.ts";
 import { ClusterChecks } from "./cluster-checks.ts";
 import { type ClusterState, decode, Symmetry } from "./cluster-state.ts";
-import { Frontier } from "./frontier.ts";
 import { noHistory } from "./history.ts";
 import { boot } from "./node-state.ts";
 import { Outcomes } from "./outcomes.ts";
 import { permutationsOf } from "./permutations.ts";
 import type { Start } from "./start.ts";
+import { StateQueue } from "./state-queue.ts";
 import { type Action, Successors } from "./successors.ts";
 import { type Finding, tellPath } from "./trace.ts";
 import { Visited } from "./visited.ts";
@@ -50,7 +50,7 @@ class Exploration {
   readonly #successors: Successors;
   readonly #visited = new Visited();
   readonly #first: ClusterState;
-  #next = new Frontier();
+  #next = new StateQueue();
   #depth = 0;
   #transitions = 0;
   #finding: Finding | null = null;
@@ -74,7 +74,7 @@ class Exploration {
     this.#meet(this.#first, 0);
     while (this.#next.size > 0 && this.#depth < this.#limits.depth && !this.#isOver) {
       const level = this.#next;
-      this.#next = new Frontier();
+      this.#next = new StateQueue();
       this.#depth += 1;
       for (const { index, numbers } of level.drain()) {
         this.#expand(decode(numbers, this.#bounds), index);

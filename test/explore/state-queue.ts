@@ -1,7 +1,7 @@
 const chunkNumbers = 1 << 20;
 
 /** A queue of states, packed into arrays of numbers, because a level may hold tens of millions. */
-export class Frontier {
+export class StateQueue {
   readonly #chunks: Int32Array[] = [];
   #used = chunkNumbers;
   #size = 0;
