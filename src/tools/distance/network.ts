@@ -1,4 +1,5 @@
 /** The simulated network. It delays calls and WebSocket messages, and holds or fails them during a fault. */
+import { machineNow } from "../strict/account.ts";
 import type { RegionFault } from "./protocol.ts";
 import { roundTripMs } from "./round-trips.ts";
 import type { Wait } from "./timers.ts";
@@ -46,7 +47,7 @@ export class Path {
     const factor = network.scale * (1 + Math.random() * (network.jitter - 1));
     const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region)) / 2;
     if (delayMs === 0) return 0;
-    const now = performance.now();
+    const now = machineNow();
     this.#lastArrival = Math.max(this.#lastArrival, now + delayMs);
     return this.#lastArrival - now;
   }
@@ -142,8 +143,8 @@ function forward(from: WebSocket, to: WebSocket, path: Path, signal: AbortSignal
   const { promise, resolve, reject } = Promise.withResolvers<Closing>();
   let queue = Promise.resolve();
   const send = (arrive: () => void): void => {
-    const arrival = performance.now() + path.nextDelayMs();
-    queue = queue.then(() => path.travel(arrival - performance.now(), signal)).then(arrive);
+    const arrival = machineNow() + path.nextDelayMs();
+    queue = queue.then(() => path.travel(arrival - machineNow(), signal)).then(arrive);
     queue.catch(reject);
   };
   from.binaryType = "arraybuffer";

@@ -1,3 +1,5 @@
+import { machineNow } from "../strict/account.ts";
+
 /** Waits for `ms`. Rejects if `signal` aborts first. */
 export type Wait = (ms: number, signal?: AbortSignal) => Promise<void>;
 
@@ -19,12 +21,12 @@ export function sharedWait(): Wait {
   const arm = (at: number): void => {
     if (at >= (timers.at(-1) ?? Number.POSITIVE_INFINITY)) return;
     timers.push(at);
-    void scheduler.wait(Math.max(0, at - performance.now())).then(() => fire(at));
+    void scheduler.wait(Math.max(0, at - machineNow())).then(() => fire(at));
   };
 
   const fire = (at: number): void => {
     timers.splice(timers.indexOf(at), 1);
-    const now = Math.max(at, performance.now());
+    const now = Math.max(at, machineNow());
     const inOrder = [...waits].sort((a, b) => a.at - b.at);
     for (const wait of inOrder) if (wait.at <= now) wait.end();
     const next = inOrder.find((wait) => wait.at > now);
@@ -40,7 +42,7 @@ export function sharedWait(): Wait {
         if (signal?.aborted) reject(signal.reason);
         else resolve();
       };
-      const wait = { at: performance.now() + ms, end };
+      const wait = { at: machineNow() + ms, end };
       waits.add(wait);
       signal?.addEventListener("abort", end);
       arm(wait.at);

@@ -24,6 +24,9 @@ export interface ObjectPlacement {
   activity: Activity | null;
 }
 
+/** The platform's own time, in ms. It is bound before `watchGlobals` freezes the program's clocks. */
+export const machineNow = performance.now.bind(performance);
+
 const unused = () => ({
   workerRequests: 0,
   requests: 0,
@@ -66,7 +69,7 @@ class SimulatedAccount {
 
   /** Bills the active time up to now, and then adjusts the number of active objects by `change`. */
   billTime(change = 0): void {
-    const now = Math.max(this.#billedAt, performance.now());
+    const now = Math.max(this.#billedAt, machineNow());
     this.used.activeS += (this.#activeObjects * (now - this.#billedAt)) / 1_000;
     this.#billedAt = now;
     this.#activeObjects += change;

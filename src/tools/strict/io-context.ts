@@ -1,10 +1,12 @@
 /**
  * Enforces Cloudflare's limits on subrequests, connections and call depth, by wrapping bindings and `fetch`.
  */
+
 import { env as currentEnv, withEnv } from "cloudflare:workers";
 import { isVersionMetadata } from "../../protocol/platform/version.ts";
 import { type Activity, account, overlay } from "./account.ts";
 import { metered } from "./bindings.ts";
+import { FrozenClock } from "./clock.ts";
 import { failures, limits } from "./rules.ts";
 
 /** Tells an object the depth of the call that it receives. */
@@ -28,6 +30,8 @@ export class IoContext<E extends object = object> {
   readonly activity: Activity | null;
   /** Once this is true, no call is sent, and no timer fires. */
   isStopped = false;
+  /** Each event gets a new one, because an object's reset drops the microtasks that would release it. */
+  clock = new FrozenClock();
   #depth = 0;
   #made = { fetches: 0, calls: 0 };
   #connections = 0;
@@ -42,6 +46,7 @@ export class IoContext<E extends object = object> {
   /** Runs an event. Subrequests are charged to the latest event, even if an earlier one caused them. */
   enter<T>(depth: number, run: () => T): T {
     this.#depth = depth;
+    this.clock = new FrozenClock();
     this.#made = { fetches: 0, calls: 0 };
     return withEnv(this.env, run) as T;
   }
@@ -181,8 +186,12 @@ async function travel(stub: DurableObjectStub, request: Request, options?: StubO
 /** The runtime carries the `env` of `withEnv` through awaits and timers. */
 const currentIo = (): IoContext | undefined => Reflect.get(currentEnv, IO_CONTEXT);
 
-/** Puts `fetch` and `setTimeout` under the rules of the I/O context that uses them. */
+/** Puts `fetch`, `setTimeout` and the clocks under the rules of the I/O context that uses them. */
 export function watchGlobals(): void {
+  for (const clock of [Date, performance]) {
+    const now = clock.now.bind(clock);
+    clock.now = () => currentIo()?.clock.read(now) ?? now();
+  }
   const { fetch, setTimeout, clearTimeout } = globalThis;
   Object.assign(globalThis, {
     fetch(input: RequestInfo | URL, init?: RequestInit): Promise<Response> {

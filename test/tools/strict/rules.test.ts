@@ -293,3 +293,16 @@ test("only the admin controls the runtime, and no web page", async () => {
   const headers = { Authorization: "Bearer secret", Origin: "https://evil.example" };
   expect((await fetch(`${url}/__strict/update`, { method: "POST", headers })).status).toBe(403);
 });
+
+describe("the clocks", () => {
+  test("stand still while code computes", async () => {
+    expect(await ask("timed", "time", "compute")).toEqual([0, 0]);
+  });
+
+  test.for(["sleep", "wait"])("advance with a %s, even after a crash while they stood", async (method) => {
+    await ask("timed", "time", "crash");
+    const [date, precise] = (await ask("timed", "time", method)) as number[];
+    expect(date).toBeGreaterThan(0);
+    expect(precise).toBeGreaterThan(0);
+  });
+});

@@ -88,6 +88,22 @@ export class Offender extends DurableObject<Env> {
   clearTimer = () => clearTimeout(this.#timer);
   crash = () => this.ctx.abort("a crash was asked for");
 
+  /** How far both clocks advance during this method, in ms. */
+  async time(method: string): Promise<readonly number[]> {
+    const [date, precise] = [Date.now(), performance.now()];
+    await this.#run(method, []);
+    return [Date.now() - date, performance.now() - precise];
+  }
+
+  /** Takes tens of milliseconds, and looks at the time between its steps. */
+  async compute(): Promise<void> {
+    for (let step = 0; step < 1_000; step += 1) await JSON.parse(JSON.stringify(Array(500).fill(Date.now())));
+  }
+
+  sleep = () => new Promise((resolve) => setTimeout(resolve, 50));
+  /** The strict runtime does not see this wait. */
+  wait = () => scheduler.wait(50);
+
   setTimer(): void {
     this.#timer = setTimeout(() => undefined, 600_000);
   }
