@@ -33,7 +33,7 @@ import {
 import { type Connection, logPath } from "./connection.ts";
 import { Consumer, type ConsumerState } from "./consumer.ts";
 import { type ConsumeOptions, Consumption } from "./consumption.ts";
-import { snakeCased } from "./errors.ts";
+import { isProblem, snakeCased } from "./errors.ts";
 import { LiveReader, type TailOptions } from "./live-reader.ts";
 import type { LogCreated, LogDescription, LogSettings } from "./log-description.ts";
 import {
@@ -267,7 +267,9 @@ export class Log<In = unknown, Out = In> {
   async trim(before: number, options: TrimOptions = {}): Promise<LogChanged> {
     checkedValue("before", before, aCount);
     const { force, signal } = checkedOptions(options, { force: aBoolean, signal: aSignal });
-    return this.#connection().ask("POST", this.#path("trim"), {
+    const connection = this.#connection();
+    return connection.ask("POST", this.#path("trim"), {
+      query: { incarnation: await this.#incarnation(connection, signal) },
       json: { before, force },
       signal,
       isRepeatable: true,
@@ -303,12 +305,15 @@ export class Log<In = unknown, Out = In> {
   }
 
   /**
-   * Deletes the log and its records. This is not retried after a lost response, because the retry could
-   * delete a new log with the same name.
+   * Deletes the log and its records. Throws `overtaken` if a new log has taken the name meanwhile. This is
+   * not retried after a lost response.
    * @example await log.delete();
    */
   async delete(options: Signalled = {}): Promise<void> {
-    return this.#connection().ask("DELETE", this.#path(), { signal: signalIn(options) });
+    const signal = signalIn(options);
+    const connection = this.#connection();
+    const query = { incarnation: await this.#incarnation(connection, signal) };
+    return connection.ask("DELETE", this.#path(), { query, signal });
   }
 
   /**
@@ -350,6 +355,21 @@ export class Log<In = unknown, Out = In> {
     checkedOptions(options, queryRules);
     const query = consistencyParameters(this.#connection(), options.consistency);
     return this.#connection().list("consumers", this.#path("consumers"), { query, signal: options.signal });
+  }
+
+  /**
+   * Finds out which log has this name now, unless the token may not read. Suppose that a deletion hangs on
+   * its way, and the log is deleted and created again. If the deletion didn't name the old log, only clocks
+   * would protect the new one.
+   */
+  async #incarnation(connection: Connection, signal: AbortSignal | undefined): Promise<string | undefined> {
+    try {
+      const { headers } = await connection.request({ path: this.#path(), signal }, (answer) => answer);
+      return headers.get("Timberline-Incarnation") ?? undefined;
+    } catch (error) {
+      if (!isProblem(error, "forbidden")) throw error;
+      return undefined;
+    }
   }
 
   #path(below?: string): string {

@@ -250,11 +250,20 @@ describe("a request", () => {
   });
 
   it("is not sent again after a lost answer if others may have changed the same meanwhile", async () => {
-    for (const change of [(log: Log) => log.delete(), (log: Log) => log.consumer("billing").move(0)]) {
+    for (const change of [
+      (log: Log) => log.deleteSnapshot(),
+      (log: Log) => log.consumer("billing").move(0),
+    ]) {
       const { log, requests } = clientOf([lost, new Response(null, { status: 204 })]);
       await expect(change(log)).rejects.toBeInstanceOf(OutcomeUnknownError);
       expect(requests).toHaveLength(1);
     }
+  });
+
+  it("is not sent again after a lost answer if it deletes a log", async () => {
+    const { log, requests } = clientOf([Response.json({}), lost, new Response(null, { status: 204 })]);
+    await expect(log.delete()).rejects.toBeInstanceOf(OutcomeUnknownError);
+    expect(requests).toHaveLength(2);
   });
 
   it("that can't be sent as it is fails at once", async () => {

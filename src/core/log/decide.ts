@@ -45,7 +45,7 @@ import type { Refusal } from "./outcome.ts";
 import type { Settings } from "./settings.ts";
 import { fixedKeys, isSame, mapSettings } from "./settings.ts";
 import { everywhere, holds, movedTo, type Scope, slotOfLog, slotToStore } from "./slot.ts";
-import { isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
+import { incarnationTag, isExpired, isIncomplete, isOver, mayAutoCreate, plainState } from "./state.ts";
 import {
   type Command,
   type CreateCommand,
@@ -158,6 +158,10 @@ function decideUnknown(command: Command, view: LogView, now: number, scope: Scop
 function decideOn(command: Exclude<Command, CreateCommand | RestoreCommand>, subject: Subject): Decision {
   if (isIncomplete(subject.incarnation) && command.kind !== "delete" && command.kind !== "renew")
     return refuse({ reason: "log-incomplete" });
+  // A wrong clock can hide from `isOvertaken` that a command is late. This check needs no clock.
+  const meant = "incarnation" in command && command.incarnation;
+  if (meant && meant !== incarnationTag(subject.incarnation.id, subject.incarnation.state))
+    return refuse({ reason: "overtaken" });
   switch (command.kind) {
     case "append":
       return decideAppend(command, subject);

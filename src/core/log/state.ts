@@ -130,3 +130,10 @@ export function sourceOf(command: Command): string | undefined {
     ? command.step.fork?.sourceName
     : undefined;
 }
+
+/**
+ * Tells a log from all others that have had its name. Its id alone would not do, because another shard can
+ * give out the same one. Nor would its time, because a clock can stop.
+ */
+export const incarnationTag = (id: number, { changedAt }: LogState): string =>
+  `${id}-${changedAt.incarnation}`;

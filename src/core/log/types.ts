@@ -230,6 +230,8 @@ export interface TrimCommand {
   readonly before: number;
   /** Drops even records that a handler with state has not handled. */
   readonly force?: boolean | undefined;
+  /** See `DeleteCommand`. */
+  readonly incarnation?: string | undefined;
 }
 
 /** Closes a log permanently. */
@@ -259,6 +261,8 @@ export interface RenewCommand {
 export interface DeleteCommand {
   readonly kind: "delete";
   readonly name: string;
+  /** The `incarnationTag` of the log that is meant. Any other log of this name refuses the command. */
+  readonly incarnation?: string | undefined;
 }
 
 /** Reads, moves, leases or releases a durable position. */

@@ -36,6 +36,7 @@ export const nativeCors: CorsPolicy = {
   allowHeaders: [...requestHeaders, "Idempotency-Key", "If-Match", "Producer-Nonce"],
   exposeHeaders: [
     ...problemHeaders,
+    "Timberline-Incarnation",
     ...Object.keys({ ...pageHeaderDocs, ...cacheHeaderDocs, ...rawHeaderDocs }),
   ],
   originsByDefault: null,

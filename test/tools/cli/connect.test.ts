@@ -43,7 +43,7 @@ test("without an address it is the cluster of this machine, and the error says h
 test("a first write whose connection breaks may have happened", async () => {
   const error = await failing("ECONNRESET")
     .log("a")
-    .delete()
+    .deleteSnapshot()
     .catch((error: unknown) => error);
   expect(error).toBeInstanceOf(OutcomeUnknownError);
   expect(exitCodeOf(error)).toBe(4);
@@ -82,7 +82,7 @@ test("a write that is not sent again after a lost answer is never said to be", a
   const answers = [Response.json(noLeader, { status: 503, headers: { "Retry-After": "0" } })];
   vi.stubGlobal("fetch", async () => answers.shift() ?? Promise.reject(new TypeError("fetch failed")));
   const said = vi.spyOn(process.stderr, "write").mockReturnValue(true);
-  await expect(connect({}).timberline.log("a").delete()).rejects.toThrow(OutcomeUnknownError);
+  await expect(connect({}).timberline.log("a").deleteSnapshot()).rejects.toThrow(OutcomeUnknownError);
   expect(said.mock.calls).toEqual([["No leader. Trying again.\n"]]);
   said.mockRestore();
 });

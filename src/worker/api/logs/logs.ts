@@ -7,7 +7,7 @@ import { withFingerprint } from "../../../core/log/fingerprint.ts";
 import { LOG_NAME_LENGTH_MAX, systemLogs } from "../../../core/log/limits.ts";
 import type { Created } from "../../../core/log/outcome.ts";
 import { type Settings, settingKeys, settingsTable } from "../../../core/log/settings.ts";
-import { createCommand, plainSettings } from "../../../core/log/state.ts";
+import { createCommand, incarnationTag, plainSettings } from "../../../core/log/state.ts";
 import type { CloseCommand, FenceCommand, TrimCommand } from "../../../core/log/types.ts";
 import { allows, assertAllowed, assertMayFork, type Grant } from "../../../protocol/auth/grant.ts";
 import {
@@ -35,7 +35,7 @@ import {
 import { hasPublicLogs } from "../../auth/anonymous.ts";
 import { authenticate } from "../../auth/auth.ts";
 import { credentialInHeader } from "../../auth/credential.ts";
-import { json, noLog, noWrite, route } from "../../http/api-route.ts";
+import { json, noLog, noWrite, queryWith, route } from "../../http/api-route.ts";
 import type { Route } from "../../http/lazy-app.ts";
 import { cursorOf, listQuery } from "../../http/query-and-headers.ts";
 import type { AppEnv } from "../../http/request-context.ts";
@@ -112,6 +112,7 @@ const tailHeaders = {
   ETag: header("string", "The tail token, for `If-Match` of an append."),
   "Timberline-Tail": header("integer", "The next sequence number."),
   "Timberline-Index": header("integer", "The commit index at which the log was read."),
+  "Timberline-Incarnation": header("string", "Tells this log from earlier and later logs of its name."),
 };
 
 function describing(summary: string, answer: ReturnType<typeof json>): Route {
@@ -129,6 +130,7 @@ function describing(summary: string, answer: ReturnType<typeof json>): Route {
         ETag: `"${log.tail}"`,
         "Timberline-Tail": String(log.tail),
         "Timberline-Index": String(index),
+        "Timberline-Incarnation": incarnationTag(log.log, log.state),
       });
     },
   });
@@ -257,15 +259,25 @@ async function authorizeList(c: Context<AppEnv>): Promise<Grant> {
   return grant;
 }
 
+const incarnationQuery = queryWith({
+  incarnation: z
+    .string()
+    .min(1)
+    .max(40)
+    .optional()
+    .describe("The log's `Timberline-Incarnation`. Any other log of this name answers `overtaken`."),
+});
+
 /** `DELETE …/logs/{log}`. */
 export const deleteLog = route({
   summary: "Delete a log and its records",
   allows: "admin",
   problems: noLog,
   params: logParams,
+  query: incarnationQuery,
   responses: { 204: { description: "The log is deleted." } },
-  async handle({ c, params, context }) {
-    await execute(await context(), { kind: "delete", name: params.log });
+  async handle({ c, params, query: { incarnation }, context }) {
+    await execute(await context(), { kind: "delete", name: params.log, incarnation });
     purgeCachedPages(c, params.log);
     return c.body(null, 204);
   },
@@ -302,13 +314,14 @@ export const trimLog = route({
   allows: "admin",
   problems: [...noWrite, "beyond-tail", "unhandled-records"],
   params: logParams,
+  query: incarnationQuery,
   body: trimInput,
   responses: changed,
-  async handle({ c, params: { log: name }, body, grant, context }) {
+  async handle({ c, params: { log: name }, query: { incarnation }, body, grant, context }) {
     // A tenant could otherwise drop a debit before it reaches the balance, and keep that balance.
     if (body.force && !allows(grant, "admin", ""))
       throw new ProblemError("forbidden", "To force a trim, the token must allow `admin` on all logs.");
-    const answer = await change(await context(), { kind: "trim", name, ...body });
+    const answer = await change(await context(), { kind: "trim", name, incarnation, ...body });
     purgeCachedPages(c, name);
     return answer;
   },
