@@ -15,14 +15,14 @@ import { type Places, scaled } from "./month.ts";
 const entryPoint = fileURLToPath(new URL("../bench/worker/handlers.ts", import.meta.url));
 
 /** A steady rate of actions. The first `warmUp` of them are not billed, and the next `count` are. */
-export interface Run {
+interface Run {
   readonly rate: number;
   readonly warmUp: number;
   readonly count: number;
 }
 
 /** The bill of one action, on average. The load is running at both ends of the bill, as it is all month. */
-export async function billOfEach(
+async function billOfEach(
   url: string,
   { rate, warmUp, count }: Run,
   action: (at: number) => Promise<unknown>,

@@ -46,8 +46,8 @@ export class LongFirst extends BaseSequencer {
       [named(...long)],
       [named("docs/docs"), of("cluster")],
       [named("simulation/simulation"), of("workerd")],
-      // These wait for a minute. Sorted by size, one of them would start last and hold up the end of the run.
-      [named("accounting/cost-model", "accounting/rows")],
+      // This waits for a minute. Sorted by size, it would start last and hold up the end of the run.
+      [named("accounting/sleeping")],
     ];
     return [...new Set([...order.flat(2), ...sorted])];
   }

@@ -25,11 +25,15 @@ export class BilledShard {
     this.#handlers = handlers;
   }
 
-  static async start(disk: DurableObjectStorage, handlers: readonly Definition[]): Promise<BilledShard> {
+  static async start(
+    disk: DurableObjectStorage,
+    handlers: readonly Definition[],
+    nodes = 3,
+  ): Promise<BilledShard> {
     const shard = new BilledShard(disk, handlers);
-    for (const id of [1, 2, 3]) {
+    for (let id = 1; id <= nodes; id += 1) {
       const { node } = shard.machine(id);
-      node.prepare(bootstrapIdentity(MAIN, id, regions));
+      node.prepare(bootstrapIdentity(MAIN, id, regions.slice(0, nodes)));
       node.start();
     }
     shard.leader.campaignIfFirst();

@@ -157,8 +157,12 @@ export class BilledMachine {
         // A runner sends its first report once each job has ended or waits.
         const reported = Promise.withResolvers<void>();
         world.stopUntil(reported.promise);
+        let running = jobs.length;
         const send: typeof report = (results) => {
           world.after(2, () => deliver(results));
+          // By the time that the invocation's promise settles, the simulated clock may have run on.
+          running -= results.length;
+          if (running === 0) end();
           reported.resolve();
         };
         runner.invoke(definition, jobs, send).then(end, reported.reject);

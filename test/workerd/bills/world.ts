@@ -23,6 +23,8 @@ export const noBill = {
   /** Those of them in the write-ahead log, and in pages. */
   logRows: 0,
   pageRows: 0,
+  /** Those of them that are new. */
+  rowsInserted: 0,
   /** Each alarm that fires counts as one. */
   requests: 0,
   alarms: 0,
@@ -114,6 +116,7 @@ export class BilledWorld {
     const { rowsWritten, rowsRead } = cursor;
     sums.rowsRead += rowsRead;
     sums.rowsWritten += rowsWritten;
+    if (query.startsWith("INSERT")) sums.rowsInserted += rowsWritten;
     if (query.includes(" wal")) sums.logRows += rowsWritten;
     else if (query.includes(" pages")) sums.pageRows += rowsWritten;
     else if (query.startsWith("UPDATE checkpoint")) sums.checkpoints += 0.5;
