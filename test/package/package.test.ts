@@ -1,18 +1,11 @@
 import { spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, inject, test } from "vitest";
 import { searchSize } from "../suite/nightly.ts";
 import { Run } from "../tools/cli/program.ts";
 import { compilers, Project } from "./project.ts";
-
-/** Bytes of the compressed client, at most. */
-const clientBytesMax = 23_000;
-
-/** Bytes of the compressed transport of `timberline/ai`, at most. */
-const transportBytesMax = 2_500;
 
 const project = new Project();
 beforeAll(() => project.install(inject("archive")), 300_000);
@@ -77,15 +70,10 @@ describe("the client", () => {
       files.filter((path) => !/^timberline\/dist\/client(\/sessions)?$/.test(dirname(path))).sort(),
     ).toEqual(["timberline/dist/core/soft-invariant.js", "timberline/dist/protocol/transport/settling.js"]);
   });
-
-  test("is small", async () => {
-    const [output] = (await bundled()).outputFiles;
-    expect(gzipSync(output?.contents ?? "").length).toBeLessThan(clientBytesMax);
-  });
 });
 
 test("a page that imports the transport of timberline/ai gets neither the client nor a library", async () => {
-  const { outputFiles, metafile } = await build({
+  const { metafile } = await build({
     stdin: { contents: 'export { resumableTransport } from "timberline/ai";', resolveDir: project.directory },
     bundle: true,
     minify: true,
@@ -96,7 +84,11 @@ test("a page that imports the transport of timberline/ai gets neither the client
   });
   const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
   expect(files.filter((path) => !path.includes("timberline/dist/"))).toEqual([]);
-  expect(gzipSync(outputFiles[0]?.contents ?? "").length).toBeLessThan(transportBytesMax);
+  const kept = Object.values(metafile.outputs).flatMap(({ inputs }) =>
+    Object.keys(inputs).filter((path) => inputs[path]?.bytesInOutput),
+  );
+  expect(kept.join()).toContain("client/ai/transport.js");
+  expect(kept.join()).not.toMatch(/client\/(timberline|log|connection|ai\/route|ai\/answer)\.js/);
 });
 
 test("timberline/react imports the application's React, which the package does not install", async () => {

@@ -96,6 +96,7 @@ test("a file of the dashboard may be kept for ever", async () => {
   expect((await fetch(`${cluster.url}/dashboard/toString`)).status).toBe(404);
 });
 
+// An operator may open it on a phone during an outage. At 1.6 Mbit/s, this much loads within a second.
 test("the dashboard is small: all its files have less than 150 KB, compressed", () => {
   const bytes = Object.values(files).reduce((sum, text) => sum + gzipSync(text).length, 0);
   expect(bytes).toBeLessThan(150_000);
