@@ -25,6 +25,19 @@ it("a backoff ends at its time, with a resume, or if the clock was set far back"
   expect(nextStep(cursor, { ...control, resumedAt: 1 }, records, now).kind).toBe("invoke");
 });
 
+const outbox = { decidedAt: now, producer: "p", outputs: [], retry: null };
+
+it.each([
+  ["deliver", "outputs wait", cursorAt(50, { outbox })],
+  ["end-replay", "a replay is at its end", cursorAt(50, { replay: { until: 50, emits: false } })],
+  ["gap", "the next record is trimmed", cursorAt(29, { notBefore: 1 })],
+  ["seek", "the handler starts at a time", cursorAt(30, { notBefore: 1 })],
+])("the next step is %s if %s, and only a delivery goes on in a pause", (kind, _, cursor) => {
+  const stepIf = (isPaused: boolean) =>
+    nextStep(cursor, { ...control, isPaused }, { ...records, earliest: 30 }, now).kind;
+  expect([stepIf(false), stepIf(true)]).toEqual([kind, kind === "deliver" ? kind : "wait"]);
+});
+
 const scan = { pattern: "in/*", after: null };
 
 it("a new incarnation inherits nothing from the old one's cursor", () => {

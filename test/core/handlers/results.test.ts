@@ -2,7 +2,13 @@ import { describe, expect, it } from "vitest";
 import type { Handled, Job, RecordFailure } from "../../../src/core/handlers/invocation.ts";
 import { letterPrefix } from "../../../src/core/handlers/letters.ts";
 import { appendOf, outboxOf, verdictOn } from "../../../src/core/handlers/outputs.ts";
-import { afterGap, afterJob, afterLostCall, failedAgain } from "../../../src/core/handlers/results.ts";
+import {
+  afterGap,
+  afterJob,
+  afterLostCall,
+  afterRedrive,
+  failedAgain,
+} from "../../../src/core/handlers/results.ts";
 import type { Cursor, RetryState } from "../../../src/core/handlers/state.ts";
 import { toSeq } from "../../../src/core/log/types.ts";
 import { outcomeAfter } from "../log/deciding.ts";
@@ -122,5 +128,19 @@ describe("an output in an outbox", () => {
       { start: 4 },
       { start: 4 },
     ]);
+  });
+});
+
+it("a redrive closes its letter or counts the attempt, and leaves the queue either way", () => {
+  const [id, stored] = effectsOf(atLastRetry, failing("record")).letters[0] ?? expect.unreachable();
+  const letter = stored ?? expect.unreachable();
+  const next = { after: "x", last: "y" };
+  const before = cursorAt(11, { redrives: [{ after: "", last: id }, next] });
+  const cursor = { position: 11, redrives: [next] };
+  const success = { outputs: [], timers: [], state: null };
+  expect(afterRedrive(before, letter, success, now)).toMatchObject({ cursor, letters: [[id, null]] });
+  expect(afterRedrive(before, letter, { error: "again" }, now)).toMatchObject({
+    cursor,
+    letters: [[id, { error: "again", attempts: letter.attempts + 1 }]],
   });
 });

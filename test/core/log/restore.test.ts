@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { ENTRY_BYTES_MAX } from "../../../src/core/log/limits.ts";
 import { slotOf } from "../../../src/core/log/slot.ts";
 import { createCommand, plainSettings, plainState } from "../../../src/core/log/state.ts";
 import {
@@ -67,6 +68,22 @@ describe("a log that is restored", () => {
         tail: 5,
       });
     }
+  });
+
+  it("refuses a consumer beyond its tail, and a batch that fits no entry", () => {
+    const consumerAt = (at: number) => step({ kind: "consumer", consumer: "c", position: toSeq(at) });
+    expect(decideAfter(begun, consumerAt(7)).kind).toBe("propose");
+    expect(decideAfter(begun, consumerAt(8))).toEqual(refused({ reason: "beyond-tail", tail: toSeq(7) }));
+    const huge = step({ ...batch(7, 25), records: new Uint8Array(ENTRY_BYTES_MAX + 1) });
+    expect(outcomeAfter(begun, huge)).toMatchObject({ refusal: { reason: "batch-too-large" } });
+  });
+
+  it("does not go back for a repeated skip", () => {
+    const skip = step({ kind: "skip", to: toSeq(9) });
+    expect(decideAfter([...begun, skip, step(batch(9, 25))], skip)).toMatchObject({
+      kind: "answer",
+      outcome: { tail: 11 },
+    });
   });
 
   it("can only be read or deleted until it is whole", () => {

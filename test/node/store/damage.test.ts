@@ -1,9 +1,13 @@
 /** Whatever happens to one row, a store gives the right answer or reports damage. */
+
 import { describe, expect, test } from "vitest";
 import { toIndex } from "../../../src/core/raft/types.ts";
 import type { Binding } from "../../../src/node/store/database.ts";
 import { isFault } from "../../../src/node/store/errors.ts";
 import { EXTENT_ROWS } from "../../../src/node/store/log-rows.ts";
+import { StoreMemory } from "../../../src/node/store/memory.ts";
+import { MapPage } from "../../../src/node/store/page.ts";
+import { PageTable } from "../../../src/node/store/page-table.ts";
 import { range } from "../../core/handlers/records.ts";
 import { change, checkpoint, contents, entryOf, put, shortLog, textOf } from "./changes.ts";
 import { StoreDisk } from "./disk.ts";
@@ -96,6 +100,31 @@ test.each(["DELETE FROM pages", "UPDATE pages SET start = start || '!'"])(
   },
 );
 
+describe("the second page", () => {
+  function firstPages() {
+    const { disk } = aged();
+    const open = () => new PageTable(disk.sql, new StoreMemory());
+    const first = open().pageAt("");
+    const second = open().pageAfter(first);
+    return { open, first, second, third: open().pageAfter(second) };
+  }
+
+  test("is missed from behind, and by the scrubber", () => {
+    const { open, second, third } = firstPages();
+    const scrub = (pages = open()) => keys.map(() => pages.scrub(0));
+    expect(unlessDamaged(scrub)).not.toBe("damaged");
+    open().replace([second], []);
+    expect(unlessDamaged(() => open().pageBefore(third))).toBe("damaged");
+    expect(unlessDamaged(scrub)).toBe("damaged");
+  });
+
+  test("may not begin inside the first, even with a right checksum", () => {
+    const { open, first, second } = firstPages();
+    open().replace([second], [MapPage.of("a", second.until, [])]);
+    expect(unlessDamaged(() => open().pageAfter(first))).toBe("damaged");
+  });
+});
+
 test("a write fails if its row has vanished", () => {
   const { disk, store } = aged();
   disk.sql.exec("DELETE FROM wal");
@@ -110,6 +139,14 @@ describe("a stale row", () => {
     const results = old.map((row) => after(disk, recovered, revert, ...row.slice(1)));
     const beforeLast = contents(store.map).with(-1, ["recent", "58"]);
     expect([results.length, results.filter((result) => result !== "damaged")]).toEqual([60, [beforeLast]]);
+  });
+
+  test("of the log is found by the scrubber, without a restart", () => {
+    const { disk, store, old } = aged();
+    const scrub = () => unlessDamaged(() => store.scrub(0, disk.rows("wal").length, 0));
+    expect(scrub()).not.toBe("damaged");
+    const [row = []] = old;
+    expect(after(disk, scrub, revert, ...row.slice(1))).toBe("damaged");
   });
 
   test("never brings back a replaced entry", () => {
