@@ -80,8 +80,9 @@ export default defineConfig(({ mode }) => ({
     maxWorkers,
     // Many tests crash nodes on purpose. What these log is shown only for a test that fails.
     silent: "passed-only",
-    globalSetup: "test/suite/scratch.ts",
+    globalSetup: ["test/suite/scratch.ts", "test/suite/property-seed.ts"],
     sequence: { sequencer: LongFirst },
+    coverage: { include: ["src/core/**/*.ts", "src/node/store/*.ts"], reporter: ["text", "html", "json"] },
     projects: [
       {
         test: {

@@ -31,3 +31,14 @@ jobs:
       - run: .ci/run
         env:
           NIGHTLY: ${{ inputs.nightly && '1' || '0' }}
+  workflows:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Check the workflows with actionlint
+        run: |
+          "$CONDA/bin/conda" create -y -p "$RUNNER_TEMP/lint" --override-channels -c conda-forge actionlint
+          "$RUNNER_TEMP/lint/bin/actionlint"

@@ -42,6 +42,20 @@ jobs:
             command: npm run chaos -- --bad-day
           - name: known faults
             command: npm run sim:mutants
+          # A real cluster's bill depends on timing, so these need a machine to themselves.
+          - name: cost model
+            command: >-
+              npm run cost -- --check 60 --appends-per-s 10 --from wnam --logs 10 --readers 1 &&
+              npm run cost -- --check 60 --appends-per-s 4 --logs 40 --handlers 1 --emit --wait-ms 200 &&
+              npm run cost -- --check 60 --appends-per-s 0.4 --regions wnam --handlers 1 --emit &&
+              npm run cost -- --check 60 --appends-per-s 4 --from wnam --handlers 1 --retention-days 1 &&
+              npm run cost -- --check 60 --appends-per-s 4 --from wnam --logs 40 --handlers 1
+              --calls --state --timers
+          # Any advisory counts for what users install, and a serious one for our tools.
+          - name: dependencies
+            command: npm audit --omit=dev && npm audit --audit-level=high && npm audit signatures
+          - name: coverage
+            command: npm run coverage
     steps:
       - uses: actions/checkout@v4
         with:
@@ -58,3 +72,8 @@ jobs:
       - name: Choose seeds that no earlier run has had
         run: echo "FROM=$((100000 + GITHUB_RUN_NUMBER * 10000))" >> "$GITHUB_ENV"
       - run: ${{ matrix.command }}
+      - if: matrix.name == 'coverage'
+        uses: actions/upload-artifact@v4
+        with:
+          name: coverage
+          path: coverage

@@ -1,0 +1,51 @@
+# Publishes the tagged version on npm, with provenance. docs/releasing.md has the setup.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions:
+  contents: read
+jobs:
+  tests:
+    uses: ./.github/workflows/ci.yml
+    with:
+      nightly: true
+  pack:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - name: Check that the tag, the package and the changelog name the same version
+        run: |
+          version=$(jq -r .version package.json)
+          test "$GITHUB_REF_NAME" = "v$version"
+          grep -F "## [$version] - " CHANGELOG.md
+      - run: npm audit --omit=dev
+      - run: npm ci && npm pack
+      - uses: actions/upload-artifact@v4
+        with:
+          name: package
+          path: timberline-*.tgz
+  # Only this job may publish, so it installs nothing and runs no code of a dependency.
+  publish:
+    needs: [tests, pack]
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    permissions:
+      id-token: write
+    steps:
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - uses: actions/download-artifact@v4
+        with:
+          name: package
+      - run: npm publish ./timberline-*.tgz --tag "$TAG"
+        env:
+          # A version with a hyphen is a release candidate.
+          TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
