@@ -1,6 +1,7 @@
 import { cpSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { defineConfig } from "vitepress";
+import { fileNames } from "./file-names.ts";
 import { pagePath, readmeLinks } from "./links.ts";
 import { sidebar } from "./navigation.ts";
 
@@ -23,7 +24,7 @@ export default defineConfig({
   rewrites: pagePath,
   outDir: "dist",
   cacheDir: "../node_modules/.vitepress",
-  markdown: { config: readmeLinks },
+  markdown: { config: (markdown) => markdown.use(readmeLinks).use(fileNames) },
   vite: {
     plugins: [
       {
@@ -46,6 +47,8 @@ export default defineConfig({
     nav: [{ text: "Documentation", link: "/docs/" }, ...types],
     // The pages of types lead to each other.
     sidebar: { "/": sidebar(), "/types/": [] },
+    // Diagrams and code need the width, so the outline is a menu above the page.
+    aside: false,
     outline: "deep",
     search: { provider: "local" },
   },

@@ -18,6 +18,20 @@ test("the site has every page that its links lead to", async () => {
   expect(await brokenLinks({ path: site.directory, recurse: true })).toEqual([]);
 }, 300_000);
 
+test.for(["", "docs/reference/state.html"])(
+  "on a laptop, /%s shows whole blocks with their file names",
+  async (path) => {
+    const { page } = await browser.open(`${site.url}/${path}`);
+    await page.setViewportSize({ width: 1_360, height: 768 });
+    await page.getByRole("figure", { name: "worker.ts" }).waitFor();
+    const cutOff = await page.$$eval("pre", (blocks) =>
+      blocks.filter((block) => block.scrollWidth > block.clientWidth).map((block) => block.textContent),
+    );
+    expect(cutOff).toEqual([]);
+    await page.close();
+  },
+);
+
 test("a link in the docs opens a story, which plays to its end, and can be changed and set back", async () => {
   const opened = await browser.open(`${site.url}/docs/explanation/leader-death.html`);
   const { page } = opened;

@@ -2,6 +2,7 @@ import type { Theme } from "vitepress";
 // The fonts of the system: nothing to load.
 import theme from "vitepress/theme-without-fonts";
 import { defineAsyncComponent, defineComponent, h, onBeforeUnmount, onMounted, ref } from "vue";
+import "./style.css";
 
 /**
  * The layout `simulation` is an empty element that Preact fills. Only a page with this layout loads the
