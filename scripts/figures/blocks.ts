@@ -2,6 +2,7 @@ import { SETTLED_RECORDS } from "../bench/memory.ts";
 import { ORDERS_PER_SECOND } from "../bench/reference/workload.ts";
 import type { Row } from "../bench/regions/row.ts";
 import type { Result } from "../bench/results.ts";
+import { median } from "../bench/statistics.ts";
 import { yardstickOf } from "../bench/workloads.ts";
 import { shopMonth } from "../cost/shop.ts";
 import { table } from "../reference/table.ts";
@@ -33,6 +34,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   ],
   latency,
   pauses,
+  failover,
   throughput,
   processor,
   peers,
@@ -46,7 +48,13 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
 const withDistances = "with simulated distances and storage in memory";
 
 function readme(figures: Figures): readonly string[] {
-  const conditions = machineText(figures.three, figures.handlers, figures.logs, figures.reference);
+  const conditions = machineText(
+    figures.three,
+    figures.handlers,
+    figures.logs,
+    figures.reference,
+    figures.processes,
+  );
   return [
     headlines(figures, "docs").join("\n"),
     picture("./docs/images"),
@@ -60,7 +68,7 @@ const picture = (folder: string): string => `<picture>
 </picture>`;
 
 function headlines(
-  { three, handlers: shop, logs: many, reference, bills }: Figures,
+  { three, handlers: shop, logs: many, reference, bills, processes }: Figures,
   docs: string,
 ): readonly string[] {
   const { append = [] } = three.rows;
@@ -73,6 +81,7 @@ function headlines(
     `In [a shop with 1,000 customers](${docs}/development/benchmarks.md#the-reference-application) and three regions, the median append took **${msText(reference.medianMs)}**. Its 26 million orders a month cost **${priceText(bills, "shop")}**, and a tenth of them ${priceText(bills, "tenth")}.`,
     `A handler with a 200 ms \`fetch\` finished **${perSecond(many.jobs, "jobs")}**. In the best case, with one log and no I/O, it reached ${perSecond(shop.backlog[0])}, and an append took ${range(append)}.`,
     `When a region was lost, the longest wait was **${waitText(longestInvoiceWait(shop, outages))}** for an invoice, ${wait("new")} for a new request, and ${wait("open")} on an open connection.`,
+    `With each node in [its own process](${docs}/explanation/performance.md#separate-processes) and no distances, appends resumed **${msText(median(processes.timesMs))}** after \`kill -9\` of the leader.`,
   ];
 }
 
@@ -109,6 +118,13 @@ function pauses({ three, five, sixteen }: Figures): readonly string[] {
   return [
     table(["what happens", "three nodes", "five nodes", "sixteen shards"], rows),
     measuredText(`in single runs, ${withDistances}`, three, five, sixteen),
+  ];
+}
+
+function failover({ processes: part }: Figures): readonly string[] {
+  const { timesMs } = part;
+  return [
+    `The median of ${timesMs.length} failovers took **${msText(median(timesMs))}**, and the slowest ${msText(Math.max(...timesMs))}.\n${measuredText("with default timeouts and without distances", part)}`,
   ];
 }
 

@@ -10,6 +10,7 @@ import type { BillName } from "../bench/storage/figure.ts";
 import { measureBill } from "../bench/storage/goals.ts";
 import type { WithConditions } from "./conditions.ts";
 import { measureHandlers, measureManyLogs, measureState } from "./handlers.ts";
+import { measureFailovers } from "./processes.ts";
 import { measureRegions } from "./regions.ts";
 import { type Comparison, peerTitles, peerWorkloads, rateTitles, timedWorkloads } from "./workloads.ts";
 
@@ -21,6 +22,7 @@ export const parts = {
   three: () => measureRegions(setups.three),
   five: () => measureRegions(setups.five),
   sixteen: () => measureRegions(setups.sixteen),
+  processes: measureFailovers,
   throughput: (rounds: number) =>
     compared({ contenders: ["naive", "timberline"], workloads: [...rateTitles.keys()] }, "on disk", rounds),
   processor: (rounds: number) => compared(withYardsticks(timedWorkloads), "in memory", rounds),

@@ -4,10 +4,12 @@
  * With a shared one, a survivor would adopt a dead process's node, and two nodes would share a process.
  */
 
+import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import getPort from "get-port";
 import { parse } from "smol-toml";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
@@ -28,12 +30,17 @@ const workerd: string = createRequire(wranglerUrl)("workerd").default;
 
 const vars = {
   TIMBERLINE_REGIONS: "wnam,enam,weur",
-  TIMBERLINE_ELECTION_TIMEOUT_MS: "1000",
-  TIMBERLINE_HEARTBEAT_MS: "100",
-  TIMBERLINE_SLEEP_AFTER_MS: "1000",
   TIMBERLINE_LOCAL: "on",
   TIMBERLINE_PUBLIC_LOGS: "on",
 };
+
+const quickTiming = {
+  TIMBERLINE_ELECTION_TIMEOUT_MS: "1000",
+  TIMBERLINE_HEARTBEAT_MS: "100",
+  TIMBERLINE_SLEEP_AFTER_MS: "1000",
+};
+
+export const processWorker = fileURLToPath(new URL("../worker/processes/worker.ts", import.meta.url));
 
 const freeAddress = async (): Promise<string> => `${host}:${await getPort({ host })}`;
 
@@ -46,6 +53,7 @@ const textAt = (url: string, timeoutMs: number): Promise<string | null> =>
 /** It serves one seed. */
 export class ProcessCluster extends ChaosCluster {
   readonly #entryPoint: string;
+  readonly #timing: object;
   readonly #secret = randomBytes(16).toString("hex");
   readonly #started: Server[] = [];
   readonly #servers = new Map<number, Server>();
@@ -54,9 +62,13 @@ export class ProcessCluster extends ChaosCluster {
   #isRunning = false;
   #onLog: (message: string) => void = () => undefined;
 
-  constructor(entryPoint: string) {
+  /** Throws if MinIO is not installed. */
+  constructor(entryPoint: string, { hasDefaultTiming = false } = {}) {
+    if (spawnSync("minio", ["--version"]).status !== 0)
+      throw new Error("This needs `minio` on the PATH. Install conda-forge's package minio-server.");
     super({ hasBank: true });
     this.#entryPoint = entryPoint;
+    this.#timing = hasDefaultTiming ? {} : quickTiming;
   }
 
   override get url(): string {
@@ -153,7 +165,7 @@ export class ProcessCluster extends ChaosCluster {
 
   /** A new process waits for its predecessor's lease, which the divisor shortens from 20 s to 5 s. */
   #configOf(place: number, disk: string): string {
-    const texts = Object.entries({ ...vars, INSTANCE: this.#started.length });
+    const texts = Object.entries({ ...vars, ...this.#timing, INSTANCE: this.#started.length });
     const namespace = (name: string) =>
       `(className = "${name}", uniqueKey = "timberline-${name}", enableSql = true)`;
     return `using Workerd = import "/workerd/workerd.capnp";

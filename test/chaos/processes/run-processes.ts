@@ -1,7 +1,3 @@
-/** Runs the clients and the oracle of a chaos seed while the nodes' processes are killed and stopped. */
-
-import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { describeError } from "../../../src/tools/cli/failure.ts";
 import { untilServed } from "../../../src/tools/local/requests.ts";
 import { statusOf } from "../../cluster/requests.ts";
@@ -14,9 +10,7 @@ import { drawPlan } from "../world/draw-plan.ts";
 import { readReplicas } from "../world/replicas.ts";
 import { Scene, WAIT_TIMEOUT_MS } from "../world/scene.ts";
 import { until } from "../world/until.ts";
-import { NODES, ProcessCluster } from "./process-cluster.ts";
-
-const processWorker = fileURLToPath(new URL("../worker/processes/worker.ts", import.meta.url));
+import { NODES, ProcessCluster, processWorker } from "./process-cluster.ts";
 
 /** Each seed has all of them, in its own order. */
 const faults = [
@@ -33,8 +27,6 @@ export async function* runProcesses(
   batches: number,
   { entryPoint = processWorker } = {},
 ): AsyncGenerator<Run> {
-  if (spawnSync("minio", ["--version"]).status !== 0)
-    throw new Error("--processes needs `minio` on the PATH. Install conda-forge's package minio-server.");
   for (const seed of seeds) {
     const cluster = new ProcessCluster(entryPoint);
     const scene = new Scene({ ...drawPlan(seed, batches), faults: [] }, cluster);
