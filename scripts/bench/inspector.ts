@@ -55,3 +55,17 @@ export async function inspectorTarget(url: URL): Promise<URL> {
   if (target === undefined) throw new Error("The inspector has nothing to inspect");
   return new URL(target.webSocketDebuggerUrl);
 }
+
+/** Gives each workerd that starts from now on the function `gc`. */
+export function exposeGc(): void {
+  // Without the second flag, dead buffers still count for a while after a collection.
+  process.env.MINIFLARE_WORKERD_V8_FLAGS = "--expose-gc --no-concurrent-array-buffer-sweeping";
+}
+
+type HeapUsage = Record<"usedSize" | "embedderHeapUsedSize" | "backingStorageSize", number>;
+
+/** The size of an isolate's heap and buffers. */
+export async function heapBytes(inspector: Inspector): Promise<number> {
+  const usage = await inspector.call<HeapUsage>("Runtime.getHeapUsage");
+  return usage.usedSize + usage.embedderHeapUsedSize + usage.backingStorageSize;
+}

@@ -3,6 +3,7 @@ import { measureBills } from "./bill.ts";
 import { measureIdleLogs } from "./idle-logs.ts";
 import { measureCallOutages, measureCalls, measureTimers } from "./ledger.ts";
 import { measureBadLogs, measureSlowJobs, measureWideBacklog } from "./many-logs.ts";
+import { neighborGoals } from "./neighbors.ts";
 import { withShop } from "./shop.ts";
 import { measureLatencies, measureOutages } from "./times.ts";
 
@@ -19,4 +20,5 @@ export const handlerGoals = {
   calls: measureCalls,
   "call-outages": measureCallOutages,
   timers: measureTimers,
+  ...neighborGoals,
 };

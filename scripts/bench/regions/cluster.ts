@@ -24,7 +24,7 @@ export interface Setup {
   readonly shards: number;
   /** By default: the plain Worker on new storage, without the strict runtime. */
   readonly worker?: Partial<
-    Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars" | "bindings" | "onLog">
+    Pick<ClusterOptions, "entryPoint" | "strict" | "data" | "vars" | "bindings" | "onLog" | "inspect">
   >;
 }
 
@@ -34,6 +34,8 @@ export interface DistantCluster extends Setup {
   readonly distance: Distance;
   /** The id of the workerd process. */
   pid(): number;
+  /** Needs the option `inspect`. */
+  inspectorUrl(): Promise<URL>;
   status(): Promise<readonly ShardSummary[]>;
   /** Lets node 1 lead all shards. */
   resetLeaders(): Promise<void>;
@@ -59,7 +61,7 @@ export function withDistantCluster<T>(
   return withDirectory(storageDirectory(false), (data) =>
     withCluster(
       { data, nodes: regions.length, port: 0, strict: false, ...worker, ...output },
-      ({ url, pid }) => {
+      ({ url, pid, inspectorUrl }) => {
         const admin = new Timberline({ url }).cluster();
         const status = async () => shardsIn(await admin.status());
         const resetLeaders = async (): Promise<void> => {
@@ -70,6 +72,7 @@ export function withDistantCluster<T>(
           ...setup,
           url,
           pid,
+          inspectorUrl,
           distance: new Distance(url),
           status,
           resetLeaders,

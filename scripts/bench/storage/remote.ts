@@ -5,7 +5,7 @@ import { request } from "undici";
 import { bundleWorker } from "../../../src/tools/local/bundle.ts";
 import { type Runtime, startRuntime } from "../../../src/tools/local/runtime.ts";
 import { withDirectory } from "../directory.ts";
-import { connectInspector, inspectorTarget } from "../inspector.ts";
+import { connectInspector, exposeGc, heapBytes, inspectorTarget } from "../inspector.ts";
 import { storageDirectory } from "../machine.ts";
 import type { BillName, Figure } from "./figure.ts";
 import type { StoreTrial } from "./store-trial.ts";
@@ -23,8 +23,7 @@ export interface Remote {
 }
 
 export async function withTrial<T>(use: (trial: Remote) => Promise<T>): Promise<T> {
-  // Without the second flag, dead buffers still count for a while after a collection.
-  process.env.MINIFLARE_WORKERD_V8_FLAGS = "--expose-gc --no-concurrent-array-buffer-sweeping";
+  exposeGc();
   const script = await bundleWorker(fileURLToPath(new URL("../worker/storage.ts", import.meta.url)));
   const worker = { name: "bench", script, objects: { TRIALS: "Trials" }, vars: {} };
   return withDirectory(storageDirectory(true), async (data) => {
@@ -54,8 +53,6 @@ async function post<T>(url: string, call: object): Promise<T> {
   return (await body.json()) as T;
 }
 
-type HeapUsage = Record<"usedSize" | "embedderHeapUsedSize" | "backingStorageSize", number>;
-
 /** The most that the whole isolate holds during `work`, in bytes of heap and buffers. */
 export async function peakMemory(trial: Remote, work: () => Promise<unknown>): Promise<number> {
   const inspector = await connectInspector(await inspectorTarget(await trial.runtime.inspectorUrl()));
@@ -67,8 +64,7 @@ export async function peakMemory(trial: Remote, work: () => Promise<unknown>): P
     const ended = work().then(() => false);
     let peak = 0;
     while (await Promise.race([paused, ended])) {
-      const usage = await inspector.call<HeapUsage>("Runtime.getHeapUsage");
-      peak = Math.max(peak, usage.usedSize + usage.embedderHeapUsedSize + usage.backingStorageSize);
+      peak = Math.max(peak, await heapBytes(inspector));
       paused = nextPause();
       await inspector.call("Debugger.resume");
     }
