@@ -21,6 +21,8 @@ export const costMs = {
   byteSent: 10 / 1_048_576,
   /** A byte that is parsed, or written by all nodes. */
   byteTaken: 40 / 1_048_576,
+  /** A byte of a handler's state, which each run parses, checks and serializes. */
+  byteOfState: 100 / 1_048_576,
 } as const;
 
 /** How far a tenant may work ahead of its quota, in ms. So a short burst does not wait. */
@@ -85,6 +87,13 @@ export class RateLimiter {
     }))
       .sort((a, b) => b.workMs - a.workMs)
       .slice(0, count);
+  }
+
+  /** The narrowest tenant that has worked here and may use a log, or `""`. */
+  ownerOf(log: string): string {
+    let prefix = log;
+    while (prefix !== "" && !this.#accounts.has(prefix)) prefix = prefix.slice(0, -1);
+    return prefix;
   }
 
   /** Charges a tenant for work that was done: see `costMs`. */
@@ -154,44 +163,64 @@ export class RateLimiter {
   }
 }
 
+/** A tenant, or several holders that each count the same permits, such as a tenant and a handler. */
+export type Holders = string | readonly string[];
+
+const listOf = (holders: Holders): readonly string[] => (typeof holders === "string" ? [holders] : holders);
+
 /**
- * Permits (for requests, sockets or bytes) that tenants share, by one rule: a tenant never takes more than it
- * leaves free. So a tenant that is alone gets half. However much the others hold, the next tenant can take
- * half of the rest.
+ * Permits (for requests, sockets, runners or bytes) that are shared by one rule: nobody takes more than they
+ * leave free. So a tenant that is alone gets half. However much the others hold, the next one can take half
+ * of the rest. Switches share their buffers this way (Choudhury and Hahne, "Dynamic queue length
+ * thresholds", 1998).
+ *
+ * With several holders, the rule applies to their sum. Suppose that a tenant's jobs hang in one handler. They
+ * stop at a third. That leaves room for the handler's other tenants, and for the tenant's other handlers.
  */
 export class PermitPool {
   readonly #size: number;
   readonly #held = new Map<string, number>();
   #total = 0;
 
-  /** `alone` is the most that a tenant can hold while the others hold nothing. */
+  /** `alone` is the most that a single holder can have while the others hold nothing. */
   constructor(alone: number) {
     this.#size = 2 * alone;
   }
 
-  /** What all tenants hold. */
+  /** All permits that are taken. */
   get total(): number {
     return this.#total;
   }
 
-  heldBy(tenant: string): number {
-    return this.#held.get(tenant) ?? 0;
+  get free(): number {
+    return this.#size - this.#total;
   }
 
-  /** Whether a tenant may take this much more. */
-  hasRoom(tenant: string, amount: number): boolean {
-    return this.heldBy(tenant) + amount <= this.#size - this.#total - amount;
+  heldBy(holder: string): number {
+    return this.#held.get(holder) ?? 0;
   }
 
-  take(tenant: string, amount: number): void {
+  /** Whether the holders may take this much more. */
+  hasRoom(holders: Holders, amount: number): boolean {
+    return listOf(holders).reduce((sum, one) => sum + this.heldBy(one) + amount, amount) <= this.free;
+  }
+
+  /** The rule for things that can't be divided. It gives the last one to a newcomer. */
+  hasRoomForOne(holder: string): boolean {
+    return this.heldBy(holder) < this.free;
+  }
+
+  take(holders: Holders, amount: number): void {
     this.#total += amount;
-    this.#held.set(tenant, this.heldBy(tenant) + amount);
+    for (const one of listOf(holders)) this.#held.set(one, this.heldBy(one) + amount);
   }
 
-  giveBack(tenant: string, amount: number): void {
+  giveBack(holders: Holders, amount: number): void {
     this.#total -= amount;
-    const left = lowered(this.heldBy(tenant), amount, "what a tenant holds");
-    if (left > 0) this.#held.set(tenant, left);
-    else this.#held.delete(tenant);
+    for (const one of listOf(holders)) {
+      const left = lowered(this.heldBy(one), amount, "what a tenant holds");
+      if (left > 0) this.#held.set(one, left);
+      else this.#held.delete(one);
+    }
   }
 }

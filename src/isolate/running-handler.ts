@@ -9,7 +9,6 @@
 /** A handler's job in one log. */
 export interface RunningHandler {
   readonly handler: string;
-  readonly log: string;
   readonly isOver: boolean;
 }
 
@@ -49,9 +48,14 @@ function newStorage(): ContextStorage {
   return hooks?.AsyncLocalStorage ? new hooks.AsyncLocalStorage() : new SyncStorage();
 }
 
-/** Explains why the code that runs now must not make this call, or returns null if it may. */
-export function deadlockIn(handler: string, log: string): string | null {
+/**
+ * Explains why the code that runs now must not call a handler, or returns null if it may.
+ *
+ * Suppose that a function awaits a call. It holds its log and a runner, and the call may need either. And if
+ * the function then fails, its caller is told that nothing has changed, although the inner call applies.
+ */
+export function whyNotCall(): string | null {
   const running = storage?.getStore();
-  if (running?.handler !== handler || running.log !== log || running.isOver) return null;
-  return `${handler} has called its own log ${log}, and would wait for itself. Use emit instead.`;
+  if (running === undefined || running.isOver) return null;
+  return `The handler ${running.handler} can't make a call, because it could wait for itself. Use emit instead.`;
 }

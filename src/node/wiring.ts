@@ -93,7 +93,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
   const detector = new FailureDetector(node);
   const handlers = new Handlers(
-    { ...node, propose: proposeToRaft, logs, replica, storageLimit, sharedCycles },
+    { ...node, propose: proposeToRaft, logs, replica, limiter, quotas, storageLimit, sharedCycles },
     detector,
     hints,
   );

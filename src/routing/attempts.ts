@@ -63,7 +63,7 @@ export function failureProblem(
     busy: ["too-many-requests", "The leader is too busy to accept more writes from this tenant."],
     "too-many-requests": ["too-many-requests", "The node has too many requests from this tenant right now."],
     "too-many-readers": ["too-many-requests", "The nodes have too many readers from this tenant right now."],
-    "too-many-calls": ["too-many-requests", "Too many calls of this log or tenant are waiting for results."],
+    "too-many-calls": ["too-many-requests", "Too many calls wait for this log, handler or tenant."],
     "appends-limit": ["too-many-requests", "This tenant has reached its limit of appends per second."],
     "bytes-limit": ["quota-exceeded", "This would exceed the tenant's storage limit. Trim or delete logs."],
     "logs-limit": ["quota-exceeded", "This tenant has reached its limit of logs. Delete some."],

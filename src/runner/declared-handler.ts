@@ -1,7 +1,7 @@
 import { ArgumentError, anObject, checkedValue } from "../client/arguments.ts";
 import type { DeclaredHandler } from "../client/calls.ts";
 import type { Timberline } from "../client/timberline.ts";
-import { deadlockIn } from "../isolate/running-handler.ts";
+import { whyNotCall } from "../isolate/running-handler.ts";
 import type { HandlerOptions } from "./definition.ts";
 
 /** The object that `handle` returns. It sends its requests through `client`. */
@@ -16,8 +16,8 @@ export function declaredHandler<In, State, Result, Param extends string>(
     async call(target, record, options) {
       const log = nameOf(target, logs);
       // The route checks this too, but only after an `await`, which is too late in some Workers.
-      const deadlock = deadlockIn(name, log);
-      if (deadlock !== null) throw new ArgumentError(deadlock);
+      const refusal = whyNotCall();
+      if (refusal !== null) throw new ArgumentError(refusal);
       return handler.call(log, record, options);
     },
     state: async (target, options) => handler.state(nameOf(target, logs), options),

@@ -42,7 +42,7 @@ export class RetryAfterError extends Error {
 export function failureOf(thrown: unknown): RecordFailure {
   const isPermanent =
     thrown instanceof ArgumentError ||
-    isProblem(thrown, "call-deadlock") ||
+    isProblem(thrown, "nested-call") ||
     (thrown instanceof Error && isNonRetryable(thrown));
   const delayMs = thrown instanceof RetryAfterError ? thrown.delayMs : null;
   return { error: describeThrown(thrown), cause: isPermanent ? "permanent" : "record", delayMs };

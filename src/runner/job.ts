@@ -10,7 +10,13 @@
 
 import { isProblem } from "../client/errors.ts";
 import { RESULT_BYTES_MAX } from "../core/handlers/app-state.ts";
-import type { Handled, Job, RecordFailure } from "../core/handlers/invocation.ts";
+import {
+  type Handled,
+  type Job,
+  type RecordFailure,
+  SLICE_STATE_BYTES,
+  TIME_SLICE_MS,
+} from "../core/handlers/invocation.ts";
 import { handles } from "../core/handlers/plan.ts";
 import { runAs } from "../isolate/running-handler.ts";
 import type { After } from "../isolate/time.ts";
@@ -20,6 +26,7 @@ import { failureOf } from "./errors.ts";
 import { dueOf, invalid, Outputs, targetOf } from "./outputs.ts";
 import { jobRecords, validate } from "./records.ts";
 import { byteLength, JobState, resultJson } from "./state.ts";
+import { type RunnerUsage, Watchdog } from "./watchdog.ts";
 
 /** The runner's environment, which is either a Durable Object or the simulator. */
 export interface RunnerHost {
@@ -35,28 +42,30 @@ export interface RunnerHost {
   logError(line: string, thrown: unknown): void;
 }
 
-/** What all jobs of a runner have used of the platform's limits. */
-export interface RunnerUsage {
-  /**
-   * How many runs have waited for I/O since the newest invocation arrived. The platform charges all of the
-   * object's subrequests to its newest request.
-   */
-  waits: number;
-  /** How many runs have timed out and still not returned. */
-  abandoned: number;
+/** How much the jobs of one invocation may compute. */
+export class TimeSlice {
+  /** How much state their runs have copied. */
+  copiedBytes = 0;
+  readonly #host: RunnerHost;
+  readonly #endsAt: number;
+
+  constructor(host: RunnerHost) {
+    this.#host = host;
+    this.#endsAt = host.now() + TIME_SLICE_MS;
+  }
+
+  get isOver(): boolean {
+    return this.copiedBytes >= SLICE_STATE_BYTES || this.#host.now() >= this.#endsAt;
+  }
 }
 
 interface Deps {
   readonly host: RunnerHost;
   readonly usage: RunnerUsage;
-  /** The end of the invocation's time slice. */
-  readonly endsAt: number;
+  readonly slice: TimeSlice;
   /** Tells the runner that a run waits for I/O. */
   onWait(): void;
 }
-
-/** A run that goes on after this many microtasks is assumed to be waiting for I/O. */
-const MICROTASKS_MAX = 256;
 
 /** A job ends once its results have this size, so that they stay within 256 KiB. */
 const ENOUGH_RESULT_BYTES = 262_144 - RESULT_BYTES_MAX;
@@ -72,23 +81,25 @@ export class RunningJob {
   readonly #job: Job;
   readonly #deps: Deps;
   readonly #params: HandlerContext["params"];
-  readonly #controller = new AbortController();
+  readonly #watchdog: Watchdog;
   readonly #outputs: Outputs;
   #state: JobState | null = null;
   readonly #results: Handled["results"][number][] = [];
   readonly #skipped: Handled["skipped"][number][] = [];
-  readonly #running: { readonly handler: string; readonly log: string; isOver: boolean };
+  readonly #running: { readonly handler: string; isOver: boolean };
   readonly #first: number;
   #next: number;
   #resultBytes = 0;
+  #copiedBytes = 0;
   #failure: RecordFailure | null = null;
 
   constructor(handler: Definition, job: Job, deps: Deps) {
     this.#handler = handler;
     this.#job = job;
     this.#deps = deps;
+    this.#watchdog = new Watchdog({ ...deps, after: deps.host.after, timeoutMs: handler.timeoutMs });
     this.#outputs = new Outputs(handler.name);
-    this.#running = { handler: handler.name, log: job.log, isOver: false };
+    this.#running = { handler: handler.name, isOver: false };
     this.#params = handler.paramsOf(job.log);
     this.#first = job.batches[0]?.start ?? 0;
     this.#next = this.#first;
@@ -102,8 +113,12 @@ export class RunningJob {
 
   async run(): Promise<Handled> {
     const { version } = this.#deps.host;
-    if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
-    this.#running.isOver = true;
+    try {
+      if (this.#loadState()) await runAs(this.#running, () => this.#handleAll());
+    } finally {
+      this.#running.isOver = true;
+      this.#watchdog.stop();
+    }
     return {
       kind: "handled",
       next: this.#next,
@@ -114,6 +129,7 @@ export class RunningJob {
       skipped: this.#skipped,
       failure: this.#failure,
       ...(version && { version }),
+      ...(this.#copiedBytes > 0 && { copiedBytes: this.#copiedBytes }),
     };
   }
 
@@ -132,9 +148,9 @@ export class RunningJob {
   }
 
   get #hasRoom(): boolean {
-    const { host, usage, endsAt } = this.#deps;
+    const { host, usage, slice } = this.#deps;
     const isLarge = this.#outputs.isEnough || this.#resultBytes >= ENOUGH_RESULT_BYTES;
-    return !isLarge && usage.waits < host.pool.waitsMax && host.now() < endsAt;
+    return !isLarge && usage.waits < host.pool.waitsMax && !slice.isOver;
   }
 
   /** A batch has consecutive records. One whose caller waits is alone, so that the result is its own. */
@@ -161,7 +177,7 @@ export class RunningJob {
    */
   async #collect(record: HandlerRecord, batch: HandlerRecord[]): Promise<boolean> {
     const { schema } = this.#handler;
-    const thrown = schema && (await this.#attempt(() => this.#withTimeout(validate(record, schema))));
+    const thrown = schema && (await this.#attempt(() => this.#watchdog.watch(validate(record, schema))));
     if (thrown) return batch.length === 0 && this.#fail(thrown, 1, false);
     batch.push(record);
     return this.#hasRoom;
@@ -187,11 +203,13 @@ export class RunningJob {
   ): Promise<boolean> {
     const count = records.length;
     const isOverdue = wantsResult && records.some((record) => this.#isOverdue(record));
-    const call = { emitted: new Outputs(this.#handler.name), isOver: false };
-    const context = this.#contextOf(call);
+    const scope = { emitted: new Outputs(this.#handler.name), isOver: false };
+    const context = this.#contextOf(scope);
+    this.#copiedBytes += this.#state?.json.length ?? 0;
+    this.#deps.slice.copiedBytes += this.#state?.json.length ?? 0;
     const run = (input: unknown) => runAs(this.#running, () => this.#handler.run(input, context));
     const thrown = await this.#attempt(async () => {
-      const returned = await this.#withTimeout(body(run));
+      const returned = await this.#watchdog.watch(body(run));
       // Both checks can throw. The state is only saved after the second, and nothing can fail after that.
       const json = wantsResult ? resultJson(returned) : null;
       this.#state?.save(context.state);
@@ -199,9 +217,9 @@ export class RunningJob {
       this.#results.push({ seq: this.#next, json });
       this.#resultBytes += byteLength(json ?? "");
     });
-    call.isOver = true;
+    scope.isOver = true;
     if (thrown !== null) return this.#fail(thrown, count, isOverdue);
-    if (this.#job.emits) this.#outputs.addAll(call.emitted);
+    if (this.#job.emits) this.#outputs.addAll(scope.emitted);
     this.#next += count;
     return this.#hasRoom;
   }
@@ -211,24 +229,24 @@ export class RunningJob {
     return this.#handler.failsFast && timestamp < (this.#job.overdueBefore ?? 0);
   }
 
-  #contextOf(call: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {
+  #contextOf(scope: { readonly emitted: Outputs; readonly isOver: boolean }): HandlerContext {
     const { host } = this.#deps;
     const handler = this.#handler;
     const seq = this.#next;
     return {
       emit: (target, record, options) => {
-        if (call.isOver) throw this.#lateOutput(seq);
+        if (scope.isOver) throw this.#lateOutput(seq);
         const { name: log, schema } = targetOf(target);
         const due = options === undefined ? null : dueOf(options, host.now());
         if (due === null && typeof log === "string" && !handler.allowLoops && handles(handler, log))
           throw invalid(`the handler would get its own output in ${log}. Set allowLoops if you want that`);
-        call.emitted.add({ log, due, seq }, record, schema);
+        scope.emitted.add({ log, due, seq }, record, schema);
       },
       state: this.#state?.copy(),
       log: this.#job.log,
       params: this.#params,
       attempts: 1 + (seq === this.#first ? this.#job.attempts : 0),
-      signal: this.#controller.signal,
+      signal: this.#watchdog.signal,
       env: host.env,
     };
   }
@@ -254,33 +272,6 @@ export class RunningJob {
     }
   }
 
-  /**
-   * Awaits a run until its timeout. A promise can't be cancelled, so a late run is signalled and abandoned.
-   */
-  async #withTimeout(call: Promise<unknown>): Promise<unknown> {
-    const { host, usage, onWait } = this.#deps;
-    const { timeoutMs } = this.#handler;
-    let state: "running" | "abandoned" | "settled" = "running";
-    const settle = (): void => {
-      if (state === "abandoned") usage.abandoned -= 1;
-      state = "settled";
-    };
-    call.then(settle, settle);
-    for (let turns = 0; turns < MICROTASKS_MAX && state === "running"; turns += 1) await null;
-    if (state !== "running") return call;
-    usage.waits += 1;
-    onWait();
-    const late = Promise.withResolvers<never>();
-    const cancel = host.after(timeoutMs, () => {
-      const error = new Error(`The handler took longer than ${timeoutMs} ms.`);
-      state = "abandoned";
-      usage.abandoned += 1;
-      late.reject(error);
-      this.#controller.abort(error);
-    });
-    return Promise.race([late.promise, call]).finally(cancel);
-  }
-
   /** Notes the failure of the next `count` records, and returns whether the job goes on. */
   #fail(thrown: Thrown, count: number, isOverdue: boolean): boolean {
     const seq = this.#next;
@@ -292,7 +283,7 @@ export class RunningJob {
     // failed attempt.
     if (seq > this.#first && /Too many (subrequests|API requests)/.test(failure.error)) return false;
     // After a timeout, the next record would get a signal that is already aborted.
-    const maySkip = this.#skipped.length < this.#job.skipsMax && !this.#controller.signal.aborted;
+    const maySkip = this.#skipped.length < this.#job.skipsMax && !this.#watchdog.signal.aborted;
     if (failure.cause !== "permanent" || !maySkip) {
       this.#failure = failure;
       return false;

@@ -75,8 +75,13 @@ export class JobState {
     return json === null || isStored ? null : { ...this.#migrated, json };
   }
 
+  /** What the next run gets a copy of. */
+  get json(): string {
+    return this.#saved ?? this.#migrated.json;
+  }
+
   copy(): object {
-    return JSON.parse(this.#saved ?? this.#migrated.json);
+    return JSON.parse(this.json);
   }
 
   /** Throws `NonRetryableError` and keeps the old state, if the new one is invalid. */

@@ -65,13 +65,11 @@ export class TimberlineRunner extends DurableObject<Env & Pick<NodeVars, "TIMBER
     // A write fails if the leader has gone. The next leader sends the records again.
     const ignore = (): void => {};
     const send = (report: Report): void => void writer.write(frameOf(report)).catch(ignore);
+    const close = () => writer.close().catch(ignore);
     this.#accepted += 1;
     await scheduler.wait(0);
     this.#accepted -= 1;
-    try {
-      await this.#runner.invoke(registeredHandler(handler), jobs, send);
-    } finally {
-      await writer.close().catch(ignore);
-    }
+    // An `await` would keep all jobs in memory until the slowest has ended.
+    return this.#runner.invoke(registeredHandler(handler), jobs, send).finally(close);
   }
 }

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { PermitPool } from "../../src/isolate/rate-limiter.ts";
+import { type Holders, PermitPool } from "../../src/isolate/rate-limiter.ts";
 
 /** Takes permits, one by one, until there is no room. */
-function fill(pool: PermitPool, tenant: string): number {
+function fill(pool: PermitPool, tenant: Holders): number {
   let taken = 0;
   for (; pool.hasRoom(tenant, 1); taken += 1) pool.take(tenant, 1);
   return taken;
@@ -13,6 +13,13 @@ test("each tenant that takes all it can leaves as much for the next", () => {
   const pool = new PermitPool(64);
   expect(["a", "b", "c", "d"].map((tenant) => fill(pool, tenant))).toEqual([64, 32, 16, 8]);
   expect(pool.hasRoom("a", 1)).toBe(false);
+});
+
+test("a tenant in one handler leaves room for its other handlers, and for the handler's other tenants", () => {
+  const pool = new PermitPool(270);
+  expect(fill(pool, ["ann", "mail"])).toBe(180);
+  expect(fill(pool, ["bob", "mail"])).toBe(60);
+  expect(fill(pool, ["ann", "bill"])).toBe(40);
 });
 
 test("what is given back is shared anew, until greedy tenants hold the same", () => {

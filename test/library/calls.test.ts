@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { startTimberline } from "../../src/tools/testing.ts";
 import { Program } from "../tools/cli/program.ts";
 
-test("an account is never overdrawn, and can pay any account but itself", async () => {
+test("an account is never overdrawn, and pays another with emit, but not with a call", async () => {
   const worker = join(import.meta.dirname, "worker/worker-ledger.ts");
   await using bank = await startTimberline({ worker, path: "/log", nodes: 1 });
   const program = new Program(tmpdir(), { TIMBERLINE_URL: bank.url });
@@ -14,8 +14,8 @@ test("an account is never overdrawn, and can pay any account but itself", async 
 
   expect(await call('{"amount":10}')).toMatchObject({ stderr: "", stdout: '{\n  "paid": true\n}\n' });
   expect((await call('{"amount":-3,"to":"ben"}')).stdout).toContain('"paid": true');
-  const deadlock = await call('{"amount":-3,"to":"anna"}');
-  expect(deadlock).toMatchObject({ code: 1, stderr: expect.stringContaining("would wait for itself") });
+  const deadlock = await call('{"amount":-3,"calls":"ben"}');
+  expect(deadlock).toMatchObject({ code: 1, stderr: expect.stringContaining("could wait for itself") });
   const results = await Promise.all(Array.from({ length: 10 }, withdraw));
   expect(results.filter(({ paid }) => paid)).toHaveLength(7);
   const { stdout } = await program.run("handlers", "state", "ledger", "accounts/ben");
@@ -23,8 +23,8 @@ test("an account is never overdrawn, and can pay any account but itself", async 
 
   const handlers = (...args: string[]) => program.run("handlers", ...args);
   expect((await handlers("state", "ledger", "accounts/typo")).stdout).toContain("The initial state");
-  expect((await handlers("ls")).stdout).toMatch(/record 2 of accounts\/anna .+would wait for itself/);
-  expect((await handlers("get", "ledger")).stdout).toMatch(/last failed call.+would wait for itself/s);
+  expect((await handlers("ls")).stdout).toMatch(/record 2 of accounts\/anna .+could wait for itself/);
+  expect((await handlers("get", "ledger")).stdout).toMatch(/last failed call.+could wait for itself/s);
   expect((await handlers("replay", "ledger")).stderr).toContain("can't be computed again");
   await bank.client.handler("ledger").pause();
   const pending = await handlers("call", "ledger", "accounts/ben", '{"amount":1}', "--timeout", "1s");

@@ -46,9 +46,9 @@ it("types a handler with state and no schema, by an annotation or by type argume
   expectTypeOf(explicit).returns.toEqualTypeOf<Totals>();
 });
 
-it("refuses a call from the function that handles the same log, until that has returned", async () => {
+it("refuses a call from a handler's function, until that has returned", async () => {
   const call = () => declaredHandler(client, "ledger", accounts).call({ id: "anna" }, { json: 1 });
-  const running = { handler: "ledger", log: "accounts/anna", isOver: false };
-  await expect(runAs(running, call)).rejects.toThrow("would wait for itself");
+  const running = { handler: "ledger", isOver: false };
+  await expect(runAs(running, call)).rejects.toThrow("could wait for itself");
   expect(await runAs({ ...running, isOver: true }, call)).toBe(1);
 });

@@ -1,4 +1,4 @@
-import { setImmediate } from "node:timers/promises";
+import { scheduler, setImmediate } from "node:timers/promises";
 import { describe, expect, it, vi } from "vitest";
 import * as z from "zod";
 import { defineLog, Timberline } from "../../src/client/index.ts";
@@ -177,12 +177,12 @@ describe("a job ends early", () => {
     expect(await runner({ now: () => now }).run(slow, job)).toMatchObject({ next: 12, failure: null });
   });
 
-  it("after some calls with I/O, but not for calls without", async () => {
+  it("after some runs with I/O, but not for runs without", async () => {
     const own = runner({ pool: { connections: 6, waitsMax: 12 } });
     expect(
       (
         await own.run(
-          eachRecord(() => setImmediate()),
+          eachRecord(() => scheduler.wait(1).then(() => scheduler.wait(1))),
           job,
         )
       ).next,

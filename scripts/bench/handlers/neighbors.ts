@@ -2,6 +2,7 @@
 
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { request } from "undici";
 import { connectInspector, exposeGc, heapBytes, type Inspector, inspectorTarget } from "../inspector.ts";
 import { Client } from "../regions/client.ts";
 import { type DistantCluster, LEADER, setups, withDistantCluster } from "../regions/cluster.ts";
@@ -80,7 +81,7 @@ async function peakDuring(work: Promise<void>, pauseMs: number, sample: () => Pr
 }
 
 async function liveMegabytes({ url }: DistantCluster, inspector: Inspector): Promise<number> {
-  const [paused, resumed] = [inspector.next("Debugger.paused"), fetch(`${url}/gc`)];
+  const [paused, resumed] = [inspector.next("Debugger.paused"), request(`${url}/gc`, { reset: true })];
   await paused;
   const bytes = await heapBytes(inspector);
   await Promise.all([inspector.call("Debugger.resume"), resumed]);

@@ -52,6 +52,7 @@ function withCustomers<T>(
     HANDLERS: String(options.hasHandlers),
     // This is the default, which the other benchmarks turn off.
     TIMBERLINE_FOLLOW_WRITERS: "on",
+    ...options.worker?.vars,
   };
   const setup = { ...setups.three, regions, worker: { ...options.worker, entryPoint, strict: {}, vars } };
   return withDistantCluster(setup, options.trace, async (cluster) => {

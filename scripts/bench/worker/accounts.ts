@@ -13,8 +13,10 @@ export function declareAccounts(): void {
       if (relayTo) await client.handler(name).call(relayTo, { json: {} });
       if (notes) state.notes = Array.from({ length: notes }, (_, id) => ({ id }));
       for (const [target, json] of outputs) emit(target, { json });
+      // Timers with the same time would be stored as one.
+      const first = Math.max(at, Date.now()) + timers * record.seq;
       for (let left = timers; left > 0; left -= 1)
-        emit(log, { json: multiplies ? record.json : {} }, { at: new Date(Math.max(at, Date.now())) });
+        emit(log, { json: multiplies ? record.json : {} }, { at: new Date(first + left) });
       return ++state.records;
     });
 }

@@ -1,14 +1,20 @@
 /** The Worker of the reference application. The variable `RECEIVER` is the URL that it sends orders to. */
+
 import { env } from "cloudflare:workers";
 import { Hono } from "hono";
 import { z } from "zod";
 import { TimberlineError } from "../../../src/client/errors.ts";
 import { client, handle, timberline } from "../../../src/index.ts";
 import { ALL_ORDERS, invoicesLog } from "../reference/workload.ts";
+import { declareAccounts } from "./accounts.ts";
 
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
-const { RECEIVER = "", HANDLERS } = env as { readonly RECEIVER?: string; readonly HANDLERS?: string };
+const {
+  RECEIVER = "",
+  HANDLERS,
+  ACCOUNTS,
+} = env as Partial<Record<"RECEIVER" | "HANDLERS" | "ACCOUNTS", string>>;
 const orders = { logs: ALL_ORDERS, schema: z.object({ price: z.number().positive() }) };
 
 if (HANDLERS === "true") {
@@ -22,6 +28,9 @@ if (HANDLERS === "true") {
     if (!response.ok) throw new Error(`The receiver answered ${response.status}.`);
   });
 }
+
+// On the bad day, noisy tenants share the cluster with the shop.
+if (ACCOUNTS === "true") declareAccounts();
 
 const app = new Hono();
 app.post("/shop/:log", async (c) => {

@@ -32,7 +32,7 @@ export interface Declaration {
 }
 
 /**
- * A leader's call to a runner, with work from several logs.
+ * A leader's request to a runner, with work from several logs.
  *
  * A runner never queues. It starts the jobs in order, and one that waits for I/O takes a connection. Once no
  * connection is free, it declines the rest. Then it sends its first `Report`, even an empty one, and a
@@ -77,6 +77,12 @@ export interface Job {
   readonly state: StoredState | null;
 }
 
+/** Copies a job's records out of the page or message that they lie in, which it would keep in memory. */
+export const detached = (job: Job): Job => ({
+  ...job,
+  batches: job.batches.map((batch) => ({ ...batch, records: new Uint8Array(batch.records) })),
+});
+
 /** The results of some jobs, each with the job's index in its invocation. */
 export type Report = readonly (readonly [job: number, result: JobResult])[];
 
@@ -107,6 +113,8 @@ export interface Handled {
   readonly failure: RecordFailure | null;
   /** The version of the runner's code, if that is known. */
   readonly version?: number;
+  /** How much state the runs have copied, if any. The log's tenant is charged for that time. */
+  readonly copiedBytes?: number;
 }
 
 export interface RecordFailure {
@@ -133,6 +141,12 @@ interface NewTimer {
 
 /** A runner starts no new record after this long, so that one log's backlog can't hold up the others. */
 export const TIME_SLICE_MS = 250;
+
+/**
+ * Nor does it once its runs have copied this much state, which takes about 100 ms. The time slice alone would
+ * not stop them, because a Worker's clock stands still while code computes.
+ */
+export const SLICE_STATE_BYTES = 1_048_576;
 
 /** How long the leader waits for an invocation. Its last record may start at the very end of the slice. */
 export const invocationMs = ({ timeoutMs }: Declaration): number => TIME_SLICE_MS + timeoutMs + 5_000;

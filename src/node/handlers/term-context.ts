@@ -1,5 +1,6 @@
-import type { Courier } from "./outputs/courier.ts";
+import type { PermitPool } from "../../isolate/rate-limiter.ts";
 import type { Hold } from "./outputs/hold.ts";
+import type { Relay } from "./outputs/relay.ts";
 import type { HandlerDeps } from "./stored/metadata.ts";
 import type { HandlerStore } from "./stored/store.ts";
 
@@ -7,8 +8,10 @@ import type { HandlerStore } from "./stored/store.ts";
 export interface TermContext {
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
-  readonly courier: Courier;
+  readonly relay: Relay;
   readonly hold: Hold;
+  /** The bytes of all jobs and of their effects, from the read of the records to the commit. */
+  readonly memory: PermitPool;
   /** How many more subrequests handlers may use before the node's next request or alarm. */
   subrequestsLeft: number;
   /** The index at which the shard last fell asleep. Only a later commit proves that this node still leads. */

@@ -1,6 +1,7 @@
 import type { Declaration } from "../../core/handlers/invocation.ts";
-import { Courier } from "./outputs/courier.ts";
+import { PermitPool } from "../../isolate/rate-limiter.ts";
 import { Hold } from "./outputs/hold.ts";
+import { Relay } from "./outputs/relay.ts";
 import { Timers } from "./outputs/timers.ts";
 import { Calls } from "./requests/calls.ts";
 import { Erasures } from "./requests/erasure.ts";
@@ -25,13 +26,20 @@ export interface TermHints {
 const SOON_MS = 1_000;
 const SOON_MS_MAX = 120_000;
 
+/**
+ * What the jobs of one handler may hold. A runner in the same isolate has a copy of each, and the function
+ * a parsed one, so they take three times as much.
+ */
+const JOB_MEMORY_BYTES = 10_485_760;
+
 /** All that a leader does for handlers, for the length of its term. */
 export class HandlerTerm implements TermContext {
   readonly number: number;
   readonly deps: HandlerDeps;
   readonly store: HandlerStore;
-  readonly courier = new Courier(this);
+  readonly relay = new Relay(this);
   readonly hold: Hold;
+  readonly memory = new PermitPool(JOB_MEMORY_BYTES);
   readonly reporter: Reporter;
   readonly cleanup: Cleanup;
   readonly calls: Calls;
@@ -43,7 +51,7 @@ export class HandlerTerm implements TermContext {
   /** When the last request arrived, on Raft's clock. */
   workedAt = 0;
   readonly #hints: TermHints["declared"];
-  readonly #timers = new Timers(this);
+  readonly #timers: Timers;
   readonly #schedulers = new Map<string, Scheduler>();
   /** The declarations that the schedulers are using. */
   #declared: readonly Declaration[];
@@ -58,6 +66,7 @@ export class HandlerTerm implements TermContext {
     this.erasures = new Erasures(this.store, this.hold);
     this.cleanup = new Cleanup(this.store);
     this.calls = new Calls(this.store);
+    this.#timers = new Timers(this);
     this.subrequestsLeft = deps.options.pool.subrequestsMax;
     this.sleptAt = sleepState?.index ?? 0;
     this.#hints = hints?.declared ?? [];
@@ -117,10 +126,12 @@ export class HandlerTerm implements TermContext {
   run(isAwaited: boolean): boolean {
     const isDeleting = this.#halfDeleted.some(({ name }) => this.cleanup.deleteSome(name) === false);
     for (const handler of this.#declared) this.store.register(handler);
-    const hasMore = [...this.schedulers().map((scheduler) => scheduler.run(isAwaited)), this.#timers.run()];
+    const running = this.schedulers().filter((scheduler) => scheduler.run(isAwaited));
+    const hasTimers = this.#timers.run();
     this.cleanup.removeMoved();
     expireResults(this.store);
-    return isDeleting || hasMore.includes(true);
+    // This comes last, because one handler can free the memory that another waits for.
+    return isDeleting || hasTimers || running.some(({ hasMore }) => hasMore);
   }
 
   /** The handlers that came back before their deletion was complete. */

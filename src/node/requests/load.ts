@@ -4,7 +4,7 @@
 import { stepBytes } from "../../core/log/decide-restore.ts";
 import { APP_SNAPSHOT_BYTES_MAX } from "../../core/log/limits.ts";
 import type { Command } from "../../core/log/types.ts";
-import { costMs, PermitPool } from "../../isolate/rate-limiter.ts";
+import { costMs, type Holders, PermitPool } from "../../isolate/rate-limiter.ts";
 import type { NodeOptions } from "../../protocol/platform/node-options.ts";
 import type { FailureReason, Request } from "../../protocol/transport/requests.ts";
 
@@ -38,8 +38,6 @@ export class Load {
    * hangs in one log. If its callers held the other permits, they would soon lock out all appends and reads.
    */
   readonly #callBytes: PermitPool;
-  /** The same bytes, by log instead of by tenant. */
-  readonly #callBytesByLog: PermitPool;
   readonly #limits: Limits;
 
   constructor(limits: Limits) {
@@ -50,7 +48,6 @@ export class Load {
     // limit, all the others would be refused too.
     this.bytes = new PermitPool(limits.uncommittedBytesMax / 2);
     this.#callBytes = new PermitPool(limits.callBytesMax);
-    this.#callBytesByLog = new PermitPool(limits.callBytesMax);
   }
 
   /** What one tenant has in flight. */
@@ -75,12 +72,7 @@ export class Load {
     if (isReader(request) && (abandoned >= readersMax || !this.readers.hasRoom(tenant, 1)))
       return "too-many-readers";
     const call = callIn(request);
-    // A log never takes more than it leaves to the other logs of its tenant.
-    if (
-      call !== null &&
-      !this.#callBytes.hasRoom(tenant, this.#callBytesByLog.heldBy(call.log) + 2 * call.bytes)
-    )
-      return "too-many-calls";
+    if (call !== null && !this.#callBytes.hasRoom(call.holders, call.bytes)) return "too-many-calls";
     const bytes = bytesOf(request);
     // An empty pool admits any request. Otherwise one that is larger than the pool could never get in.
     return bytes > 0 && this.bytes.total > 0 && !this.bytes.hasRoom(tenant, bytes) ? "busy" : null;
@@ -109,35 +101,26 @@ export class Load {
       release();
     };
     const call = callIn(request);
-    const endCall = call && this.#holdCall(tenant, call);
+    if (call !== null) this.#callBytes.take(call.holders, call.bytes);
     return {
       served: release,
       awaitsResult: leave,
       answered: () => {
         leave();
-        endCall?.();
+        if (call !== null) this.#callBytes.giveBack(call.holders, call.bytes);
       },
     };
   }
-
-  #holdCall(tenant: string, { log, bytes }: HeldCall): () => void {
-    this.#callBytes.take(tenant, bytes);
-    this.#callBytesByLog.take(log, bytes);
-    return () => {
-      this.#callBytes.giveBack(tenant, bytes);
-      this.#callBytesByLog.giveBack(log, bytes);
-    };
-  }
 }
 
-interface HeldCall {
-  readonly log: string;
-  readonly bytes: number;
-}
-
-function callIn(request: Request): HeldCall | null {
+/** A stuck handler must leave room for the tenant's other handlers, and a stuck log for the other logs. */
+function callIn(request: Request): { readonly holders: Holders; readonly bytes: number } | null {
   if (request.kind !== "command" || request.call === undefined) return null;
-  return { log: request.command.name, bytes: Math.max(CALL_BYTES_MIN, bytesOf(request)) };
+  const { tenant = "", call, command } = request;
+  return {
+    holders: [`tenant ${tenant}`, `handler ${call.handler}`, `log ${command.name}`],
+    bytes: Math.max(CALL_BYTES_MIN, bytesOf(request)),
+  };
 }
 
 /**

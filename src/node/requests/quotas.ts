@@ -38,6 +38,8 @@ interface Hints {
 }
 
 export class Quotas implements BackgroundTask {
+  /** Increases when this node changes a stored limit. */
+  version = 0;
   readonly #deps: Deps;
   /** The logs as of the leader's last entry, committed or not. */
   readonly #view: LogView;
@@ -69,11 +71,33 @@ export class Quotas implements BackgroundTask {
    */
   of({ tenant = "", limits }: RequestHeader, commands: readonly Command[]): readonly Quota[] | "counting" {
     if ((tenant === "" && limits === undefined) || !commands.some(mayGrow)) return [];
-    this.#review();
-    const stored = this.#stored.get(tenant) ?? storedQuotas(tenant, this.#view);
-    this.#stored.set(tenant, stored);
+    const stored = this.storedFor(tenant);
     const quotas = limits === undefined ? stored : [...stored, { prefix: tenant, ...limits }];
     return quotas.every((quota) => this.#count(quota, tenant)) ? quotas : "counting";
+  }
+
+  /** The stored quotas over a prefix or a log, the widest first. */
+  storedFor(name: string): readonly Quota[] {
+    this.#review();
+    const stored = this.#stored.get(name) ?? storedQuotas(name, this.#view);
+    this.#stored.set(name, stored);
+    return stored;
+  }
+
+  /**
+   * Charges a timer to the append rates of a tenant, or returns false if it must wait. Timers leave half of
+   * each burst to the tenant's clients.
+   */
+  admitTimer(tenant: string, now: number): boolean {
+    const quotas = this.storedFor(tenant);
+    return quotas.every((quota) => this.#count(quota, tenant)) && this.#takeAppend(quotas, now, 0.5);
+  }
+
+  /** Whether a tenant is known to be beyond a stored limit on its bytes. */
+  isFull(tenant: string): boolean {
+    return this.storedFor(tenant).some(
+      ({ prefix, bytes }) => (this.#counts.get(prefix)?.bytes ?? 0) > (bytes ?? Infinity),
+    );
   }
 
   /**
@@ -83,15 +107,20 @@ export class Quotas implements BackgroundTask {
   admit(quotas: readonly Quota[], entry: LogEntry, now: number): FailureReason | null {
     const exceeded = this.exceeded(quotas, entry);
     if (exceeded !== null || batchOf(entry) === null) return exceeded;
+    return this.#takeAppend(quotas, now, 0) ? null : "appends-limit";
+  }
+
+  /** Takes one append from each bucket, if that leaves the fraction `reserve` in all of them. */
+  #takeAppend(quotas: readonly Quota[], now: number, reserve: number): boolean {
     const buckets = quotas.flatMap(({ prefix, appendsPerSecond: rate }) => {
       if (rate === null) return [];
       const key = `${rate} ${prefix}`;
       const { left, at } = this.#buckets.get(key) ?? { left: rate, at: now };
-      return { key, left: Math.min(rate, left + ((now - at) * rate) / 1_000) - 1 };
+      return { key, rate, left: Math.min(rate, left + ((now - at) * rate) / 1_000) - 1 };
     });
-    if (buckets.some(({ left }) => left < 0)) return "appends-limit";
+    if (buckets.some(({ left, rate }) => left < Math.floor(reserve * rate))) return false;
     for (const { key, left } of buckets) this.#buckets.set(key, { left, at: now });
-    return null;
+    return true;
   }
 
   /** Returns the limit on logs or bytes that an entry would exceed, or null if it fits. */
@@ -107,7 +136,10 @@ export class Quotas implements BackgroundTask {
 
   /** Updates the counts for an entry that has been proposed but not written yet. */
   proposed(log: string, entry: LogEntry): void {
-    if (log === TENANTS_LOG) this.#stored.clear();
+    if (log === TENANTS_LOG) {
+      this.#stored.clear();
+      this.version += 1;
+    }
     // This may be the step of a split that moves logs away. Only this shard's own logs count.
     if (log === SHARDS_LOG) this.#counts.clear();
     if (this.#counts.size === 0) return;

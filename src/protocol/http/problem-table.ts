@@ -90,12 +90,12 @@ export const logProblems = {
       "still succeed or fail. To get the outcome, send the same request with `id` as its " +
       "`Idempotency-Key`.",
   },
-  "call-deadlock": {
+  "nested-call": {
     status: 409,
-    title: "A handler has called its own log",
+    title: "A handler can't make a call",
     description:
-      "A handler gets a log's records in order, so its function would wait for itself. Change the " +
-      "state directly, or use `emit`. Nothing was written.",
+      "A function that awaits a call holds its log and a runner, so it could wait for itself. Use " +
+      "`emit`, which commits together with the state. Nothing was written.",
   },
   "result-gone": {
     status: 410,

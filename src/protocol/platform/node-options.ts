@@ -65,7 +65,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   readonly requestsMax: number;
   /** The maximum number of reads among these requests. */
   readonly readersMax: number;
-  /** How many bytes of calls such a tenant may have waiting for results. One log gets half of that. */
+  /** How many bytes of calls such a tenant may have waiting for results. One handler or log gets less. */
   readonly callBytesMax: number;
   /**
    * The fraction of a node's time that a tenant gets while other tenants use the node too: see `RateLimiter`.
@@ -90,7 +90,7 @@ export const defaultDiscovery: DiscoveryOptions = {
   queuedMax: 20_000,
   loadedMax: 5_000,
   loadedBytesMax: 8_388_608,
-  timersMax: 50_000,
+  timersMax: 20_000,
 };
 
 /**
@@ -305,7 +305,7 @@ export interface DiscoveryOptions {
   readonly loadedMax: number;
   /** The same limit for the bytes of large cursors, which carry outputs. */
   readonly loadedBytesMax: number;
-  /** How many due timers a leader reads ahead. Tenants take turns among those. */
+  /** How many due timers a leader reads ahead for one tenant: see `PermitPool`. */
   readonly timersMax: number;
 }
 
@@ -313,7 +313,7 @@ export interface DiscoveryOptions {
 export interface PoolOptions {
   /** How many jobs may wait for I/O in one runner. */
   readonly connections: number;
-  /** How many calls with I/O a runner makes for each invocation. Each can count on about 50 subrequests. */
+  /** How many runs with I/O a runner makes for each invocation. Each can count on about 50 subrequests. */
   readonly waitsMax: number;
   readonly runnersMax: number;
   /** How many jobs run at once without `maxConcurrency`. Jobs that seem to hang don't count. */

@@ -14,13 +14,13 @@ export function frameOf(report: Report): Uint8Array {
   return frame;
 }
 
-/** Yields the reports in a body, and joins those that arrive together. Ignores an incomplete last frame. */
-export async function* reportsIn(body: AsyncIterable<Uint8Array>): AsyncGenerator<Report> {
+/** Returns a function that takes the chunks of a body. It joins the reports that arrive together. */
+export function reportReader(onReport: (report: Report) => void): (chunk: Uint8Array) => void {
   const length = new Uint8Array(LENGTH_BYTES);
   // The part that is being filled: a length and a value in turn.
   let part = length;
   let filled = 0;
-  for await (const chunk of body) {
+  return (chunk) => {
     const reports: Report[] = [];
     for (let at = 0; at < chunk.length; ) {
       const piece = chunk.subarray(at, at + part.length - filled);
@@ -32,8 +32,8 @@ export async function* reportsIn(body: AsyncIterable<Uint8Array>): AsyncGenerato
       part = part === length ? new Uint8Array(new DataView(length.buffer).getUint32(0)) : length;
       filled = 0;
     }
-    if (reports.length > 0) yield reports.flat();
-  }
+    if (reports.length > 0) onReport(reports.flat());
+  };
 }
 
 /** Passes on the reports of an invocation, so that each job is reported once however the call ends. */

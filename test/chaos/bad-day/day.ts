@@ -1,6 +1,7 @@
 /** What goes wrong on the bad day of the reference application. Its orders keep coming all the while. */
 
 import { setTimeout } from "node:timers/promises";
+import * as noisy from "../../../scripts/bench/handlers/noisy-tenants.ts";
 import { Run } from "../../../scripts/bench/reference/run.ts";
 import type { Shop } from "../../../scripts/bench/reference/shop.ts";
 import { invoicesLog, ordersLog, producers, regions } from "../../../scripts/bench/reference/workload.ts";
@@ -23,6 +24,8 @@ export const garbageLog = ordersLog(5);
 export const erasedLog = ordersLog(10);
 /** Only the records of the erased customer have this text. */
 const PERSONAL_DATA = "17 Larch Lane";
+
+const TIMERS = 15_000;
 
 const garbage = { records: 50, everyMs: 5_000 };
 const incident = { lastsMs: 8_000, everyMs: 20_000 };
@@ -74,6 +77,7 @@ export class Day {
       this.run.load("the bad day", ORDERS_PER_SECOND, this.#setting.durationMs / 1_000),
       this.#hangReceivers(),
       this.#sendGarbage(),
+      this.#beNoisy(),
       this.#eraseCustomer(),
       this.#causeIncidents(),
     ]);
@@ -108,6 +112,16 @@ export class Day {
       this.#note("invalid records", records.length);
       await setTimeout(garbage.everyMs);
     }
+  }
+
+  /** Other tenants misbehave in handlers of their own. Each case checks that it has lost nothing. */
+  async #beNoisy(): Promise<void> {
+    this.#note("tiny jobs hang beside large states");
+    await noisy.hangBesideLargeStates(this.client);
+    this.#note("large records hang");
+    await noisy.hangLargeRecords(this.client);
+    this.#note("timers in a burst", TIMERS);
+    await noisy.burstTimers(this.client, TIMERS);
   }
 
   /** As the guide says, the customer's writers stop first. */

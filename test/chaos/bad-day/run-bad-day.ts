@@ -28,7 +28,12 @@ export async function runBadDay(durationMs: number): Promise<boolean> {
     if (message.startsWith(REFUSAL_NOTICE)) findings.push(message);
   };
   await withDirectory(tmpdir(), (directory) => {
-    const worker = { data: join(directory, "data"), bindings: versionBinding, onLog };
+    const worker = {
+      data: join(directory, "data"),
+      bindings: versionBinding,
+      vars: { ACCOUNTS: "true" },
+      onLog,
+    };
     const options = { client: true, hasHandlers: true, trace: false, listener: receiver.listener, worker };
     return withReferenceShop(options, async (shop) => {
       const day = new Day(shop, { receiver, trace, directory, durationMs });

@@ -36,8 +36,8 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a handler's replay emits again",
     file: "src/runner/job.ts",
-    original: "if (this.#job.emits) this.#outputs.addAll(call.emitted);",
-    fault: "this.#outputs.addAll(call.emitted);",
+    original: "if (this.#job.emits) this.#outputs.addAll(scope.emitted);",
+    fault: "this.#outputs.addAll(scope.emitted);",
   },
   {
     name: "a handler's outputs have no producer",

@@ -238,7 +238,7 @@ describe("with several shards", () => {
     expect(app.read(farAnna)).toEqual([2]);
   });
 
-  it("an output that waits for the courier is not sent", async () => {
+  it("an output that waits for the relay is not sent", async () => {
     const { app, nodes, sends, deliver } = await withSlowLink();
     for (const at of range(0, 33)) app.append(nameIn("main", `in/${at}/`), [farAnna]);
     await app.until(() => sends.length === 32);

@@ -168,13 +168,3 @@ describe("the pool", () => {
     expect(30 * Math.max(...sizes)).toBeLessThan(deployed.electionTimeoutMs / 2);
   });
 });
-
-it("a tenant's large jobs that hang leave memory for those of other tenants", async () => {
-  const app = new HandlerApp({ nodes: 1 });
-  await app.deploy({ logs: "in/*/*" }, (_, { log }) => log.startsWith("in/ann/") && app.io(minuteMs), null);
-  for (const at of range(0, 17)) app.append(`in/ann/${at}`, "x".repeat(1_000_000));
-  await app.pass(100);
-  app.append("in/bob/0", "x".repeat(10_000));
-  await app.pass(100);
-  expect(app.calls.at(-1)?.log).toBe("in/bob/0");
-});

@@ -18,8 +18,8 @@ export const bankMutants: readonly HandlerMutant[] = [
   {
     name: "bank: a call that throws keeps its state",
     file: "src/runner/job.ts",
-    original: "call.isOver = true;",
-    fault: "call.isOver = true; this.#state?.save(context.state);",
+    original: "scope.isOver = true;",
+    fault: "scope.isOver = true; this.#state?.save(context.state);",
   },
   {
     name: "bank: a job stores only its last result",
@@ -54,7 +54,7 @@ export const bankMutants: readonly HandlerMutant[] = [
   },
   {
     name: "bank: a timer fires early",
-    file: "src/node/handlers/outputs/timers.ts",
+    file: "src/node/handlers/outputs/due-timers.ts",
     original: "timeIn(due) <= now",
     fault: "timeIn(due) <= now + 200",
   },

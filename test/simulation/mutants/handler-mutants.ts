@@ -101,8 +101,8 @@ export const handlerMutants: readonly HandlerMutant[] = [
   {
     name: "handlers: an attempt that throws keeps its outputs",
     file: "src/runner/job.ts",
-    original: "call.isOver = true;",
-    fault: "call.isOver = true; if (thrown !== null) this.#outputs.addAll(call.emitted);",
+    original: "scope.isOver = true;",
+    fault: "scope.isOver = true; if (thrown !== null) this.#outputs.addAll(scope.emitted);",
   },
   {
     name: "handlers: a trim moves a log that is behind",

@@ -1,4 +1,5 @@
 /** The Durable Objects of a `BilledShard`, which count what Cloudflare would bill. */
+import { byTimer } from "../../../src/isolate/time.ts";
 import { Alarm } from "../../../src/node/alarm.ts";
 import type { HandlerHost, Host } from "../../../src/node/host.ts";
 import { Node } from "../../../src/node/node.ts";
@@ -154,10 +155,10 @@ export class BilledMachine {
         const deliver = this.#awaiting(report);
         const end = activity.begin();
         world.sums.requests += 1;
-        // A runner sends its first report once each job has ended or waits.
+        // Computing takes no time. It is over at the first report, or once a real timer gets its turn.
         const reported = Promise.withResolvers<void>();
-        world.stopUntil(reported.promise);
         let running = jobs.length;
+        world.stopUntil(reported.promise.finally(byTimer(0, reported.resolve)));
         const send: typeof report = (results) => {
           world.after(2, () => deliver(results));
           // By the time that the invocation's promise settles, the simulated clock may have run on.

@@ -50,7 +50,7 @@ const LEAVING_MAX = 500;
 export class Cursors {
   readonly handler: string;
   readonly store: HandlerMetadata;
-  readonly queue = new WorkQueue();
+  readonly queue = new WorkQueue((log) => this.store.hasCallers(log));
   readonly due: DueQueue;
   readonly loaded = new Map<string, LoadedCursor>();
   /** The queued logs whose cursors are not loaded, oldest first. */
@@ -134,6 +134,16 @@ export class Cursors {
     this.queue.add(log, "fresh");
   }
 
+  /** A caller waits for this log. It gets a place even if other work has filled the queue. */
+  promote(log: string): void {
+    const { logs, options } = this.store.deps;
+    const isKnown = this.loaded.has(log) || this.unread.has(log);
+    const mayAdd = !isKnown && this.unread.size < 2 * options.discovery.queuedMax;
+    const listed = mayAdd ? schema.unread(this.handler).at(log).get(logs.map) : null;
+    if (listed !== null) this.enqueue(log, listed);
+    this.queue.promote(log);
+  }
+
   /** What a name has in memory or in its keys, without loading it or bringing it up to date. */
   find(log: string, source?: HandlerSource | null): LoadedCursor {
     const item = this.loaded.get(log);
@@ -175,7 +185,7 @@ export class Cursors {
     item.readAt = null;
     item.isLeaving = false;
     this.#unsettled.add(item);
-    this.queue.add(item.log, item.lane);
+    this.queue.add(item.log, item.workClass);
   }
 
   set(item: LoadedCursor, cursor: Cursor): void {

@@ -153,7 +153,7 @@ export class Discovery {
     const { queue, loaded } = this.#cursors;
     for (const item of this.#lastScanned) {
       const awaitsTurn =
-        item.readAt === null && item.lane === "backlog" && queue.stateOf(item.log) === "ready";
+        item.readAt === null && item.workClass === "backlog" && queue.stateOf(item.log) === "ready";
       if (awaitsTurn && loaded.get(item.log) === item) return false;
       this.#lastScanned.delete(item);
     }

@@ -1,7 +1,7 @@
 import { cursorDueKey } from "../../../core/handlers/due.ts";
 import { blockingRetry, hasWork, retryStatus, waitOf } from "../../../core/handlers/plan.ts";
 import type { Control, Cursor, KeyCounts, Pending } from "../../../core/handlers/state.ts";
-import type { Lane } from "../turns/work-queue.ts";
+import type { WorkClass } from "../turns/work-queue.ts";
 
 /** Roughly the size of a cursor's outputs. */
 export function carriedBytes({ outbox }: Cursor): number {
@@ -42,6 +42,8 @@ export class LoadedCursor {
   /** The timestamp of the last job's first record, and how long that job took for each record. */
   waitingSince: number | null = null;
   recordMs: number | null = null;
+  /** The size of a job for which there was no memory. The log gets its next turn once there is. */
+  wantedBytes = 0;
 
   constructor(log: string, cursor: Cursor, pending: Pending | null) {
     this.log = log;
@@ -54,7 +56,7 @@ export class LoadedCursor {
     return this.readAt !== null && !hasWork(this.cursor, this.tail);
   }
 
-  get lane(): Lane {
+  get workClass(): WorkClass {
     if (blockingRetry(this.cursor) !== null) return "retries";
     return this.cursor.outbox === null ? "backlog" : "outputs";
   }

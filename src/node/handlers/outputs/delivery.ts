@@ -12,11 +12,11 @@ import type { Outbox } from "../../../core/handlers/state.ts";
 import { DELIVERY_MS } from "../../host.ts";
 import { refusalLetters } from "../turns/commit.ts";
 import type { Coroutine, TurnContext } from "../turns/turn-context.ts";
-import { appendHere, rangeOf } from "./courier.ts";
+import { appendHere, rangeOf } from "./relay.ts";
 
 type Numbered = Outbox["outputs"][number];
 
-/** How long an output waits for the courier. After that its turn ends, so that it can leave memory. */
+/** How long an output waits for the relay. After that its turn ends, so that it can leave memory. */
 const ROOM_WAIT_MS = 2_000;
 
 const TOO_OLD =
@@ -56,7 +56,7 @@ export function* deliver(turn: TurnContext, source: HandlerSource, outbox: Outbo
 }
 
 function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered, Verdict>> {
-  const { deps, store, courier } = turn.term;
+  const { deps, store, relay } = turn.term;
   const { producer: id, outputs } = outbox;
   // An erasure can remove outputs whenever this turn waits. The next turn then sends the remaining ones.
   const isStale = (): boolean => turn.item.cursor.outbox !== outbox;
@@ -70,13 +70,13 @@ function* sendFirsts(turn: TurnContext, outbox: Outbox): Coroutine<Map<Numbered,
     const range = rangeOf(output.log);
     const verdict = appendHere(store, command);
     if (verdict?.kind === "stored") localIndex = deps.raft.state.lastIndex;
-    while (verdict === null && !courier.hasRoom(range) && deps.now() < giveUpAt) yield;
+    while (verdict === null && !relay.hasRoom(range) && deps.now() < giveUpAt) yield;
     if (isStale()) return verdicts;
-    if (verdict === null && courier.hasRoom(range)) courier.send(command, (one) => verdicts.set(output, one));
+    if (verdict === null && relay.hasRoom(range)) relay.send(command, (one) => verdicts.set(output, one));
     else verdicts.set(output, verdict ?? verdictOn("too many outputs are in flight"));
   }
   yield* turn.until(() => verdicts.size === firsts.length, DELIVERY_MS);
-  // Suppose that a split now moves a local target, so the courier sends its next output. If an election undid
+  // Suppose that a split now moves a local target, so the relay sends its next output. If an election undid
   // the first one, that would then have a stale epoch, and count as stored.
   yield* turn.committed(localIndex);
   return verdicts;

@@ -2,19 +2,15 @@
  * Fires the timers of all handlers (decision 44). A timer for this shard is appended and removed in one
  * transaction. One for another shard is sent until it is answered, and its producer makes that safe.
  *
- * Suppose that one tenant has 10,000 timers that are due at midnight. Reading their keys is much faster than
- * firing them. So the leader reads ahead, and tenants take turns.
- *
  * Suppose that the storage is full when a log's timer to itself is due. If that timer were rescheduled, the
  * log's next one could overtake it. So it keeps its place in the index, and the leader passes over that log's
  * own timers until it reads the index again from the start. A new leader starts there too.
  */
 
-import { dueKey, timeIn } from "../../../core/handlers/due.ts";
+import { dueKey } from "../../../core/handlers/due.ts";
 import { handlerKeys, parseLogKey, timerId } from "../../../core/handlers/keys.ts";
 import { opening, outputLetter, timerOrigin } from "../../../core/handlers/letters.ts";
 import { appendOf, mayBeForgotten, type Verdict, verdictOn } from "../../../core/handlers/outputs.ts";
-import { tenantOf } from "../../../core/handlers/pattern.ts";
 import { outageDelayMs } from "../../../core/handlers/results.ts";
 import type { Timer } from "../../../core/handlers/state.ts";
 import { SHARDS_MAX } from "../../../core/log/slot.ts";
@@ -23,7 +19,8 @@ import type { Cursors } from "../cursors/cursors.ts";
 import { changeLetters } from "../stored/letters.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
-import { appendHere, rangeOf } from "./courier.ts";
+import { type DueTimer, DueTimers, START } from "./due-timers.ts";
+import { appendHere, rangeOf } from "./relay.ts";
 
 /** The most timers and bytes in one transaction. */
 const FIRED_MAX = 100;
@@ -31,9 +28,6 @@ const FIRED_BYTES_MAX = 1_048_576;
 
 /** The most transactions in flight. A burst of timers must leave room for appends. */
 const TRANSACTIONS_MAX = 4;
-
-/** A key before all timers in the index by due time. */
-const START = dueKey("timers", 0);
 
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
@@ -62,30 +56,37 @@ export function removeTimer(cursors: Cursors, id: string): void {
 const commandOf = ({ handler, log, id, output }: Timer) =>
   appendOf(output, output.log === log ? null : { id: `timer ${handler} ${id}`, epoch: 0 });
 
+interface Firing extends DueTimer {
+  /** Undefined if the timer is gone. */
+  readonly timer: Timer | undefined;
+  /** What another shard has said. */
+  readonly answer?: Verdict;
+}
+
 export class Timers {
   readonly #term: TermContext;
-  /** The keys of the due timers in memory, each with its place in the index by due time. */
-  readonly #taken = new Map<string, string>();
-  /** Those that wait for a transaction, and the answers that other shards have given for some of them. */
-  readonly #ready = new FairQueue();
-  readonly #answers = new Map<string, Verdict>();
-  /** Those that wait for the courier, by range. */
-  readonly #unsent = new Map<number, FairQueue>();
+  readonly #due: DueTimers;
+  /** The timers that wait for the relay, by range, and those that another shard has answered. */
+  readonly #unsent = new Map<number, FairQueue<DueTimer>>();
+  readonly #answered: (DueTimer & { readonly answer: Verdict })[] = [];
   /** The last entries of the transactions in flight. */
   #inFlight: readonly number[] = [];
   /** The logs whose own timers are passed over until `#retryAt`. At `timersMax` of them, all logs count. */
   readonly #blocked = new Set<string>();
   #retryAt = Infinity;
+  /** Whether the last cycle left work. A retry waits for that, so that each pass gets to its end. */
+  #hasMore = false;
+  #quotasVersion: number;
 
   constructor(term: TermContext) {
     this.#term = term;
+    this.#due = new DueTimers(term.store);
+    this.#quotasVersion = term.deps.quotas.version;
   }
 
   /** When the next timer is due, in ms since the epoch. */
   get dueAt(): number {
-    if (this.#taken.size > 0) return 0;
-    const { head } = this.#term.store.timers;
-    return Math.min(this.#retryAt, head === null ? Infinity : timeIn(head));
+    return Math.min(this.#retryAt, this.#due.dueAt);
   }
 
   /** Where the leader must go on reading the index if it is evicted in its sleep. */
@@ -96,65 +97,56 @@ export class Timers {
   /** Fires some timers. Returns whether more can be done immediately. */
   run(): boolean {
     const { store, deps } = this.#term;
-    // A timer that is already in the queue would overtake those that are read again.
-    if (this.#retryAt <= deps.host.now() && this.#ready.size === 0) this.#unblock();
-    const hasTaken = this.#takeDue();
+    // New limits can let timers go on, and can give a log to another tenant.
+    const hasNewLimits = this.#quotasVersion !== deps.quotas.version;
+    if (hasNewLimits || (this.#retryAt <= deps.host.now() && !this.#hasMore)) this.#unblock();
+    const hasRead = this.#due.read();
     this.#inFlight = this.#inFlight.filter((index) => index > deps.raft.state.commitIndex);
-    const mayFire = this.#ready.size > 0 && this.#inFlight.length < TRANSACTIONS_MAX;
-    const hasFired = mayFire && store.transaction(() => this.#fireSome());
-    if (hasFired) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
+    const isReady = this.#due.hasReady || this.#answered.length > 0;
+    let next: readonly Firing[] = [];
+    if (isReady && this.#inFlight.length < TRANSACTIONS_MAX)
+      store.transaction(() => {
+        next = this.#nextTimers();
+        return this.#fire(next);
+      });
+    if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
-    return hasTaken || hasFired;
+    this.#hasMore = hasRead || next.length > 0;
+    return this.#hasMore;
   }
 
   #unblock(): void {
     this.#blocked.clear();
     this.#retryAt = Infinity;
-    this.#term.store.timers.add(START);
+    this.#quotasVersion = this.#term.deps.quotas.version;
+    this.#due.restart();
   }
 
-  #takeDue(): boolean {
-    const { store, deps } = this.#term;
-    const { keysMax, timersMax } = deps.options.discovery;
-    const now = deps.host.now();
-    const limit = Math.min(keysMax, timersMax - this.#taken.size);
-    const entries = [...store.timers.take(limit, (due) => timeIn(due) <= now)];
-    for (const { key, due } of entries) {
-      if (!this.#taken.has(key)) this.#ready.add(this.#tenantOf(key), key);
-      this.#taken.set(key, due);
-    }
-    return entries.length > 0;
+  *#candidates(): Generator<Omit<Firing, "timer">> {
+    for (let next = this.#answered.shift(); next; next = this.#answered.shift()) yield next;
+    yield* this.#due.take();
   }
 
-  /** The tenant whose log has set a timer. */
-  #tenantOf(key: string): string {
-    const parsed = parseLogKey(key);
-    const handler = parsed && this.#term.store.declaration(parsed.handler);
-    return handler ? `${handler.name} ${tenantOf(handler.pattern, parsed.log)}` : "";
-  }
-
-  /** Removes the timers for one transaction from the queue, and returns them in the order of their times. */
-  #nextTimers() {
-    const next: { key: string; due: string; timer: Timer | undefined }[] = [];
+  /** Takes the timers for one transaction, and returns them in the order of their times. */
+  #nextTimers(): readonly Firing[] {
+    const next: Firing[] = [];
     let bytes = 0;
-    for (const [tenant, key] of this.#ready.heads()) {
-      this.#ready.remove(tenant, key);
-      const timer = this.#read(key)?.value;
-      next.push({ key, due: this.#taken.get(key) ?? "", timer });
+    for (const candidate of this.#candidates()) {
+      const timer = this.#read(candidate.key)?.value;
+      next.push({ ...candidate, timer });
       bytes += timer?.output.records.length ?? 0;
       if (next.length === FIRED_MAX || bytes >= FIRED_BYTES_MAX) break;
     }
     return next.sort((a, b) => (a.due < b.due ? -1 : 1));
   }
 
-  #fireSome(): Set<Cursors> {
+  #fire(timers: readonly Firing[]): Set<Cursors> {
     const { store, hold } = this.#term;
     const changed = new Set<Cursors>();
-    for (const { key, timer } of this.#nextTimers()) {
-      const answer = hold.mayClear ? this.#answers.get(key) : undefined;
-      this.#answers.delete(key);
+    for (const { timer, answer, ...due } of timers) {
       if (timer !== undefined) {
-        const verdict = answer ?? this.#appendHere(timer) ?? this.#sendLater(key, timer);
+        const known = hold.mayClear ? answer : undefined;
+        const verdict = known ?? this.#appendHere(due, timer) ?? this.#sendLater(due, timer);
         if (verdict === null) continue;
         if (verdict.kind === "delayed" && isToOwnLog(timer)) this.#block(timer);
         else {
@@ -163,24 +155,24 @@ export class Timers {
           changed.add(cursors);
         }
       }
-      this.#taken.delete(key);
+      this.#due.release(due);
     }
     return changed;
   }
 
   /**
-   * Queues a timer for the courier, and returns null unless there is no room. The timers for a shard that is
+   * Queues a timer for the relay, and returns null unless there is no room. The timers for a shard that is
    * down would otherwise fill the memory, and no others could be read.
    */
-  #sendLater(key: string, { output }: Timer): Verdict | null {
+  #sendLater(due: DueTimer, { output }: Timer): Verdict | null {
     const { timersMax } = this.#term.deps.options.discovery;
     const range = rangeOf(output.log);
-    const unsent = this.#unsent.get(range) ?? new FairQueue();
+    const unsent = this.#unsent.get(range) ?? new FairQueue<DueTimer>();
     const waiting = [...this.#unsent.values()].reduce((sum, { size }) => sum + size, 0);
     // All ranges share half of the memory. Another quarter is reserved for them in equal parts.
     const isFull = waiting >= timersMax / 2 && unsent.size >= timersMax / 4 / SHARDS_MAX;
     if (isFull) return verdictOn("too many timers are waiting");
-    unsent.add(this.#tenantOf(key), key);
+    unsent.add(due.tenant, due);
     this.#unsent.set(range, unsent);
     return null;
   }
@@ -193,7 +185,7 @@ export class Timers {
     return timer !== null && store.owns(timer.value.log) ? timer : null;
   }
 
-  #appendHere(timer: Timer): Verdict | null {
+  #appendHere({ tenant }: DueTimer, timer: Timer): Verdict | null {
     const { store, deps } = this.#term;
     const now = deps.host.now();
     // A reminder to an order that was deleted must not reach a new order of the same name.
@@ -203,6 +195,8 @@ export class Timers {
     // The deletion of an expired log must still find this timer, and leave a dead letter for it.
     if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
     if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
+    // Suppose that each timer sets two more. Nothing else would stop them before the shard is full.
+    if (deps.quotas.isFull(tenant)) return verdictOn("the tenant is beyond its limit");
     const verdict = appendHere(store, commandOf(timer));
     return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }
@@ -236,20 +230,16 @@ export class Timers {
       changeLetters(cursors, [opening(outputLetter(place, output, verdict.why))]);
   }
 
-  #send(range: number, unsent: FairQueue): void {
-    const { courier, hold, deps } = this.#term;
-    for (const [tenant, key] of unsent.heads()) {
-      if (!courier.hasRoom(range) || !hold.maySend()) return;
-      const timer = this.#read(key);
+  #send(range: number, unsent: FairQueue<DueTimer>): void {
+    const { relay, hold, deps } = this.#term;
+    for (const [tenant, due] of unsent.heads()) {
+      if (!relay.hasRoom(range) || !hold.maySend()) return;
+      const timer = this.#read(due.key);
       // If an election undid the timer, the other shard would keep its record all the same.
       if (timer !== null && timer.version > deps.raft.state.commitIndex) return;
-      unsent.remove(tenant, key);
-      if (timer === null) this.#taken.delete(key);
-      else
-        courier.send(commandOf(timer.value), (verdict) => {
-          this.#answers.set(key, verdict);
-          this.#ready.add(tenant, key);
-        });
+      unsent.remove(tenant, due);
+      if (timer === null) this.#due.release(due);
+      else relay.send(commandOf(timer.value), (answer) => this.#answered.push({ ...due, answer }));
     }
   }
 }

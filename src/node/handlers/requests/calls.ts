@@ -38,6 +38,7 @@ export class Calls {
 
   constructor(store: HandlerStore) {
     this.#store = store;
+    store.hasCallers = (log) => this.#open.has(log);
     store.onChange = (log) => {
       if (this.#open.has(log)) this.#changed.add(log);
     };
@@ -47,6 +48,7 @@ export class Calls {
   add(call: WaitingCall): () => void {
     this.#open.set(call.log, (this.#open.get(call.log) ?? new Set()).add(call));
     this.#changed.add(call.log);
+    if (this.#store.livingControl(call.handler)) this.#store.cursorsOf(call.handler).promote(call.log);
     return () => this.#remove(call);
   }
 

@@ -25,9 +25,11 @@ import type { LogEntry } from "../../../core/log/types.ts";
 import type { Incarnation } from "../../../core/log/view.ts";
 import { invariant } from "../../../core/raft/types.ts";
 import type { MapReads } from "../../../core/state-machine/reads.ts";
+import type { RateLimiter } from "../../../isolate/rate-limiter.ts";
 import type { NodeDeps } from "../../host.ts";
 import { mustProposeAgain } from "../../propose.ts";
 import type { Replica } from "../../reading/replica.ts";
+import type { Quotas } from "../../requests/quotas.ts";
 import type { SharedCycles } from "../../shared-cycles.ts";
 import type { StorageLimit } from "../../tasks/storage-limit.ts";
 import { DueQueue } from "./due-queue.ts";
@@ -37,6 +39,8 @@ export interface HandlerDeps extends Omit<NodeDeps, "identity" | "counters"> {
   /** The logs as of the leader's last entry, committed or not. */
   readonly logs: MapReads;
   readonly replica: Replica;
+  readonly limiter: RateLimiter;
+  readonly quotas: Quotas;
   readonly sharedCycles: SharedCycles;
   readonly storageLimit: StorageLimit;
 }
@@ -67,6 +71,7 @@ export class HandlerMetadata {
   progressIndex: number;
   /** Called when a log's cursor or the log's own state changes, for the callers that wait there. */
   onChange: (log: string) => void = () => {};
+  hasCallers: (log: string) => boolean = () => false;
   readonly #controls = new Map<string, Versioned<Control>>();
   #handlers: readonly string[] | null = null;
   /** Whether another entry of the same transaction follows the next one. */

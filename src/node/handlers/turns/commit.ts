@@ -12,7 +12,7 @@ import { coalesce, groupsOf } from "../../../core/log/decide-append.ts";
 import type { Incarnation } from "../../../core/log/view.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { carriedBytes, type LoadedCursor } from "../cursors/loaded-cursor.ts";
-import { appendHere } from "../outputs/courier.ts";
+import { appendHere } from "../outputs/relay.ts";
 import { writeTimer } from "../outputs/timers.ts";
 import { writeAppState } from "../stored/app-state.ts";
 import { changeLetters } from "../stored/letters.ts";

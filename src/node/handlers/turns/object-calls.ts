@@ -19,7 +19,7 @@ import { isInUse } from "../../../protocol/http/cluster-name.ts";
 import type { Env } from "../../../protocol/platform/env.ts";
 import { linkToObject, type ObjectLink } from "../../../protocol/transport/calls.ts";
 import { howToBind } from "../../../protocol/transport/classes.ts";
-import { PendingJobs, reportsIn } from "../../../protocol/transport/reports.ts";
+import { PendingJobs, reportReader } from "../../../protocol/transport/reports.ts";
 import type { NodeAddress } from "../../../protocol/transport/requests.ts";
 import { reach, TransportError } from "../../../protocol/transport/transport-error.ts";
 import { DELIVERY_MS, type HandlerHost } from "../../host.ts";
@@ -38,6 +38,15 @@ interface Deps {
   readonly until: <T>(work: Promise<T>) => Promise<T>;
   /** Runs code as an event of the node. If the code throws, the object is reset. */
   readonly guard: (run: () => void) => void;
+}
+
+/** An invocation on its way. Nothing in it may keep the jobs in memory while one of them hangs. */
+interface InFlight {
+  readonly handler: string;
+  readonly runner: string;
+  readonly pending: PendingJobs;
+  /** Null once the runner has it. */
+  body: Uint8Array | null;
 }
 
 export class ObjectCalls implements HandlerHost {
@@ -61,45 +70,48 @@ export class ObjectCalls implements HandlerHost {
 
   invoke(invocation: Invocation, timeoutMs: number, report: (report: Report) => void): void {
     const { until, guard } = this.#deps;
+    const { handler, jobs } = invocation;
+    const runner = `${handler}/${invocation.runner}`;
+    const attempts = jobs.map((job) => job.attempts);
     const pending = new PendingJobs(invocation, (results) => {
-      if (results.some(([at, result]) => mayBeBadStub(result, invocation.jobs[at]?.attempts ?? 0)))
-        this.#runners.delete(runnerOf(invocation));
+      if (results.some(([at, result]) => mayBeBadStub(result, attempts[at] ?? 0)))
+        this.#runners.delete(runner);
       guard(() => report(results));
     });
-    void until(this.#invoke(invocation, pending, timeoutMs, true)).then((result) => pending.end(result));
+    const request = { handler, runner, pending, body: encodeValue(invocation) };
+    void until(this.#invoke(request, timeoutMs, true)).then((result) => pending.end(result));
   }
 
   /** Passes on the runner's reports. Returns the result for the jobs that are in none of them. */
-  async #invoke(
-    invocation: Invocation,
-    pending: PendingJobs,
-    timeoutMs: number,
-    mayRepeat: boolean,
-  ): Promise<JobResult> {
-    const runner = runnerOf(invocation);
+  async #invoke(request: InFlight, timeoutMs: number, mayRepeat: boolean): Promise<JobResult> {
+    const { handler, runner, pending } = request;
     const deadline = Date.now() + timeoutMs;
-    let hasBegun = false;
+    const hasBegun = (): boolean => request.body === null;
     const use = async (signal: AbortSignal | null): Promise<JobResult> => {
-      const init = { method: "POST", body: encodeValue(invocation), signal };
       const { stub, origin } = this.#runner(runner);
-      const { ok, status, body } = await stub.fetch(`${origin}/`, init);
+      const { ok, status, body } = await stub.fetch(`${origin}/`, {
+        method: "POST",
+        body: request.body,
+        signal,
+      });
       if (!ok || body === null) throw new Error(`status ${status}`);
-      hasBegun = true;
-      for await (const report of reportsIn(body)) pending.report(report);
+      request.body = null;
+      const read = reportReader((report) => pending.report(report));
+      for await (const chunk of body) read(chunk);
       return { kind: "lost" };
     };
     const limits = (ms: number, run: () => void) => {
-      const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun || run())];
+      const cancels = [byTimer(ms, run), byTimer(HEADERS_MS, () => hasBegun() || run())];
       return () => cancels.map((cancel) => cancel());
     };
     try {
-      return await reach(`the runner of ${invocation.handler}`, timeoutMs, use, { after: limits });
+      return await reach(`the runner of ${handler}`, timeoutMs, use, { after: limits });
     } catch (error) {
-      if (hasBegun) return { kind: "lost" };
+      if (hasBegun()) return { kind: "lost" };
       this.#runners.delete(runner);
       // A cached stub fails if its runner was reset since the last call, so try once more with a new one.
       const wasReset = error instanceof TransportError && error.linkBroke;
-      if (wasReset && mayRepeat) return this.#invoke(invocation, pending, deadline - Date.now(), false);
+      if (wasReset && mayRepeat) return this.#invoke(request, deadline - Date.now(), false);
       return { kind: "unavailable", error: messageOf(error) };
     }
   }
@@ -129,8 +141,6 @@ export class ObjectCalls implements HandlerHost {
     return this.#send(command, version);
   }
 }
-
-const runnerOf = ({ handler, runner }: Invocation): string => `${handler}/${runner}`;
 
 /**
  * Whether the stub may be broken, or so deep that the handler's own calls fail. A record's first failure

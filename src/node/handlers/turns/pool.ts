@@ -17,9 +17,8 @@ import {
   type Report,
   TIME_SLICE_MS,
 } from "../../../core/handlers/invocation.ts";
-import { tenantOf } from "../../../core/handlers/pattern.ts";
+import { PermitPool } from "../../../isolate/rate-limiter.ts";
 import type { TermContext } from "../term-context.ts";
-import type { Shares } from "./work-queue.ts";
 
 /** After this time, a job no longer counts towards the pool's default size. So hanging jobs can't fill it. */
 const SLOW_MS = 1_000;
@@ -32,17 +31,12 @@ const RECORDS_MAX = 4_000;
 const JOBS_MAX = 128;
 const CYCLE_BYTES_MAX = 1_048_576;
 
-/**
- * Once the running jobs hold this many bytes, only small ones begin. A tenant gets half of that. If its jobs
- * hang, the others still have room for a large record or state.
- */
-const BYTES_MAX = 16_777_216;
-const SMALL_BYTES = 4_096;
+/** All failing logs together count like one tenant. No tenant has this name. */
+export const FAILING = " failing";
 
 interface Running {
   readonly job: Job;
-  readonly tenant: string;
-  readonly bytes: number;
+  readonly releasePermit: () => void;
   readonly beganAt: number;
   readonly done: (result: JobResult) => void;
 }
@@ -50,7 +44,7 @@ interface Running {
 interface Runner {
   readonly number: number;
   jobs: number;
-  /** The runner has declined jobs, because calls that timed out still hold its connections. */
+  /** The runner has declined jobs, because runs that timed out still hold its connections. */
   fullUntil: number;
 }
 
@@ -59,15 +53,15 @@ export const bytesOf = ({ batches, state }: Job): number =>
 
 /** Times are on Raft's clock. */
 export class Pool {
-  handler: Declaration;
+  #handler: Declaration;
   readonly #term: TermContext;
   readonly #runners: Runner[] = [];
   /** The invocations that `flush` will send. */
   readonly #unsent = new Map<Runner, Running[]>();
   #cycle = { jobs: 0, records: 0, bytes: 0 };
   #jobs = 0;
-  #bytes = 0;
-  readonly #tenantBytes = new Map<string, number>();
+  /** One for each running job. */
+  #permits: PermitPool;
   /** The jobs that began within `SLOW_MS`, oldest first. */
   readonly #young = new Set<Running>();
   /** How many jobs of an invocation are expected to end without I/O, and so to need no connection. */
@@ -79,21 +73,37 @@ export class Pool {
 
   constructor(term: TermContext, handler: Declaration) {
     this.#term = term;
-    this.handler = handler;
+    this.#handler = handler;
+    this.#permits = new PermitPool(this.#capacity / 2);
   }
 
-  get shares(): Shares {
+  get handler(): Declaration {
+    return this.#handler;
+  }
+
+  redeclare(handler: Declaration): void {
+    this.#handler = handler;
+    this.#permits = new PermitPool(this.#capacity / 2);
+  }
+
+  get #capacity(): number {
     const { connections, runnersMax } = this.#term.deps.options.pool;
-    const { maxConcurrency } = this.handler;
-    const half = Math.min(maxConcurrency ?? Infinity, connections * runnersMax) / 2;
-    const mayFill = maxConcurrency !== null || (this.#instantJobs > 0 && this.#jobs === this.#cycle.jobs);
-    return { retries: half, tenant: mayFill ? Infinity : half };
+    return Math.min(this.#handler.maxConcurrency ?? Infinity, connections * runnersMax);
+  }
+
+  /**
+   * Whether a tenant, or `FAILING`, may have one more job. A tenant may use all of `maxConcurrency`, which
+   * the application has chosen. And jobs that only compute hold no connection.
+   */
+  hasShare(holder: string): boolean {
+    const onlyComputes = this.#instantJobs > 0 && this.#jobs === this.#cycle.jobs;
+    const mayFill = holder !== FAILING && (this.handler.maxConcurrency !== null || onlyComputes);
+    return mayFill || this.#permits.hasRoomForOne(holder);
   }
 
   /** Whether only the end of a running job can make room. */
   get isFull(): boolean {
-    const { connections, runnersMax } = this.#term.deps.options.pool;
-    return this.#jobs >= Math.min(this.handler.maxConcurrency ?? Infinity, connections * runnersMax);
+    return this.#jobs >= this.#capacity;
   }
 
   get hasRoom(): boolean {
@@ -101,26 +111,9 @@ export class Pool {
   }
 
   /** How many records a log's next job should get. */
-  jobSize(log: string): number {
+  get jobSize(): number {
     const { form, maxBatchSize } = this.handler;
-    if (!this.#hasMemoryFor(log)) return 1;
     return form === "batch" ? maxBatchSize : Math.min(maxBatchSize, this.#sliceRecords);
-  }
-
-  fits(job: Job): boolean {
-    return this.#hasMemoryFor(job.log) || bytesOf(job) <= SMALL_BYTES;
-  }
-
-  #hasMemoryFor(log: string): boolean {
-    const own = this.#tenantBytes.get(tenantOf(this.handler.pattern, log)) ?? 0;
-    return this.#bytes <= BYTES_MAX && own <= BYTES_MAX / 2;
-  }
-
-  #addBytes(tenant: string, bytes: number): void {
-    this.#bytes += bytes;
-    const own = (this.#tenantBytes.get(tenant) ?? 0) + bytes;
-    if (own > 0) this.#tenantBytes.set(tenant, own);
-    else this.#tenantBytes.delete(tenant);
   }
 
   #nextRunner(): Runner | null {
@@ -147,23 +140,29 @@ export class Pool {
   }
 
   /** Adds a job to an invocation of this cycle. Without room, the job is declined at once. */
-  submit(job: Job, done: (result: JobResult) => void): void {
+  submit(job: Job, holders: readonly string[], done: (result: JobResult) => void): void {
     const runner = this.#nextRunner();
     if (runner === null) {
       done({ kind: "declined" });
       return;
     }
-    const tenant = tenantOf(this.handler.pattern, job.log);
-    const running = { job, tenant, bytes: bytesOf(job), beganAt: this.#term.deps.now(), done };
+    const permits = this.#permits;
+    permits.take(holders, 1);
+    const releasePermit = (): void => permits.giveBack(holders, 1);
+    const running = { job, releasePermit, beganAt: this.#term.deps.now(), done };
     this.#runners[runner.number] = runner;
     this.#unsent.set(runner, [...(this.#unsent.get(runner) ?? []), running]);
     this.#young.add(running);
     runner.jobs += 1;
     this.#jobs += 1;
-    this.#addBytes(tenant, running.bytes);
     this.#cycle.jobs += 1;
-    this.#cycle.bytes += running.bytes;
+    this.#cycle.bytes += bytesOf(job);
     for (const { count } of job.batches) this.#cycle.records += count;
+  }
+
+  /** Counts a job that was read in vain, so that a cycle does not read a hundred large ones. */
+  skip(job: Job): void {
+    this.#cycle.bytes += bytesOf(job);
   }
 
   /** Sends the invocations of this cycle. */
@@ -207,7 +206,7 @@ export class Pool {
       this.#young.delete(running);
       runner.jobs -= 1;
       this.#jobs -= 1;
-      this.#addBytes(running.tenant, -running.bytes);
+      running.releasePermit();
       if (result.kind === "handled") records += result.next - (running.job.batches[0]?.start ?? 0);
       running.done(result);
     }

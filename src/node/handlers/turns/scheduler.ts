@@ -14,19 +14,13 @@ import { Discovery } from "../cursors/discovery.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { TermContext } from "../term-context.ts";
 import { commitSome, type Finished } from "./commit.ts";
-import { Pool } from "./pool.ts";
+import { FAILING, Pool } from "./pool.ts";
 import { takeTurn } from "./turn.ts";
-import { type Coroutine, type HandlerParts, TurnContext } from "./turn-context.ts";
+import { type Coroutine, type HandlerParts, hasMemory, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
 /** The most turns that begin in one cycle. None begins while this many results wait for a transaction. */
 const TURNS_MAX = 128;
-
-/**
- * Nor does a turn begin while this many bytes wait for a commit. Suppose that a handler copies a backlog of
- * large records faster than the followers store them. Its results would fill the leader's memory.
- */
-const HELD_BYTES_MAX = 16_777_216;
 
 /** The most transactions in flight. Further steps wait and share one, which saves rows but delays callers. */
 const TRANSACTIONS_MAX = 4;
@@ -49,8 +43,6 @@ export class Scheduler implements HandlerParts {
   readonly inDoubt = new Set<string>();
   discovery: Discovery;
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
-  /** What the turns held after they were last resumed. */
-  #heldBytes = 0;
   /** The version of the control that was last applied. */
   #controlVersion: number | null = null;
   /** The last entries of the transactions in flight. */
@@ -77,14 +69,17 @@ export class Scheduler implements HandlerParts {
 
   /** Switches to the declaration from a reloaded module. Turns in flight finish with the old one. */
   redeclare(handler: Declaration): void {
-    this.pool.handler = handler;
+    this.pool.redeclare(handler);
     this.discovery = new Discovery(this.cursors, handler.pattern);
     this.#controlVersion = null;
   }
 
   /** Drops the turns in flight, because a reloaded module no longer has the handler. */
   stop(): void {
-    for (const { item } of this.#turns.keys()) this.cursors.queue.end(item.log, "again", item.lane);
+    for (const turn of this.#turns.keys()) {
+      turn.release();
+      this.cursors.queue.end(turn.item.log, "again", turn.item.workClass);
+    }
   }
 
   get #control() {
@@ -108,22 +103,39 @@ export class Scheduler implements HandlerParts {
   get dueAt(): number {
     if (this.#isBlocked) return Infinity;
     if (this.cursors.fillsTransaction || this.discovery.isWaiting) return 0;
-    if (this.discovery.hasNext || this.cursors.queue.next(this.pool.shares, !this.pool.isFull) !== null)
-      return 0;
+    if (this.discovery.hasNext || this.#firstAdmitted(!this.pool.isFull) !== null) return 0;
     let first = Math.min(this.cursors.queue.dueAt, this.discovery.dueAt);
     for (const { dueAt } of this.#turns.keys()) first = Math.min(first, dueAt);
     return first < PARKED.until ? first : Infinity;
   }
 
-  get #nextLog(): string | null {
-    return this.term.subrequestsLeft > 0
-      ? this.cursors.queue.next(this.pool.shares, this.pool.hasRoom)
-      : null;
+  /**
+   * The first ready log whose tenant has room. A new outbox needs no runner. It must not wait for other logs'
+   * jobs, which may take minutes.
+   */
+  #firstAdmitted(hasRunner: boolean): string | null {
+    const { pool, cursors } = this;
+    return cursors.queue.next({
+      admitsClass: (workClass) =>
+        workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.hasShare(FAILING))),
+      admitsLog: (log, { workClass, tenant }) => {
+        if (workClass === "outputs") return true;
+        const bytes = cursors.loaded.get(log)?.wantedBytes ?? 0;
+        return pool.hasShare(tenant) && hasMemory(this, tenant, bytes);
+      },
+    });
   }
 
-  get #mayBegin(): boolean {
+  /** The log whose turn may begin now, if any. */
+  get #nextLog(): string | null {
     const mustSave = this.finished.size >= TURNS_MAX || this.cursors.fillsTransaction;
-    return !mustSave && this.#heldBytes < HELD_BYTES_MAX && this.#nextLog !== null;
+    return mustSave || this.term.subrequestsLeft <= 0 ? null : this.#firstAdmitted(this.pool.hasRoom);
+  }
+
+  /** Whether `run` could do more immediately. */
+  get hasMore(): boolean {
+    const hasDue = this.#isLoadingDue && this.discovery.dueAt === 0;
+    return this.discovery.hasNext || hasDue || this.#nextLog !== null;
   }
 
   /** Releases the retries that are due. */
@@ -133,20 +145,18 @@ export class Scheduler implements HandlerParts {
   }
 
   /**
-   * Does a bounded part of the work, and returns whether more can be done immediately. With `isAwaited`, it
+   * Does a bounded part of the work, and returns whether the handler may begin turns. With `isAwaited`, it
    * stores each change at once.
    */
   run(isAwaited: boolean): boolean {
     this.#logBlock();
     if (this.#isBlocked) return false;
     for (const [turn, coroutine] of this.#turns) this.#resume(turn, coroutine);
-    this.#heldBytes = [...this.#turns.keys()].reduce((sum, { heldBytes }) => sum + heldBytes, 0);
     const hasControl = this.#followControl() && this.discovery.adoptPattern();
     if (hasControl) this.#beginTurns();
     this.pool.flush();
     this.#save(isAwaited);
-    const hasDue = this.#isLoadingDue && this.discovery.dueAt === 0;
-    return hasControl && (this.discovery.hasNext || hasDue || this.#mayBegin);
+    return hasControl;
   }
 
   /** A developer who renames a handler looks at the terminal, and would only see that nothing runs. */
@@ -162,8 +172,9 @@ export class Scheduler implements HandlerParts {
     discovery.step();
     this.#isLoadingDue &&= discovery.dueAt === 0;
     if (this.#isLoadingDue) discovery.loadDue();
-    for (let begun = 0; begun < TURNS_MAX && this.#mayBegin; ) {
-      const log = this.#nextLog ?? "";
+    for (let begun = 0; begun < TURNS_MAX; ) {
+      const log = this.#nextLog;
+      if (log === null) break;
       // During a pause, a log simply stays in the list of unread logs, which costs no write.
       if (this.#control.isPaused && cursors.unread.has(log)) cursors.queue.remove(log);
       else {
@@ -171,9 +182,10 @@ export class Scheduler implements HandlerParts {
         begun += 1;
       }
     }
-    const isEmpty = cursors.queue.next(this.pool.shares) === null;
+    if (this.#suspected === null) return;
+    const isEmpty = this.#firstAdmitted(true) === null;
     const hasCaughtUp = !discovery.hasNext && !this.#isLoadingDue && isEmpty;
-    if (hasCaughtUp || this.#suspected?.size === IN_DOUBT_MAX) this.#suspected = null;
+    if (hasCaughtUp || this.#suspected.size === IN_DOUBT_MAX) this.#suspected = null;
   }
 
   #begin(log: string): void {
@@ -197,13 +209,14 @@ export class Scheduler implements HandlerParts {
     const { done, value: end } = coroutine.next();
     if (done) {
       this.#turns.delete(turn);
+      turn.release();
       this.#end(turn.item, end);
     } else this.#turns.set(turn, coroutine);
   }
 
   #end(item: LoadedCursor, end: TurnEnd): void {
     const { cursors } = this;
-    cursors.queue.end(item.log, end, item.lane);
+    cursors.queue.end(item.log, end, item.workClass);
     const state = cursors.queue.stateOf(item.log);
     if (state === null) cursors.release(item);
     else if (!cursors.fits(item)) cursors.unload(item);

@@ -12,16 +12,19 @@ import {
   type Job,
   type JobResult,
 } from "../../../core/handlers/invocation.ts";
+import { tenantOf } from "../../../core/handlers/pattern.ts";
 import { hasWork } from "../../../core/handlers/plan.ts";
 import type { HandlerSource } from "../../../core/handlers/position.ts";
 import { isOnlyCursor, type JobEffects, type ResultContext } from "../../../core/handlers/results.ts";
 import type { Cursor } from "../../../core/handlers/state.ts";
+import { BATCH_BYTES_MAX } from "../../../core/log/limits.ts";
+import { costMs } from "../../../isolate/rate-limiter.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { HandlerDeps } from "../stored/metadata.ts";
 import type { TermContext } from "../term-context.ts";
 import { type Finished, weightOf } from "./commit.ts";
-import { bytesOf, type Pool } from "./pool.ts";
+import { bytesOf, FAILING, type Pool } from "./pool.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
 export type Coroutine<T> = Generator<void, T, void>;
@@ -43,6 +46,23 @@ const SHORT_CALL_MS = 2_000;
 /** The share of `maxBatchSize` that a log may have handled without a write. A crash repeats these records. */
 const UNSAVED_SHARE = 0.1;
 
+/** Who is charged for the memory of a job. */
+const holdersOf = ({ name }: Declaration, tenant: string) => [`handler ${name}`, tenant];
+
+/** A job is small if there is room for this many of its size, and for the largest outputs of one. */
+const SMALL_JOBS = 32;
+
+/**
+ * Whether a tenant may begin a job of this size. Suppose that hanging jobs hold a handler's whole share, and
+ * that share shrinks because another handler hangs too. The small jobs of other tenants must still go on.
+ */
+export function hasMemory({ term: { memory }, pool }: HandlerParts, tenant: string, bytes: number): boolean {
+  return (
+    memory.hasRoom(tenant, SMALL_JOBS * bytes + BATCH_BYTES_MAX) ||
+    memory.hasRoom(holdersOf(pool.handler, tenant), bytes)
+  );
+}
+
 /** What the steps of one turn share. */
 export class TurnContext {
   readonly term: TermContext;
@@ -51,12 +71,13 @@ export class TurnContext {
   readonly pool: Pool;
   readonly handler: Declaration;
   readonly item: LoadedCursor;
-  /** About how much memory its job and its effects take, once the pool no longer counts them. */
-  heldBytes = 0;
   /** The log's committed end when the turn began. `item.tail` moves on while a job runs. */
   tailAtStart = 0;
   readonly #parts: HandlerParts;
   readonly #generation: number;
+  readonly #tenant: string;
+  /** What its job and its effects have of `TermContext.memory`. */
+  #heldBytes = 0;
   /** The calls in flight. `beganAt` is on Raft's clock, and `endsAt` is in ms since the epoch. */
   #calls: { readonly beganAt: number; readonly endsAt: number } | null = null;
 
@@ -69,6 +90,7 @@ export class TurnContext {
     this.item = item;
     this.#parts = parts;
     this.#generation = item.generation;
+    this.#tenant = tenantOf(parts.cursors.queue.pattern, item.log);
   }
 
   /** The time until which the shard may sleep, or 0 if it must stay awake. */
@@ -107,7 +129,7 @@ export class TurnContext {
     const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
     const holdsUpLog = () => hasWork(effects.cursor, item.tail) || cursors.expectsCall(item.log);
     const step = { item, decide: () => rule(item.cursor), hasResults, holdsUpLog, at: this.deps.now() };
-    this.heldBytes += weightOf(effects);
+    this.#hold(weightOf(effects));
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
     if (!mayGoOn) yield* this.committed(item.savedAt);
@@ -162,13 +184,49 @@ export class TurnContext {
       yield* this.#confirmed();
       return { kind: "declined" };
     }
+    const bytes = bytesOf(job);
+    if (!hasMemory(this.#parts, this.#tenant, bytes)) {
+      this.item.wantedBytes = bytes;
+      this.pool.skip(job);
+      return { kind: "declined" };
+    }
+    this.#hold(bytes);
     const results: JobResult[] = [];
-    this.pool.submit(job, (result) => results.push(result));
+    const holders = this.item.workClass === "retries" ? [this.#tenant, FAILING] : [this.#tenant];
+    this.pool.submit(job, holders, (result) => results.push(result));
     yield* this.until(() => results.length > 0, invocationMs(this.handler));
-    this.heldBytes += bytesOf(job);
     const result = results[0] ?? { kind: "lost" };
     while (result.kind === "handled" && !this.term.store.versions.record(result.version)) yield;
     return result;
+  }
+
+  /**
+   * Charges the log's tenant for the state that its runs have copied. One small append can cause seconds of
+   * that. Beyond its quota the turn waits in line with the tenant's requests, so neither starves the other.
+   */
+  *pay(copiedBytes: number): Coroutine<void> {
+    const { limiter } = this.deps;
+    const ms = copiedBytes * costMs.byteOfState;
+    const tenant = ms > costMs.request ? limiter.ownerOf(this.item.log) : "";
+    if (tenant === "") return;
+    if (!limiter.mustWait(tenant)) return limiter.charge(tenant, ms);
+    let isPaid = false;
+    limiter.wait(tenant, () => {
+      limiter.charge(tenant, ms);
+      isPaid = true;
+      this.term.resume();
+    });
+    while (!isPaid) yield;
+  }
+
+  #hold(bytes: number): void {
+    this.#heldBytes += bytes;
+    this.term.memory.take(holdersOf(this.handler, this.#tenant), bytes);
+  }
+
+  /** Call this once, when the turn has ended or is dropped. */
+  release(): void {
+    this.term.memory.giveBack(holdersOf(this.handler, this.#tenant), this.#heldBytes);
   }
 
   /** Waits for calls that end within `timeoutMs`, and that then resume the term. */

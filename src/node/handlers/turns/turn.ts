@@ -6,7 +6,7 @@
  * - Only committed records reach a handler.
  * - A log gets no job while it has an outbox, which keeps its outputs in order.
  */
-import type { Job } from "../../../core/handlers/invocation.ts";
+import { detached, type Job } from "../../../core/handlers/invocation.ts";
 import { type Letter, letterId, letterPrefix, timerIdIn } from "../../../core/handlers/letters.ts";
 import { nextStep, type PlannedStep, secretOf, unlessResumed } from "../../../core/handlers/plan.ts";
 import { type HandlerSource, isReadable } from "../../../core/handlers/position.ts";
@@ -65,6 +65,7 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
   item.readAt = deps.storage.appliedIndex;
   item.tail = source === null ? 0 : committedTail(turn, source);
   turn.tailAtStart = item.tail;
+  item.wantedBytes = 0;
   if (source === null) return "idle";
   try {
     const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
@@ -145,10 +146,9 @@ const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
 function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
   const { item, deps, pool } = turn;
   const { position } = item.cursor;
-  const count = Math.min(until - position, pool.jobSize(item.log));
-  const job = nextJob(turn, source, readRecords(turn, position, count));
+  const count = Math.min(until - position, pool.jobSize);
+  const job = detached(nextJob(turn, source, readRecords(turn, position, count)));
   item.waitingSince = job.batches[0]?.timestamp ?? null;
-  if (!pool.fits(job)) return later(turn, 1_000);
   const beganAt = deps.now();
   const result = yield* turn.run(job);
   if (result.kind === "declined") return null;
@@ -165,6 +165,7 @@ function* invoke(turn: TurnContext, source: HandlerSource, until: number): Corou
     // A full shard still accepts new positions, so that a backlog can be handled and then trimmed.
     return isOnlyCursor(effects) || hasSpace(turn) ? effects : postponed(FULL);
   });
+  if (result.kind === "handled") yield* turn.pay(result.copiedBytes ?? 0);
   return null;
 }
 

@@ -1,10 +1,10 @@
 /**
  * Decides which log a handler works on next, like the work queue of a Kubernetes controller. Ready logs are
- * in lanes, which are served round-robin: fresh records, backlogs, retries and new outboxes. Within a lane,
- * tenants take turns. So a new record waits neither behind all backlogs, nor behind another tenant's logs.
+ * in classes, which are served round-robin: calls, fresh records, backlogs, retries and new outboxes. Within
+ * a class, tenants take turns. So a call waits neither behind a burst of timers, nor behind another tenant.
  *
  * Invariants:
- * - Each log in the queue is either in one lane, or active, or waiting. So it has at most one turn at a time,
+ * - Each log in the queue is either in one class, or active, or waiting. So it has at most one turn at a time,
  *   which keeps its records in order.
  * - A log that changes during its turn gets another one, because the turn may have missed the change.
  */
@@ -14,32 +14,37 @@ import type { Delay } from "../../../core/handlers/state.ts";
 import { isInForce } from "../../../core/log/metadata.ts";
 import { FairQueue } from "./fair-queue.ts";
 
-export type Lane = "fresh" | "backlog" | "retries" | "outputs";
+export type WorkClass = "calls" | "fresh" | "backlog" | "retries" | "outputs";
 
 /** What a log needs after its turn: nothing, another turn, or a delay. */
 export type TurnEnd = "idle" | "again" | Delay;
 
-/** The most turns at once for failing logs, and for one tenant. Their calls may hang and block the others. */
-export interface Shares {
-  readonly retries: number;
-  readonly tenant: number;
+/** Says which ready logs can get what their turns need. The others keep their places. */
+export interface Admission {
+  admitsClass(workClass: WorkClass): boolean;
+  admitsLog(log: string, place: Place): boolean;
 }
 
-interface Place {
-  readonly lane: Lane;
+export interface Place {
+  readonly workClass: WorkClass;
   readonly tenant: string;
 }
+
+const isUnread = (workClass: WorkClass): boolean => workClass === "fresh" || workClass === "backlog";
 
 export class WorkQueue {
   /** The pattern that says which tenant a log belongs to. */
   pattern = "";
-  /** The ready logs by lane. The lane that was served last is moved to the end. */
-  readonly #lanes = new Map<Lane, FairQueue>();
+  /** The ready logs by class. The class that was served last is moved to the end. */
+  readonly #classes = new Map<WorkClass, FairQueue>();
   readonly #ready = new Map<string, Place>();
-  readonly #active = new Map<string, Place & { hasChanged: boolean }>();
+  readonly #active = new Map<string, { hasChanged: boolean }>();
   readonly #waiting = new Map<string, Delay>();
-  readonly #activeByTenant = new Map<string, number>();
-  #activeRetries = 0;
+  readonly #hasCallers: (log: string) => boolean;
+
+  constructor(hasCallers: (log: string) => boolean) {
+    this.#hasCallers = hasCallers;
+  }
 
   get size(): number {
     return this.#ready.size + this.#active.size + this.#waiting.size;
@@ -56,67 +61,63 @@ export class WorkQueue {
   }
 
   /** Gives a log a turn, because something about it has changed. */
-  add(log: string, lane: Lane): void {
+  add(log: string, asked: WorkClass): void {
     const active = this.#active.get(log);
     if (active !== undefined) active.hasChanged = true;
     if (active !== undefined || this.#ready.has(log)) return;
+    const workClass = isUnread(asked) && this.#hasCallers(log) ? "calls" : asked;
     const tenant = tenantOf(this.pattern, log);
-    const logs = this.#lanes.get(lane) ?? new FairQueue();
+    const logs = this.#classes.get(workClass) ?? new FairQueue();
     logs.add(tenant, log);
-    this.#lanes.set(lane, logs);
+    this.#classes.set(workClass, logs);
     this.#waiting.delete(log);
-    this.#ready.set(log, { lane, tenant });
+    this.#ready.set(log, { workClass, tenant });
   }
 
-  /** Removes a log that is not active. Its lane and its tenant go to the end of their lines. */
+  /** Call this when a caller begins to wait for a log. */
+  promote(log: string): void {
+    const place = this.#ready.get(log);
+    if (place === undefined || !isUnread(place.workClass)) return;
+    this.#ready.delete(log);
+    this.#classes.get(place.workClass)?.remove(place.tenant, log);
+    this.add(log, "calls");
+  }
+
+  /** Removes a log that is not active. Its class and its tenant go to the end of their lines. */
   remove(log: string): void {
     this.#waiting.delete(log);
     const place = this.#ready.get(log);
-    const logs = place && this.#lanes.get(place.lane);
+    const logs = place && this.#classes.get(place.workClass);
     if (!place || !logs) return;
     this.#ready.delete(log);
     logs.remove(place.tenant, log);
-    this.#lanes.delete(place.lane);
-    this.#lanes.set(place.lane, logs);
+    this.#classes.delete(place.workClass);
+    this.#classes.set(place.workClass, logs);
   }
 
-  /**
-   * The log whose turn is next, or null if none may begin. A new outbox needs no runner. It must not wait for
-   * other logs' jobs, which may take minutes.
-   */
-  next(shares: Shares, hasRunner = true): string | null {
-    for (const [lane, logs] of this.#lanes) {
-      if (lane !== "outputs" && !hasRunner) continue;
-      if (lane === "retries" && this.#activeRetries >= shares.retries) continue;
+  /** The log whose turn is next, or null if none may begin. */
+  next(admission: Admission): string | null {
+    for (const [workClass, logs] of this.#classes) {
+      if (logs.size === 0 || !admission.admitsClass(workClass)) continue;
       for (const [tenant, log] of logs.heads())
-        if ((this.#activeByTenant.get(tenant) ?? 0) < shares.tenant) return log;
+        if (admission.admitsLog(log, { workClass, tenant })) return log;
     }
     return null;
   }
 
   begin(log: string): void {
-    const place = this.#ready.get(log);
-    if (place === undefined) return;
+    if (!this.#ready.has(log)) return;
     this.remove(log);
-    this.#active.set(log, { ...place, hasChanged: false });
-    this.#count(place, 1);
+    this.#active.set(log, { hasChanged: false });
   }
 
-  /** `lane` is where the log goes if it needs another turn now. */
-  end(log: string, end: TurnEnd, lane: Lane): void {
+  /** `workClass` is where the log goes if it needs another turn now. */
+  end(log: string, end: TurnEnd, workClass: WorkClass): void {
     const active = this.#active.get(log);
     if (active === undefined) return;
     this.#active.delete(log);
-    this.#count(active, -1);
-    if (active.hasChanged || end === "again") this.add(log, lane);
+    if (active.hasChanged || end === "again") this.add(log, workClass);
     else if (end !== "idle") this.#waiting.set(log, end);
-  }
-
-  #count({ lane, tenant }: Place, change: number): void {
-    if (lane === "retries") this.#activeRetries += change;
-    const count = (this.#activeByTenant.get(tenant) ?? 0) + change;
-    if (count > 0) this.#activeByTenant.set(tenant, count);
-    else this.#activeByTenant.delete(tenant);
   }
 
   /** Queues the logs whose delay has ended. `now` is in ms since the epoch. */

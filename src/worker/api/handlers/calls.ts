@@ -7,7 +7,7 @@ import { handles } from "../../../core/handlers/plan.ts";
 import type { AppendOutcome } from "../../../core/log/outcome.ts";
 import { appendCommand } from "../../../core/log/state.ts";
 import { declarations, type WorkerDeclaration } from "../../../isolate/declarations.ts";
-import { deadlockIn } from "../../../isolate/running-handler.ts";
+import { whyNotCall } from "../../../isolate/running-handler.ts";
 import { allows, type Grant } from "../../../protocol/auth/grant.ts";
 import { mediaTypes } from "../../../protocol/http/media-type.ts";
 import { idempotencyKey, logName, naturalParameter } from "../../../protocol/http/parameters.ts";
@@ -51,7 +51,7 @@ export const callHandler = route({
     "not-found",
     "call-failed",
     "call-pending",
-    "call-deadlock",
+    "nested-call",
     "result-gone",
     "invalid-value",
     "log-closed",
@@ -88,8 +88,8 @@ export const callHandler = route({
     const { handler, log } = params;
     const declaration = findDeclaration("call", params, grant);
     const isHandled = !(declaration instanceof ProblemError);
-    const deadlock = deadlockIn(handler, log);
-    if (deadlock !== null) throw new ProblemError("call-deadlock", deadlock);
+    const nesting = whyNotCall();
+    if (nesting !== null) throw new ProblemError("nested-call", nesting);
     const id = headers["idempotency-key"] ?? sortedId();
     const batch = await callBatch(c.req.raw, handler, isHandled ? declaration.schema : undefined);
     // Suppose that a deposit is applied, its answer is lost, and a stricter schema is deployed. If the repeat

@@ -289,7 +289,7 @@ describe("a call is applied once, and answered within three seconds,", () => {
   });
 });
 
-test("a handler can call other logs and handlers, but not itself in its own log", async () => {
+test("a handler's own calls are refused and store nothing, unlike those that others make meanwhile", async () => {
   const relay = other(async ({ json }: HandlerRecord): Promise<unknown> => {
     await app.io(100);
     return Array.isArray(json) ? client.handler(json[0]).call(json[1], { json: 7 }) : json;
@@ -297,9 +297,12 @@ test("a handler can call other logs and handlers, but not itself in its own log"
   const { app, client } = await setUp({}, relay);
   const call = (json: unknown) => client.handler("other").call("in/a", { json });
   const meanwhile = app.io(50).then(() => call(0));
-  expect(await Promise.all([call(["other", "in/b"]), meanwhile])).toEqual([7, 0]);
-  expect(await call(["bill", "in/a"])).toBe(7);
-  const error = await call(["other", "in/a"]).catch(String);
-  for (const kind of ["call-failed", "call-deadlock"]) expect(error).toContain(kind);
-  expect(app.read("in/a")).toHaveLength(5);
+  for (const target of [
+    ["other", "in/b"],
+    ["bill", "in/a"],
+    ["other", "in/a"],
+  ])
+    expect(await call(target).catch(String)).toMatch(/call-failed.+nested-call/s);
+  expect(await meanwhile).toBe(0);
+  expect([app.read("in/a").length, app.read("in/b").length]).toEqual([4, 0]);
 });

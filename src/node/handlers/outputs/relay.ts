@@ -42,8 +42,8 @@ interface Term {
   readonly resume: () => void;
 }
 
-/** Sends the outputs and timers of all handlers to other shards, for one term. */
-export class Courier {
+/** The outboxes' message relay: sends all handlers' outputs and timers to other shards, for one term. */
+export class Relay {
   readonly #term: Term;
   readonly #inFlight = new Map<number, { count: number; bytes: number }>();
 

@@ -1,0 +1,140 @@
+/** What one tenant's jobs and timers may take from the others. */
+import { describe, expect, it } from "vitest";
+import { SLICE_STATE_BYTES } from "../../../src/core/handlers/invocation.ts";
+import { TENANTS_LOG } from "../../../src/core/log/limits.ts";
+import { encodeLimits, noLimits, type TenantLimits } from "../../../src/core/log/metadata.ts";
+import { createCommand } from "../../../src/core/log/state.ts";
+import { define } from "../../../src/runner/definition.ts";
+import { range } from "../../core/handlers/records.ts";
+import { doing } from "../splitting.ts";
+import { appending, deployed, HandlerApp, minuteMs } from "./handler-app.ts";
+import { calling } from "./ledger.ts";
+
+const logs = "in/*/*";
+const megabyte = "x".repeat(1_000_000);
+
+const runsOf = ({ calls }: HandlerApp, prefix: string) => calls.filter(({ log }) => log.startsWith(prefix));
+
+describe("jobs that hang", () => {
+  it.each([
+    ["memory", megabyte, deployed.pool],
+    ["runners", "", { ...deployed.pool, runnersMax: 2 }],
+  ])("for two tenants leave %s for a third, and all run in the end", async (_, value, pool) => {
+    const app = new HandlerApp({ nodes: 1, options: { pool } });
+    await app.deploy({ logs }, (_, { log }) => log !== "in/cy/0" && app.io(20_000), null);
+    for (const tenant of ["ann", "bob"]) {
+      for (const at of range(0, 9)) app.append(`in/${tenant}/${at}`, value);
+      await app.pass(2_000);
+    }
+    app.append("in/cy/0", value);
+    await app.pass(100);
+    expect(runsOf(app, "in/cy/")).toHaveLength(1);
+    await app.untilIdle(3 * minuteMs);
+    expect(app.calls).toHaveLength(19);
+  });
+
+  it("in several handlers share one budget of memory, and leave room for a newcomer in each", async () => {
+    const app = new HandlerApp({ nodes: 1 });
+    const names = ["a", "b", "c", "d"];
+    const run = () => app.io(20_000);
+    await app.deployAll(names.map((name) => define(name, { logs }, { form: "record", run })));
+    for (const at of range(0, 10)) app.append(`in/${at}/0`, megabyte);
+    await app.pass(5_000);
+    const jobs = app.invocations.flatMap(({ handler, jobs }) => jobs.map(() => handler));
+    expect(jobs.length).toBeLessThan(20);
+    expect(new Set(jobs)).toEqual(new Set(names));
+    const { length } = app.invocations;
+    app.append("in/new/0", "x".repeat(10_000));
+    await app.pass(100);
+    expect(app.invocations).toHaveLength(length + names.length);
+  });
+});
+
+it("runs with a large state come a few at a time on a frozen clock, and within their tenant's quota", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  const notes = "x".repeat(110_000);
+  await app.deploy({ logs, state: { notes } } as object, () => {}, null);
+  app.append("other", 0);
+  app.ask({ ...doing(appending("in/ann/0", range(0, 200))), tenant: "in/ann/" });
+  await app.pass(2_000);
+  // A run counts as 10 ms, and a tenant gets a quarter of the time.
+  expect(app.calls.length).toBeLessThan(100);
+  await app.untilIdle();
+  expect(app.seqs).toEqual(range(0, 200));
+  expect(app.invocations.length).toBeGreaterThanOrEqual(200 / Math.ceil(SLICE_STATE_BYTES / notes.length));
+});
+
+it.each([
+  ["fit into the queue", deployed.discovery],
+  ["overflow it", { ...deployed.discovery, keysMax: 20, queuedMax: 300 }],
+])("a call overtakes the logs of a burst, if they %s", async (_, discovery) => {
+  const app = new HandlerApp({ nodes: 1, options: { discovery } });
+  await app.deploy({}, () => app.computes(30), null);
+  app.fill(range(0, 500));
+  await app.pass(500);
+  const answers = app.cluster.send(1, calling("in/z", 1, "id"));
+  await app.pass(1_000);
+  expect(answers).toMatchObject([{ call: { status: "returned" } }]);
+});
+
+describe("timers", () => {
+  /** A record of "more" sets two timers with "more". A number sets that many, each with its own number. */
+  function deploy(pattern: string): Promise<HandlerApp> {
+    const discovery = { ...deployed.discovery, timersMax: 40 };
+    return new HandlerApp({ nodes: 1, options: { discovery } }).deploy(
+      { logs: pattern },
+      ({ json, seq }, { log, emit }) => {
+        const values = typeof json === "number" ? range(0, json).map(String) : [];
+        // Timers with the same time would be one append.
+        for (const [at, value] of (json === "more" ? [json, json] : values).entries())
+          emit(log, { json: value }, { delay: 100 + 2 * seq + at });
+      },
+      null,
+    );
+  }
+
+  function limitAnn(app: HandlerApp, limits: Partial<TenantLimits>): void {
+    app.ask(doing(createCommand(TENANTS_LOG)));
+    const value = encodeLimits({ ...noLimits, ...limits });
+    app.do({ kind: "metadata", name: TENANTS_LOG, key: "in/ann/", value, expectedVersion: null });
+  }
+
+  it.each([logs, "**"])(
+    "that multiply keep to their tenant's rate, and delay nobody in %s",
+    async (pattern) => {
+      const app = await deploy(pattern);
+      limitAnn(app, { appendsPerSecond: 20 });
+      app.append("in/ann/0", "more");
+      await app.until(() => app.calls.length > 200);
+      expect(app.now - (app.calls[0]?.at ?? 0)).toBeGreaterThan(9_000);
+      expect(app.ask({ ...doing(appending("in/ann/1", [0])), tenant: "in/ann/" }).kind).toBe("outcome");
+      app.append("in/bob/0", 1);
+      await app.pass(1_000);
+      expect(app.read("in/bob/0")).toEqual([1, "0"]);
+    },
+  );
+
+  it("that multiply stop at their tenant's bytes, let the shard sleep, and go on with a higher limit", async () => {
+    const app = await deploy(logs);
+    limitAnn(app, { bytes: 30_000 });
+    app.append("in/ann/0", "more");
+    await app.pass(5_000);
+    await app.untilAsleep();
+    const { length } = app.calls;
+    await app.pass(minuteMs);
+    expect(app.calls).toHaveLength(length);
+    limitAnn(app, { bytes: 150_000 });
+    await app.pass(1_000);
+    expect(app.calls.length).toBeGreaterThan(length);
+  });
+
+  it("that were passed over keep their order, also when the limits change", async () => {
+    const app = await deploy(logs);
+    limitAnn(app, { appendsPerSecond: 20 });
+    app.append("in/ann/0", 200);
+    await app.pass(3_000);
+    limitAnn(app, {});
+    await app.untilIdle();
+    expect(app.read("in/ann/0").slice(1)).toEqual(range(0, 200).map(String));
+  });
+});
