@@ -81,6 +81,7 @@ export class WaitingReaders {
     const term = leader?.status?.currentTerm;
     if (leader === undefined) return false;
     const followers = members.filter((machine) => machine !== leader);
+    const copies = this.#copies;
     const early = isEarly ? followers.map((machine) => this.#read(machine, { at: "tail" })) : [];
     const record = this.#ground.histories.newRecords(1)[0] as number;
     const append = this.#append(leader, record);
@@ -100,6 +101,8 @@ export class WaitingReaders {
     until(() => readers.every(({ answer }) => answer !== null));
     if (!leader.leads || leader.status?.currentTerm !== term || readers.some(hadNoRoom)) return false;
     const { network, disk, options } = this.#ground.world.plan;
+    // A log that keeps only one row for its members leaves the slower follower behind at each checkpoint.
+    if (options.store.catchUpMax.rows === 1 && this.#copies > copies) return false;
     const { trips, syncs } = isEarly ? notifiedBound : askedBound;
     // A ping that is shorter than a round trip can fail without a fault. The follower then ignores its leader
     // briefly (decision 31).
@@ -107,6 +110,10 @@ export class WaitingReaders {
     const boundMs = trips * network.latencyMsMax + syncs * disk.syncMsMax + ignoredMs;
     for (const reader of readers) this.#judge(reader, record, append.at, boundMs);
     return true;
+  }
+
+  get #copies(): number {
+    return this.#ground.world.coverage.counts.get("reached: a copy was received") ?? 0;
   }
 
   /** Waits for the record at `from`. */
