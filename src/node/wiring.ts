@@ -15,6 +15,7 @@ import { Load } from "./requests/load.ts";
 import { RequestQueue } from "./requests/overload.ts";
 import { Quotas } from "./requests/quotas.ts";
 import { RecentRequests } from "./requests/recent-requests.ts";
+import { RoundTrips } from "./requests/round-trips.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
 import { SharedCycles } from "./shared-cycles.ts";
 import { Splitter } from "./splits/splitter.ts";
@@ -97,7 +98,8 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     detector,
     hints,
   );
-  const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks];
+  const roundTrips = new RoundTrips(node);
+  const tasks: readonly BackgroundTask[] = [handlers, ...background.tasks, roundTrips];
   const serving = { ...node, load: new Load(options), waiting: new Waiting(node) };
   return {
     ...serving,
@@ -113,6 +115,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     replica,
     readers: new WaitingReaders(serving),
     detector,
+    roundTrips,
     queue: new RequestQueue(),
     recent: new RecentRequests(),
     /** The appends that are waiting to be coalesced at the end of the current cycle. */

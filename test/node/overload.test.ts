@@ -66,6 +66,21 @@ test.each([
   expect(behind(append(), count, ms).send(append())).toEqual([]);
 });
 
+test.each([
+  ["few requests wait for it, as a longer distance", 5, []],
+  ["many requests wait for it, as its own queue", 40, shed],
+])("a leader takes a slow answer, if %s", (_, count, expected) => {
+  const leader = behind(append(), 1, 0);
+  sendMany(leader, append(), count);
+  leader.flush();
+  leader.pass(420);
+  leader.acknowledge();
+  sendMany(leader, append(), 40);
+  leader.flush();
+  leader.pass(700);
+  expect(leader.send(append())).toEqual(expected);
+});
+
 test("a leader sheds nothing because of the appends that it lost in an earlier term", () => {
   const leader = leading();
   const prevIndex = leader.node.status()?.lastIndex ?? 0;

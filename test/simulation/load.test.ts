@@ -47,6 +47,12 @@ test("at three times its capacity a leader stays, serves 70 % of it, and refuses
   expect(recoveryMs).toBeLessThanOrEqual(5_000);
 });
 
+test("with a follower down and the round trips tripled, 80 requests a second are all served", async () => {
+  const { requests, refusals, failures } = await play("detour");
+  expect(requests).toBeGreaterThan(700);
+  expect({ refusals, failures }).toEqual({ refusals: 0, failures: 0 });
+});
+
 test.each([
   { hasEnded: false, expected: ["timer", "finally"] },
   { hasEnded: true, expected: [] },

@@ -8,20 +8,13 @@
 // wait for a majority, which includes the time that the followers' answers spend in that queue. Like CoDel
 // (RFC 8289), it sheds by that delay, and so needs no estimate of its capacity.
 
-import { votersIn } from "../../core/raft/configuration.ts";
-import { distanceBetween } from "../../protocol/platform/regions.ts";
 import type { Request } from "../../protocol/transport/requests.ts";
 import type { NodeDeps } from "../host.ts";
+import { BACKLOG_MIN, type RoundTrips } from "./round-trips.ts";
 import type { RequestBacklog, Waiting } from "./waiting.ts";
-
-/** With fewer requests than this, a delay is not their fault, and shedding would not shorten it. */
-const BACKLOG_MIN = 32;
 
 /** The most requests in one cycle. Raft's messages never wait for more than these. */
 const CYCLE_REQUESTS_MAX = 128;
-
-/** Converts a `distance` to a round trip. It gives 140 ms from California to London. */
-const ROUND_TRIP_MS_PER_DISTANCE = 210;
 
 /** The admitted requests that wait for a cycle, oldest first. */
 export class RequestQueue {
@@ -41,9 +34,10 @@ export class RequestQueue {
   }
 }
 
-interface Deps extends Pick<NodeDeps, "raft" | "identity" | "options" | "now"> {
+interface Deps extends Pick<NodeDeps, "raft" | "now"> {
   readonly queue: RequestQueue;
   readonly waiting: Waiting;
+  readonly roundTrips: RoundTrips;
 }
 
 /** Whether to refuse a request because this node leads, and is behind with the requests that it has. */
@@ -56,7 +50,7 @@ export function mustShed(deps: Deps, request: Request): boolean {
   const ageOf = ({ since = now }: RequestBacklog): number => now - since;
   // A read can take two round trips, because it first waits for the round that is in flight.
   const delayMs = ageOf(queued) + Math.max(ageOf(writes), ageOf(reads) / 2);
-  return delayMs > longestRoundTripMs(deps) + deps.options.queueDelayMsMax;
+  return delayMs > deps.roundTrips.delayMsMax;
 }
 
 /**
@@ -68,12 +62,4 @@ function isSheddable(request: Request): boolean {
     return request.consistency === "linearizable" && request.query.kind !== "pull";
   if (request.kind === "read-index") return request.asker !== undefined;
   return request.kind === "command" || request.kind === "commands" || request.kind === "state";
-}
-
-/** An estimate for the farthest voter, because every commit waits for it when the nearest one is down. */
-function longestRoundTripMs({ raft, identity }: Deps): number {
-  const distances = votersIn(raft.state.configuration).map(({ region }) =>
-    distanceBetween(region, identity.region),
-  );
-  return ROUND_TRIP_MS_PER_DISTANCE * Math.max(0, ...distances.filter(Number.isFinite));
 }

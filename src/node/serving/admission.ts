@@ -12,7 +12,7 @@ import { awaitTurn, failure, type MemberRequest } from "./context.ts";
 import { type ServeDeps, serve } from "./serve.ts";
 import { withConsistency } from "./serve-query.ts";
 
-type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "identity">;
+type Deps = ServeDeps & Pick<MemberDeps, "load" | "alarm" | "queue" | "enqueue" | "roundTrips">;
 
 /** Admits or refuses a request. Returns a function that cancels it when the caller disconnects. */
 export function admit(
@@ -34,6 +34,7 @@ export function admit(
   const request = withConsistency(asked, raft.state);
   const reply = replyTo(deps, request, answer);
   const measured = deps.counters.arrived(request, reply);
+  deps.roundTrips.arrived();
   const refusal = refusalOf(deps, request);
   if (refusal !== null) {
     // A refusal runs no cycle. If every request is refused, nothing else would notice a lost alarm.

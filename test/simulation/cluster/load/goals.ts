@@ -59,6 +59,7 @@ export function figuresOf({ capacity, faultMs }: Scenario, observed: Observation
     callsPerRequest: calls / during.length,
     /** The appends that were acknowledged during the fault, as a fraction of the capacity. */
     goodput: acknowledged.filter(({ endedAt }) => isInFault(endedAt)).length / ((capacity * faultMs) / 1_000),
+    refusals: withOutcome(during, "refused").length,
     /** The median time of the refusals during the fault. */
     refusalMs: percentileMs(withOutcome(during, "refused"), 0.5),
     /** The requests during the fault that failed without `Retry-After`. */

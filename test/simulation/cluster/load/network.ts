@@ -9,10 +9,12 @@ import { ClusterNetwork, usualWayMs } from "../network.ts";
 /** Whether calls into and out of a lost region fail quickly, or hang until it is back. */
 export type OutageMode = "fail" | "hang";
 
-/** A steady network between nodes of a limited capacity. Its only fault is an outage of regions. */
+/** A steady network between nodes of a limited capacity. Regions can be lost, or become far. */
 export class LoadNetwork extends ClusterNetwork {
   /** The requests that Workers have sent to nodes. */
   workerCalls = 0;
+  /** The factor for the delays between nodes. */
+  detour = 1;
   readonly #world: SplitWorld;
   readonly #capacity: number;
   readonly #lost = new Map<Machine | null, OutageMode>();
@@ -30,6 +32,7 @@ export class LoadNetwork extends ClusterNetwork {
 
   endOutage(): void {
     this.#lost.clear();
+    this.detour = 1;
     for (const resume of this.#hanging.splice(0)) resume();
   }
 
@@ -62,8 +65,9 @@ export class LoadNetwork extends ClusterNetwork {
 
   protected override travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
     const { scheduler, random } = this.#world;
+    const wayMs = usualWayMs(from, to) * (from && to ? this.detour : 1);
     if (this.#outageBetween(from, to) === "hang") this.#hanging.push(() => this.travel(from, to, arrive));
-    else scheduler.after(usualWayMs(from, to) + random.float(), () => deliver(to?.thread ?? null, arrive));
+    else scheduler.after(wayMs + random.float(), () => deliver(to?.thread ?? null, arrive));
   }
 
   #outageBetween(from: Machine | null, to: Machine | null): OutageMode | undefined {

@@ -13,8 +13,11 @@ export interface Scenario {
   readonly cancelled: number;
   /** How long the clients retry on top of the Worker. */
   readonly retryForMs: number;
-  /** A burst raises the load to three times the capacity. The other faults are outages of these regions. */
-  readonly fault: "burst" | "leader" | "leader and follower" | "followers";
+  /**
+   * A burst raises the load to three times the capacity. In a detour, the nearest follower is lost and the
+   * round trips triple. The other faults are outages of these regions.
+   */
+  readonly fault: "burst" | "detour" | "leader" | "leader and follower" | "followers";
   readonly faultMs: number;
   readonly mode: OutageMode;
   /** Whether the load pauses during the outage, apart from a single append. */
@@ -42,6 +45,7 @@ export const scenarios = {
   "outage-cancelled": { ...outage, capacity: 150, perSecond: 30, cancelled: 0.5, mode: "hang" },
   "outage-lone": { ...outage, perSecond: 5, faultMs: 12_000, isLone: true },
   "outage-lone-hang": { ...outage, perSecond: 5, faultMs: 12_000, isLone: true, mode: "hang" },
+  detour: { ...outage, perSecond: 80, fault: "detour", faultMs: 10_000 },
   burst,
   "burst-many": { ...burst, isolates: producers.length },
 } satisfies Record<string, Scenario>;

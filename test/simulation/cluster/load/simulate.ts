@@ -15,6 +15,7 @@ import type { Run } from "../../summary.ts";
 import { sceneOf } from "../application.ts";
 import { Edge } from "../edge.ts";
 import { simulateGlobals } from "../globals.ts";
+import { usualWayMs } from "../network.ts";
 import { drawClusterPlan } from "../plan.ts";
 import { checkGoals, type Figures, figuresOf, goals, type Observations, timelineOf } from "./goals.ts";
 import { LoadNetwork } from "./network.ts";
@@ -112,15 +113,20 @@ async function runFault(world: SplitWorld, network: LoadNetwork, traffic: Traffi
   const { fault, faultMs, mode, capacity, perSecond, isLone } = scenario;
   const leaders = network.machines.filter(isLeader);
   const followers = network.machines.filter((one) => !isLeader(one));
+  const wayMs = (to: Machine): number => usualWayMs(leaders[0] ?? null, to);
   const lost = {
     leader: leaders,
     followers,
+    detour: followers.toSorted((a, b) => wayMs(a) - wayMs(b)).slice(0, 1),
     "leader and follower": [...leaders, world.random.pick(followers)],
   };
-  world.coverage.count(`load: ${fault === "burst" ? "a burst" : `an outage of ${fault}`}`);
+  world.coverage.count(
+    `load: ${fault === "burst" || fault === "detour" ? `a ${fault}` : `an outage of ${fault}`}`,
+  );
   world.say(() => `the fault begins: ${JSON.stringify(scenario)}`);
   if (fault === "burst") world.spawn(traffic.send(3 * capacity - perSecond, faultMs, 0));
   else network.beginOutage(lost[fault], mode);
+  if (fault === "detour") network.detour = 3;
   if (isLone) traffic.append(0, ordersLog(0), "id");
   await (isLone ? world.sleep(faultMs) : traffic.send(perSecond, faultMs, reads));
   network.endOutage();
