@@ -3,13 +3,21 @@
  * view, so that one need not wait for the commit of the one before.
  */
 
+import type { LogId } from "../../core/log/types.ts";
+import type { Incarnation } from "../../core/log/view.ts";
 import type { KeyValue, MapView } from "../../core/map/keys.ts";
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Entry, toIndex } from "../../core/raft/types.ts";
 import { applyEntry } from "../../core/state-machine/apply.ts";
+import { MapReads } from "../../core/state-machine/reads.ts";
+import { schema } from "../../core/state-machine/schema.ts";
+import type { TypedKey } from "../../core/state-machine/typed-keys.ts";
 import type { Store } from "../store/store.ts";
 
 type AppliedLog = Pick<Store, "log" | "appliedIndex">;
+
+/** Enough for the logs of two full cycles. */
+const DECODED_MAX = 512;
 
 /**
  * It lasts for one term as leader. A leader never removes an entry from its log (paper figure 3), so nothing
@@ -19,6 +27,7 @@ export class LatestMap implements MapView {
   readonly #store: AppliedLog;
   #entries: Entry[] = [];
   #changes: Memtable;
+  readonly #decoded = new Map<string, unknown>();
 
   /** Begins with all entries that the store's log has. */
   constructor(committed: MapView, store: AppliedLog) {
@@ -30,7 +39,11 @@ export class LatestMap implements MapView {
 
   /** Call this for each new entry, before the next read. It need not be written yet. */
   add(entry: Entry): void {
-    for (const change of applyEntry(entry)) this.#changes.apply(change);
+    for (const change of applyEntry(entry)) {
+      this.#changes.apply(change);
+      if (change.kind === "delete-range") this.#decoded.clear();
+      else this.#decoded.delete(change.key);
+    }
     this.#entries.push(entry);
   }
 
@@ -44,6 +57,16 @@ export class LatestMap implements MapView {
     for (const entry of uncommitted) this.add(entry);
   }
 
+  /** Like `typed.get`, with a cache. The value must hold no bytes, which would keep their page in memory. */
+  decoded<Value>(typed: TypedKey<Value>): Value | null {
+    const known = this.#decoded.get(typed.key);
+    if (known !== undefined) return known as Value | null;
+    if (this.#decoded.size >= DECODED_MAX) this.#decoded.clear();
+    const value = typed.get(this);
+    this.#decoded.set(typed.key, value);
+    return value;
+  }
+
   get(key: string): Uint8Array | null {
     return this.#changes.get(key);
   }
@@ -52,3 +75,28 @@ export class LatestMap implements MapView {
     return this.#changes.scan(from, until);
   }
 }
+
+/** A leader looks up a log about a dozen times for one call, so it decodes that log's state only once. */
+export class LatestReads extends MapReads {
+  readonly #current: () => LatestMap;
+
+  constructor(current: () => LatestMap) {
+    super(following(current));
+    this.#current = current;
+  }
+
+  override incarnation(name: string): Incarnation | null {
+    const log = this.#current().decoded(schema.names().at(name));
+    return log === null ? null : this.incarnationOf(log);
+  }
+
+  override incarnationOf(log: LogId): Incarnation | null {
+    return this.#current().decoded(schema.incarnation(log));
+  }
+}
+
+/** A view of whichever map `current` returns. */
+export const following = (current: () => MapView): MapView => ({
+  get: (key) => current().get(key),
+  scan: (from, until) => current().scan(from, until),
+});

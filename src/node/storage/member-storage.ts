@@ -20,14 +20,14 @@ import { EntryEffects } from "../../core/state-machine/effects.ts";
 import { MapReads } from "../../core/state-machine/reads.ts";
 import { firstEntries } from "../store/chunks.ts";
 import type { RaftStore, Write } from "../store/raft-store.ts";
-import { LatestMap } from "./latest.ts";
+import { following, LatestMap, LatestReads } from "./latest.ts";
 import type { Storage } from "./storage.ts";
 
 export class MemberStorage implements LogReader {
   /** The state as of `readableIndex`, which must not be null. */
   readonly committed = new MapReads(following(() => this.#committedMap));
   /** The state after the last entry, committed or not. The node must be `isComplete`, as a leader is. */
-  readonly latest = new MapReads(following(() => this.#latestMap));
+  readonly latest: MapReads = new LatestReads(() => this.#latestMap);
   readonly store: RaftStore;
   /** How often it has written for Raft. */
   writes = 0;
@@ -160,7 +160,7 @@ export class MemberStorage implements LogReader {
     return map;
   }
 
-  get #latestMap(): MapView {
+  get #latestMap(): LatestMap {
     if (this.#latest !== null) return this.#latest;
     const { baseMap } = this.store;
     invariant(baseMap !== null, "a part of a copy is read");
@@ -174,9 +174,3 @@ export class MemberStorage implements LogReader {
 export function onlyAppends({ hardState, sleep, truncateFrom, copy, append }: Persist): boolean {
   return append.length > 0 && !hardState && !truncateFrom && !copy && (sleep === null || sleep === "awake");
 }
-
-/** A view of whichever map `current` returns. */
-const following = (current: () => MapView): MapView => ({
-  get: (key) => current().get(key),
-  scan: (from, until) => current().scan(from, until),
-});

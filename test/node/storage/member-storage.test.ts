@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { createCommand } from "../../../src/core/log/state.ts";
 import { createEntry } from "../../../src/core/raft/messages.ts";
 import { type Entry, toIndex } from "../../../src/core/raft/types.ts";
+import { keyRanges } from "../../../src/core/state-machine/schema.ts";
 import { defaultStoreOptions } from "../../../src/core/store-options.ts";
 import { MemberStorage } from "../../../src/node/storage/member-storage.ts";
 import { Storage } from "../../../src/node/storage/storage.ts";
@@ -53,6 +54,17 @@ test("the latest view has a queued entry, and loses a truncated one", () => {
   expect(names()).toEqual([undefined, "b"]);
   storage.commit(toIndex(1));
   expect(names()).toEqual(["b", "b"]);
+});
+
+test("the latest view decodes a log once, until an entry changes it", () => {
+  const storage = open();
+  expect(storage.latest.incarnation("a")).toBeNull();
+  storage.append(persist({ append: [command(1, madeLog("a", 0, 1))] }));
+  expect(storage.latest.incarnation("a")).toMatchObject({ id: 1 });
+  expect(storage.latest.incarnation("a")).toBe(storage.latest.incarnationOf(toIndex(1)));
+  const derived = [{ kind: "delete-range", ...keyRanges.logs } as const];
+  storage.append(persist({ append: [command(2, { ...madeLog("b", 0, 1), derived })] }));
+  expect(storage.latest.incarnationOf(toIndex(1))).toBeNull();
 });
 
 test("a leader sends and applies large entries without reading them back", () => {
