@@ -122,10 +122,8 @@ export class Connection {
 
   url(path: string, query: QueryParameters = {}): string {
     const given = Object.entries(query).filter(([, value]) => value !== undefined);
-    const search = new URLSearchParams(
-      Object.fromEntries(given.map(([name, value]) => [name, String(value)])),
-    ).toString();
-    return this.#requireRoot() + (path.startsWith("/") ? path : `/v1/${path}`) + (search && `?${search}`);
+    const search = given.length === 0 ? "" : `?${new URLSearchParams(given as [string, string][])}`;
+    return this.#requireRoot() + (path.startsWith("/") ? path : `/v1/${path}`) + search;
   }
 
   /** Sends a `request`, and returns its parsed JSON, or undefined if the body is empty. */
@@ -253,7 +251,12 @@ export class Connection {
     let result: { readonly value: T } | AttemptFailure;
     try {
       const timeoutMs = ATTEMPT_MS + serverMsOf(call) + body.length / UPLOAD_RATE;
-      answer = await fetchBuffered((ended) => this.send(call, request, ended), timeoutMs, signal);
+      answer = await fetchBuffered(
+        (ended) => this.send(call, request, ended),
+        timeoutMs,
+        body !== "",
+        signal,
+      );
       this.saw(Number(answer.headers.get("Timberline-Index")) || 0);
       result = answer.ok ? { value: read(answer) } : failureIn(answer);
     } catch (error) {

@@ -132,10 +132,13 @@ const SILENCE_MS = 15_000;
 /**
  * Sends a request and reads the whole response. It must begin within `timeoutMs`, but may then take any time
  * as long as data keeps arriving. Rejects on a timeout or a network error, or with the signal's reason.
+ *
+ * A response that `isShort` must also end within `timeoutMs`. It is read at once, which costs much less.
  */
 export async function fetchBuffered(
   send: (signal: AbortSignal) => Promise<Response>,
   timeoutMs: number,
+  isShort: boolean,
   signal?: AbortSignal,
 ): Promise<BufferedResponse> {
   const late = new AbortController();
@@ -143,9 +146,11 @@ export async function fetchBuffered(
   const release = signal && whenAborted(signal, () => late.abort(signal.reason));
   let timer = setTimeout(timeOut, timeoutMs);
   try {
-    const { ok, status, headers, body } = await send(late.signal);
+    const response = await send(late.signal);
+    const { ok, status, headers } = response;
+    if (isShort) return { ok, status, headers, text: await unlessAborted(response.text(), late.signal) };
     let text = "";
-    for await (const piece of piecesOf(body, late.signal)) {
+    for await (const piece of piecesOf(response.body, late.signal)) {
       text += piece;
       clearTimeout(timer);
       timer = setTimeout(timeOut, SILENCE_MS);

@@ -1,7 +1,8 @@
 // The lowest layer of routing: one call to one node, with no retries. Each answer, or the lack of one,
 // updates what the isolate knows about members, shards and silent nodes.
 
-import { distance } from "../protocol/platform/regions.ts";
+import { isDistant } from "../isolate/time.ts";
+import { distance, type GeoLocation } from "../protocol/platform/regions.ts";
 import type { AnswerOf } from "../protocol/transport/answers.ts";
 import type { Answer, Failure, NodeAddress, Request } from "../protocol/transport/requests.ts";
 import { TransportError } from "../protocol/transport/transport-error.ts";
@@ -10,6 +11,7 @@ import { hedgeMsOf, type SilentNodes } from "./hedging.ts";
 import type { LeaderHints, Target } from "./leader-hints.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import type { MembershipCache } from "./membership-cache.ts";
+import type { NearestMember } from "./nearest-member.ts";
 import type { Shard } from "./shard.ts";
 import { fetchNodeStatus, nodesSeenBy, tryBootstrapRecord } from "./shard-status.ts";
 import type { Traffic, TrafficClass } from "./throttle.ts";
@@ -30,6 +32,7 @@ export interface RoutingState {
   readonly membership: MembershipCache;
   readonly hints: LeaderHints;
   readonly silent: SilentNodes;
+  readonly nearest: NearestMember;
   /** By the name of the shard. */
   readonly traffic: Map<string, Traffic>;
 }
@@ -205,6 +208,13 @@ export class NodeCalls {
    */
   takeStatusCheck(): boolean {
     return this.state.silent.takeStatusCheck(this.present, this.state.world.now());
+  }
+
+  /** Where an append comes from, or null if that is not known. */
+  locate(): GeoLocation | null {
+    const { location, env } = this.call;
+    if (location !== null || !env.mount?.isOwn || !isDistant(env)) return location;
+    return this.state.nearest.locate(this.present.members, (node) => this.probe(node));
   }
 
   /** The members by distance from the client. If its location is unknown, the leader comes first. */

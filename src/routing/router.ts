@@ -24,6 +24,7 @@ import { Attempts, failureProblem } from "./attempts.ts";
 import { SilentNodes } from "./hedging.ts";
 import { LeaderHints } from "./leader-hints.ts";
 import type { MembershipCache } from "./membership-cache.ts";
+import { NearestMember } from "./nearest-member.ts";
 import { lostAnswer, NodeCalls, type RoutingState, trafficClassOf } from "./node-calls.ts";
 import { checkStatus } from "./recovery.ts";
 import type { Shard } from "./shard.ts";
@@ -41,7 +42,8 @@ export class Router {
 
   constructor(world: World, membership: MembershipCache) {
     const silent = new SilentNodes();
-    this.#state = { world, membership, silent, hints: new LeaderHints(silent), traffic: new Map() };
+    const hints = new LeaderHints(silent);
+    this.#state = { world, membership, silent, hints, nearest: new NearestMember(), traffic: new Map() };
   }
 
   /**

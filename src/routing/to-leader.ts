@@ -207,12 +207,13 @@ export class LeaderCall<R extends RoutedRequest> {
     if (request.kind !== "command" || request.command.kind !== "append") return null;
     // A result comes from the leader, so a follower would only add a hop.
     if (request.call !== undefined) return null;
-    const { location } = this.#calls.call;
-    if (location === null || this.#identity !== null || !this.#isKnownLeader(target)) return null;
+    if (this.#identity !== null || !this.#isKnownLeader(target)) return null;
     // A shortcut saves time, but takes two calls. A shard that is behind is short of calls.
     if (this.#calls.traffic.limit.isInForce) return null;
     const { silent, hints, world } = this.#calls.state;
     const { members } = this.#calls.present;
+    const location = members.length === 1 || members.length > 3 ? null : this.#calls.locate();
+    if (location === null) return null;
     const leader = target.node;
     const followers = members.filter((one) => one.id !== leader.id && !silent.isSuspect(one));
     const toLeader = ({ region }: NodeAddress): number => distanceBetween(region, leader.region);
@@ -220,7 +221,7 @@ export class LeaderCall<R extends RoutedRequest> {
     const [best] = followers.toSorted((a, b) => through(a) - through(b));
     // On the direct path, the append travels to the leader, which then waits for its nearest follower.
     const direct = distance(leader.region, location) + Math.min(...followers.map(toLeader));
-    if (members.length > 3 || best === undefined || !(through(best) < direct)) return null;
+    if (best === undefined || !(through(best) < direct)) return null;
     this.#identity = { id: crypto.randomUUID() };
     if (!needsWindow(request.command)) return best;
     const window = hints.window(this.#calls.present, world.now());

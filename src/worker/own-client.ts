@@ -4,6 +4,7 @@ import { countOutage } from "../isolate/outages.ts";
 import { everything } from "../protocol/auth/grant.ts";
 import type { Env } from "../protocol/platform/env.ts";
 import { createApp } from "./api/app.ts";
+import { ownRequest } from "./http/body.ts";
 import type { LazyApp } from "./http/lazy-app.ts";
 import { api } from "./isolate-api.ts";
 
@@ -16,12 +17,12 @@ const clientApp = createApp(api);
  */
 export const client: Timberline = new Timberline({
   url: "https://timberline",
-  fetch: (url, init) => serveOwn(new Request(url, init), ownEnv as unknown as Env),
+  fetch: (url, init) => serveOwn(ownRequest(url, init), ownEnv as unknown as Env),
   onAttempt: countOutage,
 });
 
 /** Serves a request from the Worker's own code, with all permissions. */
 export async function serveOwn(request: Request, env: Env, app: LazyApp = clientApp): Promise<Response> {
-  const mount = { prefix: "", authorize: async () => everything };
+  const mount = { prefix: "", isOwn: true, authorize: async () => everything };
   return app.fetch(request, { ...env, mount }, { exports, waitUntil } as ExecutionContext);
 }

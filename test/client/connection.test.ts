@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { afterEach, describe, expect, it, vi } from "vitest";
 import { OutcomeUnknownError, TimberlineError } from "../../src/client/errors.ts";
+import { fetchBuffered } from "../../src/client/failure.ts";
 import type { Log } from "../../src/client/log.ts";
 import type { TimberlineOptions } from "../../src/client/options.ts";
 import { pause } from "../../src/client/pause.ts";
@@ -402,3 +403,8 @@ describe("a request", () => {
 
 const numberIn = (headers: Headers): string =>
   ["Id", "Epoch", "Seq"].map((part) => headers.get(`Producer-${part}`)).join();
+
+it("a short response whose body stalls times out, even if `fetch` ignores the signal", async () => {
+  const stalled = async () => new Response(new ReadableStream());
+  await expect(fetchBuffered(stalled, 1, true)).rejects.toThrow("no answer in time");
+});

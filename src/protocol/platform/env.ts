@@ -30,6 +30,8 @@ export function prefixOf({ mount }: Env): string {
 interface Mount {
   /** The mount path, such as `/log`. It is empty at the root. */
   readonly prefix: string;
+  /** Whether the request comes from the Worker's own code. */
+  readonly isOwn?: boolean;
   /** The request's path after the prefix. Defaults to the whole path. */
   readonly path?: string;
   /** The site's own login, which replaces signed tokens. Returns null for an unknown caller. */

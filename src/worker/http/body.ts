@@ -13,6 +13,18 @@ export const BODY_TIMEOUT_MS = 30_000;
 /** How many small chunks a body may have: enough for a batch that is written line by line. */
 const SMALL_CHUNKS_MAX = 4_096;
 
+const utf8 = new TextEncoder();
+const ownBodies = new WeakMap<Request, Uint8Array>();
+
+/** A request that never leaves this isolate. Its text goes straight to `readBody`, without a stream. */
+export function ownRequest(url: string, init: RequestInit): Request {
+  const { method = "GET", headers = {}, body } = init;
+  if (typeof body !== "string") return new Request(url, init);
+  const request = new Request(url, { method, headers });
+  ownBodies.set(request, utf8.encode(body));
+  return request;
+}
+
 /**
  * Reads the whole body, up to `bytesMax`. Throws the problems `too-large`, `body-timeout`,
  * `unsupported-media-type` (a compressed body), `too-many-requests` (its tenant has no room for it), and
@@ -24,9 +36,11 @@ export async function readBody(request: Request, bytesMax: number): Promise<Uint
   if (encoding !== null && encoding.toLowerCase() !== "identity") {
     throw new ProblemError("unsupported-media-type", "Compressed bodies are not accepted.");
   }
-  const declared = headers.get("Content-Length");
+  const own = ownBodies.get(request);
+  const declared = own?.length ?? headers.get("Content-Length");
   if (Number(declared) > bytesMax) throw tooLarge(bytesMax);
-  const body = await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax));
+  const body =
+    own ?? (await inTime(isReadAtOnce(request) ? readAtOnce(request) : readAsItArrives(request, bytesMax)));
   if (declared !== null && body.length !== Number(declared)) throw cutOff();
   // Count two more copies, which exist while the request waits for a node: the batch, and the encoded call.
   if (body.length > SMALL_BYTES) workingSets.get(request)?.add(2 * Math.min(body.length, BATCH_BYTES_MAX));
@@ -137,6 +151,6 @@ export async function dropRestOf(request: Request): Promise<void> {
 export function hasUnreadBody(request: Request): boolean {
   const { method } = request;
   // Reads have no body. Waiting for one would only keep the response in memory.
-  if (method === "GET" || method === "HEAD") return false;
+  if (method === "GET" || method === "HEAD" || ownBodies.has(request)) return false;
   return !(request.bodyUsed && isReadAtOnce(request));
 }
