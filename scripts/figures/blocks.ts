@@ -41,6 +41,7 @@ export const blocks: Readonly<Record<string, (figures: Figures) => readonly stri
   handlers,
   logs,
   state,
+  accounts,
   bill,
   memory,
 };
@@ -205,6 +206,11 @@ function state({ state: part }: Figures): readonly string[] {
     table(["three nodes, callers beside the leader", "measured"], rows),
     measuredText(withDistances, part),
   ];
+}
+
+function accounts({ accounts: part }: Figures): readonly string[] {
+  const rows = part.rows.map(({ what, measured }) => [what, `${Number(measured?.toPrecision(2))}`]);
+  return [table(["1,000 accounts", "measured"], rows), measuredText(withDistances, part)];
 }
 
 const rates = { shop: ORDERS_PER_SECOND, tenth: ORDERS_PER_SECOND / 10 };

@@ -1,5 +1,6 @@
 import { type Choice, withYardsticks } from "../bench/choice.ts";
 import { compare } from "../bench/compare.ts";
+import { measureAccounts } from "../bench/handlers/accounts.ts";
 import { measureIdleLogs } from "../bench/handlers/idle-logs.ts";
 import { storageDirectory } from "../bench/machine.ts";
 import { measureMemory } from "../bench/memory.ts";
@@ -35,6 +36,7 @@ export const parts = {
   handlers: measureHandlers,
   logs: measureManyLogs,
   state: measureState,
+  accounts: async () => ({ rows: await measureAccounts(false) }),
   reference: measureReference,
   bills: async () => ({ shop: await workIn("shop"), tenth: await workIn("tenth") }),
   idle: async () => (await measureIdleLogs(false))[0],

@@ -1,3 +1,4 @@
+import { measureAccounts } from "./accounts.ts";
 import { measureBacklogs } from "./backlog.ts";
 import { measureBills } from "./bill.ts";
 import { measureIdleLogs } from "./idle-logs.ts";
@@ -18,6 +19,7 @@ export const handlerGoals = {
   "wide-backlog": measureWideBacklog,
   "bad-logs": measureBadLogs,
   calls: measureCalls,
+  accounts: measureAccounts,
   "call-outages": measureCallOutages,
   timers: measureTimers,
   ...neighborGoals,

@@ -12,7 +12,7 @@ import type { Row } from "../regions/row.ts";
 import { median } from "../statistics.ts";
 import { atLeast, atMost, inParallel, withShop } from "./shop.ts";
 
-const entryPoint = fileURLToPath(new URL("../worker/ledger.ts", import.meta.url));
+export const entryPoint = fileURLToPath(new URL("../worker/ledger.ts", import.meta.url));
 
 /** The client is beside the leader. */
 type Measure = (client: Client, cluster: DistantCluster) => Promise<Row>;

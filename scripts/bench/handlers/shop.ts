@@ -86,11 +86,15 @@ export async function untilRecord(log: Log, seq: number): Promise<void> {
   throw new Error(`${log.name} ended before its record ${seq}.`);
 }
 
-/** Runs `count` actions, with 64 callers that each wait for one before they start the next. */
-export async function inParallel(count: number, action: (at: number) => Promise<unknown>): Promise<void> {
+/** Runs `count` actions, with callers that each wait for one before they start the next. */
+export async function inParallel(
+  count: number,
+  action: (at: number) => Promise<unknown>,
+  callers = 64,
+): Promise<void> {
   let next = 0;
   const caller = async (): Promise<void> => {
     while (next < count) await action(next++);
   };
-  await Promise.all(Array.from({ length: 64 }, caller));
+  await Promise.all(Array.from({ length: callers }, caller));
 }

@@ -4,7 +4,9 @@ import { handle, timberline } from "../../../src/index.ts";
 
 export { TimberlineCache, TimberlineNode, TimberlineRunner } from "../../../src/index.ts";
 
-handle("ledger", { logs: "accounts/*", schema: z.int(), state: { balance: 0 } }, ({ json }, { state }) => {
+const accounts = { logs: "accounts/*", schema: z.int(), state: { balance: 0 } };
+
+const ledger = handle("ledger", accounts, ({ json }, { state }) => {
   if (state.balance + json < 0) return null;
   state.balance += json;
   return state.balance;
@@ -23,5 +25,13 @@ handle("reminding", { logs: "deadlines", schema: z.int() }, ({ json: at }, { emi
   emit("reminders", { json: at }, { at });
 });
 
+const api = timberline({ basePath: "/" });
+
 // biome-ignore lint/style/noDefaultExport: the entry point of a Worker is its default export.
-export default timberline();
+export default {
+  async fetch(request: Request, env: Cloudflare.Env, ctx: ExecutionContext): Promise<Response> {
+    const { pathname } = new URL(request.url);
+    if (!pathname.startsWith("/accounts/")) return api.fetch(request, env, ctx);
+    return Response.json(await ledger.call(pathname.slice(1), { json: await request.json<number>() }));
+  },
+};
