@@ -163,10 +163,10 @@ export class RateLimiter {
   }
 }
 
-/** A tenant, or several holders that each count the same permits, such as a tenant and a handler. */
-export type Holders = string | readonly string[];
+/** A tenant, and optionally where it uses the permits. Each of them counts the same permits. */
+export type Holders = string | readonly [tenant: string, handler: string, ...logs: string[]];
 
-const listOf = (holders: Holders): readonly string[] => (typeof holders === "string" ? [holders] : holders);
+const listOf = (holders: Holders) => (typeof holders === "string" ? ([holders] as const) : holders);
 
 /**
  * Permits (for requests, sockets, runners or bytes) that are shared by one rule: nobody takes more than they
@@ -174,8 +174,9 @@ const listOf = (holders: Holders): readonly string[] => (typeof holders === "str
  * of the rest. Switches share their buffers this way (Choudhury and Hahne, "Dynamic queue length
  * thresholds", 1998).
  *
- * With several holders, the rule applies to their sum. Suppose that a tenant's jobs hang in one handler. They
- * stop at a third. That leaves room for the handler's other tenants, and for the tenant's other handlers.
+ * Suppose that the jobs of a thousand tenants hang in one handler. So what that handler holds must stay free
+ * too, for the others. It counts only up to an eighth of the pool. Otherwise two tenants could close a
+ * handler to all the rest.
  */
 export class PermitPool {
   readonly #size: number;
@@ -202,7 +203,11 @@ export class PermitPool {
 
   /** Whether the holders may take this much more. */
   hasRoom(holders: Holders, amount: number): boolean {
-    return listOf(holders).reduce((sum, one) => sum + this.heldBy(one) + amount, amount) <= this.free;
+    const [tenant, handler, ...logs] = listOf(holders);
+    let toLeave = this.heldBy(tenant) + amount;
+    if (handler !== undefined) toLeave += Math.min(this.heldBy(handler) + amount, this.#size / 8);
+    for (const log of logs) toLeave += this.heldBy(log) + amount;
+    return toLeave <= this.free - amount;
   }
 
   /** The rule for things that can't be divided. It gives the last one to a newcomer. */

@@ -3,6 +3,9 @@
  *
  * No timer fires while code computes, or goes from one resolved promise to the next. So a run that is still
  * open when a timer without a delay fires is waiting. All the runs before it share that one timer.
+ *
+ * I/O that ends before the timer fires goes unnoticed. If such runs use up the subrequests, their job ends
+ * early, and the record is not blamed.
  */
 
 import type { After } from "../isolate/time.ts";

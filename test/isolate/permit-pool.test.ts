@@ -16,10 +16,18 @@ test("each tenant that takes all it can leaves as much for the next", () => {
 });
 
 test("a tenant in one handler leaves room for its other handlers, and for the handler's other tenants", () => {
-  const pool = new PermitPool(270);
-  expect(fill(pool, ["ann", "mail"])).toBe(180);
-  expect(fill(pool, ["bob", "mail"])).toBe(60);
+  const pool = new PermitPool(480);
+  expect(fill(pool, ["ann", "mail"])).toBe(420);
   expect(fill(pool, ["ann", "bill"])).toBe(40);
+  expect(fill(pool, ["bob", "mail"])).toBe(190);
+  expect(fill(pool, ["bob", "bill"])).toBe(26);
+  expect(fill(pool, ["cy", "mail"])).toBe(82);
+});
+
+test("any number of tenants in one handler leave an eighth to the other handlers", () => {
+  const pool = new PermitPool(480);
+  for (let tenant = 0; tenant < 100; tenant += 1) fill(pool, [`${tenant}`, "mail"]);
+  expect(pool.free).toBeGreaterThanOrEqual(120);
 });
 
 test("what is given back is shared anew, until greedy tenants hold the same", () => {

@@ -27,10 +27,10 @@ const SOON_MS = 1_000;
 const SOON_MS_MAX = 120_000;
 
 /**
- * What the jobs of one handler may hold. A runner in the same isolate has a copy of each, and the function
+ * What the jobs of one tenant may hold. A runner in the same isolate has a copy of each, and the function
  * a parsed one, so they take three times as much.
  */
-const JOB_MEMORY_BYTES = 10_485_760;
+const JOB_MEMORY_BYTES = 8_388_608;
 
 /** All that a leader does for handlers, for the length of its term. */
 export class HandlerTerm implements TermContext {

@@ -90,7 +90,8 @@ export class Quotas implements BackgroundTask {
    */
   admitTimer(tenant: string, now: number): boolean {
     const quotas = this.storedFor(tenant);
-    return quotas.every((quota) => this.#count(quota, tenant)) && this.#takeAppend(quotas, now, 0.5);
+    const isCounted = quotas.every((quota) => this.#count(quota, tenant));
+    return isCounted && !this.isFull(tenant) && this.#takeAppend(quotas, now, 0.5);
   }
 
   /** Whether a tenant is known to be beyond a stored limit on its bytes. */

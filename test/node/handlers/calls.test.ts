@@ -125,7 +125,7 @@ describe.each([
 
   it("leave room for appends, reads, and the calls of other handlers and tenants", async () => {
     const app = await paused();
-    expect(await flood(app, (at) => `in/${at}`)).toBe(6);
+    expect(await flood(app, (at) => `in/${at}`)).toBe(8);
     const other = { ...calling("mail/0", "1".padEnd(9_700), "0"), call: { handler: "mail", waitMs: 10 } };
     expect(app.cluster.ask(node, other).kind).toBe("outcome");
     expect(app.cluster.ask(node, doing(appending("other", ["x".repeat(70_000)]))).kind).toBe("outcome");
@@ -137,7 +137,7 @@ describe.each([
     const app = await paused();
     expect(await flood(app, () => "in/a")).toBe(5);
     expect(app.read("in/a")).toHaveLength(5);
-    expect(await flood(app, () => "in/b")).toBe(1);
+    expect(await flood(app, () => "in/b")).toBe(2);
     await app.pass(11_000);
     expect(await flood(app, () => "in/a")).toBe(5);
   });

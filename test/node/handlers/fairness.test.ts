@@ -33,6 +33,20 @@ describe("jobs that hang", () => {
     expect(app.calls).toHaveLength(19);
   });
 
+  it("with many medium records leave room for a larger one, and for their tenant's tiny ones", async () => {
+    const app = new HandlerApp({ nodes: 1 });
+    await app.deploy({ logs }, (_, { log }) => !log.endsWith("healthy") && app.io(25_000), null);
+    for (const tenant of ["ann", "bob"]) {
+      for (const at of range(0, 250)) app.append(`in/${tenant}/${at}`, "x".repeat(30_000));
+      await app.pass(3_000);
+    }
+    app.append("in/cy/healthy", "x".repeat(110_000));
+    app.ask(doing(appending("in/bob/healthy", Array(50).fill("x".repeat(100)))));
+    await app.pass(3_000);
+    expect(runsOf(app, "in/cy/healthy")).toHaveLength(1);
+    expect(runsOf(app, "in/bob/healthy")).toHaveLength(50);
+  });
+
   it("in several handlers share one budget of memory, and leave room for a newcomer in each", async () => {
     const app = new HandlerApp({ nodes: 1 });
     const names = ["a", "b", "c", "d"];
@@ -41,13 +55,43 @@ describe("jobs that hang", () => {
     for (const at of range(0, 10)) app.append(`in/${at}/0`, megabyte);
     await app.pass(5_000);
     const jobs = app.invocations.flatMap(({ handler, jobs }) => jobs.map(() => handler));
-    expect(jobs.length).toBeLessThan(20);
+    expect(jobs.length).toBeLessThan(16);
     expect(new Set(jobs)).toEqual(new Set(names));
     const { length } = app.invocations;
-    app.append("in/new/0", "x".repeat(10_000));
+    app.append("in/new/0", "x".repeat(1_000));
     await app.pass(100);
     expect(app.invocations).toHaveLength(length + names.length);
   });
+});
+
+it("a job that waits for memory is not overtaken by a stream of smaller ones", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  await app.deploy({}, () => app.io(5_000), null);
+  for (const at of range(0, 140)) {
+    app.append(`in/${at}`, at === 70 ? megabyte : "x".repeat(250_000));
+    await app.pass(50);
+  }
+  await app.untilIdle();
+  expect(app.calls.findIndex(({ log }) => log === "in/70")).toBeLessThan(100);
+});
+
+it("a tenant can't multiply its quota by having many large states", async () => {
+  const app = new HandlerApp({ nodes: 1 });
+  const notes = "x".repeat(110_000);
+  await app.deploy(
+    { logs, state: {} } as object,
+    (_, { state }) => Object.assign(state ?? {}, { notes }),
+    null,
+  );
+  for (const at of range(0, 40)) app.append(`in/ann/${at}`, 0);
+  await app.untilIdle();
+  app.operate({ kind: "pause", at: app.now });
+  for (const at of range(0, 40))
+    app.ask({ ...doing(appending(`in/ann/${at}`, range(0, 10))), tenant: "in/ann/" });
+  app.operate({ kind: "resume", at: app.now });
+  await app.pass(1_000);
+  expect(app.calls.length).toBeGreaterThan(40);
+  expect(app.calls.length).toBeLessThan(200);
 });
 
 it("runs with a large state come a few at a time on a frozen clock, and within their tenant's quota", async () => {
@@ -126,6 +170,24 @@ describe("timers", () => {
     limitAnn(app, { bytes: 150_000 });
     await app.pass(1_000);
     expect(app.calls.length).toBeGreaterThan(length);
+  });
+
+  it("of a full tenant hold up nobody, let the shard sleep, and fire in order once it frees space", async () => {
+    const app = await deploy(logs);
+    app.append("in/ann/large", megabyte);
+    limitAnn(app, { bytes: 900_000, appendsPerSecond: 20 });
+    for (const at of range(0, 50)) app.append(`in/ann/${at}`, 2);
+    await app.pass(1_000);
+    app.append("in/bob/0", 1);
+    await app.pass(1_000);
+    expect(app.read("in/bob/0")).toEqual([1, "0"]);
+    await app.untilAsleep();
+    app.restart();
+    await app.pass(60 * minuteMs);
+    expect(app.read("in/ann/0")).toEqual([2]);
+    app.do({ kind: "delete", name: "in/ann/large" });
+    await app.pass(8_000);
+    for (const at of range(0, 50)) expect(app.read(`in/ann/${at}`)).toEqual([2, "0", "1"]);
   });
 
   it("that were passed over keep their order, also when the limits change", async () => {

@@ -42,8 +42,8 @@ export class LoadedCursor {
   /** The timestamp of the last job's first record, and how long that job took for each record. */
   waitingSince: number | null = null;
   recordMs: number | null = null;
-  /** The size of a job for which there was no memory. The log gets its next turn once there is. */
-  wantedBytes = 0;
+  /** Whether there was no memory for its last job. The log gets its next turn once there is. */
+  lacksMemory = false;
 
   constructor(log: string, cursor: Cursor, pending: Pending | null) {
     this.log = log;
@@ -58,7 +58,8 @@ export class LoadedCursor {
 
   get workClass(): WorkClass {
     if (blockingRetry(this.cursor) !== null) return "retries";
-    return this.cursor.outbox === null ? "backlog" : "outputs";
+    if (this.cursor.outbox !== null) return "outputs";
+    return this.lacksMemory ? "large" : "backlog";
   }
 
   /**

@@ -5,6 +5,9 @@
  * firing them. So the leader reads ahead, and tenants take turns. Once a tenant has its share of the memory,
  * the leader passes over its further timers, and comes back for them later.
  *
+ * Suppose that each timer sets two more. They stop at their tenant's limit on bytes. The leader then passes
+ * over all of them, and can sleep until the tenant has room again.
+ *
  * Invariant: a log's timers are handed out in the order of their times.
  */
 
@@ -43,9 +46,14 @@ export class DueTimers {
 
   /** When the next timer is due, in ms since the epoch. */
   get dueAt(): number {
-    if (this.#taken.size + this.#passed.size > 0) return 0;
+    const { quotas } = this.#store.deps;
+    if (this.#taken.size > 0 || this.#passed.keys().some((tenant) => !quotas.isFull(tenant))) return 0;
     const { head } = this.#store.timers;
     return head === null ? Infinity : timeIn(head);
+  }
+
+  get hasPassed(): boolean {
+    return this.#passed.size > 0;
   }
 
   get hasReady(): boolean {
@@ -73,13 +81,18 @@ export class DueTimers {
     this.#store.timers.add(START);
   }
 
-  /** Hands out the timers whose tenants are within their rates. The caller must `release` each. */
+  /** Hands out the timers whose tenants are within their limits. The caller must `release` each. */
   *take(): Generator<DueTimer> {
     const { quotas, now } = this.#store.deps;
     for (const [tenant, timer] of this.#ready.heads()) {
-      if (!quotas.admitTimer(tenant, now())) continue;
-      this.#ready.remove(tenant, timer);
-      yield timer;
+      if (quotas.admitTimer(tenant, now())) {
+        this.#ready.remove(tenant, timer);
+        yield timer;
+      } else if (quotas.isFull(tenant))
+        for (const waiting of this.#ready.removeAll(tenant)) {
+          this.release(waiting);
+          this.#passOver(tenant, waiting.due);
+        }
     }
   }
 
@@ -90,9 +103,8 @@ export class DueTimers {
 
   #offer(key: string, due: string): void {
     const tenant = this.#tenantOf(key);
-    const passedAt = this.#passed.get(tenant);
-    if (passedAt !== undefined || !this.#permits.hasRoomForOne(tenant)) {
-      this.#passed.set(tenant, Math.min(passedAt ?? Infinity, timeIn(due)));
+    if (this.#passed.has(tenant) || !this.#permits.hasRoomForOne(tenant)) {
+      this.#passOver(tenant, due);
       return;
     }
     this.#permits.take(tenant, 1);
@@ -100,11 +112,16 @@ export class DueTimers {
     this.#ready.add(tenant, { key, due, tenant });
   }
 
+  #passOver(tenant: string, due: string): void {
+    this.#passed.set(tenant, Math.min(this.#passed.get(tenant) ?? Infinity, timeIn(due)));
+  }
+
   /** Goes back in the index for the tenants that have run out of timers. Returns whether there are any. */
   #goBack(): boolean {
     const { size } = this.#passed;
     for (const [tenant, at] of this.#passed) {
       if (this.#ready.has(tenant) || !this.#permits.hasRoomForOne(tenant)) continue;
+      if (this.#store.deps.quotas.isFull(tenant)) continue;
       this.#passed.delete(tenant);
       this.#store.timers.add(dueKey("timers", at));
     }

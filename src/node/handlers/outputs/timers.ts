@@ -91,7 +91,7 @@ export class Timers {
 
   /** Where the leader must go on reading the index if it is evicted in its sleep. */
   get hint(): string | null {
-    return this.#blocked.size > 0 ? START : this.#term.store.timers.head;
+    return this.#blocked.size > 0 || this.#due.hasPassed ? START : this.#term.store.timers.head;
   }
 
   /** Fires some timers. Returns whether more can be done immediately. */
@@ -146,7 +146,7 @@ export class Timers {
     for (const { timer, answer, ...due } of timers) {
       if (timer !== undefined) {
         const known = hold.mayClear ? answer : undefined;
-        const verdict = known ?? this.#appendHere(due, timer) ?? this.#sendLater(due, timer);
+        const verdict = known ?? this.#appendHere(timer) ?? this.#sendLater(due, timer);
         if (verdict === null) continue;
         if (verdict.kind === "delayed" && isToOwnLog(timer)) this.#block(timer);
         else {
@@ -185,7 +185,7 @@ export class Timers {
     return timer !== null && store.owns(timer.value.log) ? timer : null;
   }
 
-  #appendHere({ tenant }: DueTimer, timer: Timer): Verdict | null {
+  #appendHere(timer: Timer): Verdict | null {
     const { store, deps } = this.#term;
     const now = deps.host.now();
     // A reminder to an order that was deleted must not reach a new order of the same name.
@@ -195,8 +195,6 @@ export class Timers {
     // The deletion of an expired log must still find this timer, and leave a dead letter for it.
     if (own && isOver(own, deps.logs, now)) return verdictOn("the log has expired");
     if (own && this.#isBlocked(timer.log)) return verdictOn("an earlier timer is waiting");
-    // Suppose that each timer sets two more. Nothing else would stop them before the shard is full.
-    if (deps.quotas.isFull(tenant)) return verdictOn("the tenant is beyond its limit");
     const verdict = appendHere(store, commandOf(timer));
     return verdict ?? (mayBeForgotten(timer.at, now) ? { kind: "refused", why: TOO_OLD } : null);
   }

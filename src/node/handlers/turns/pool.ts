@@ -17,7 +17,7 @@ import {
   type Report,
   TIME_SLICE_MS,
 } from "../../../core/handlers/invocation.ts";
-import { PermitPool } from "../../../isolate/rate-limiter.ts";
+import { type Holders, PermitPool } from "../../../isolate/rate-limiter.ts";
 import type { TermContext } from "../term-context.ts";
 
 /** After this time, a job no longer counts towards the pool's default size. So hanging jobs can't fill it. */
@@ -31,7 +31,7 @@ const RECORDS_MAX = 4_000;
 const JOBS_MAX = 128;
 const CYCLE_BYTES_MAX = 1_048_576;
 
-/** All failing logs together count like one tenant. No tenant has this name. */
+/** Counts the jobs of failing logs. No tenant has this name. */
 export const FAILING = " failing";
 
 interface Running {
@@ -92,13 +92,17 @@ export class Pool {
   }
 
   /**
-   * Whether a tenant, or `FAILING`, may have one more job. A tenant may use all of `maxConcurrency`, which
-   * the application has chosen. And jobs that only compute hold no connection.
+   * Whether a tenant may have one more job. It may use all of `maxConcurrency`, which the application has
+   * chosen. And jobs that only compute hold no connection.
    */
-  hasShare(holder: string): boolean {
+  hasShare(tenant: string): boolean {
     const onlyComputes = this.#instantJobs > 0 && this.#jobs === this.#cycle.jobs;
-    const mayFill = holder !== FAILING && (this.handler.maxConcurrency !== null || onlyComputes);
-    return mayFill || this.#permits.hasRoomForOne(holder);
+    return this.handler.maxConcurrency !== null || onlyComputes || this.#permits.hasRoomForOne(tenant);
+  }
+
+  /** Failing logs may hang again, so together they get half of the pool. */
+  get mayRetry(): boolean {
+    return this.#permits.heldBy(FAILING) < this.#capacity / 2;
   }
 
   /** Whether only the end of a running job can make room. */
@@ -140,7 +144,7 @@ export class Pool {
   }
 
   /** Adds a job to an invocation of this cycle. Without room, the job is declined at once. */
-  submit(job: Job, holders: readonly string[], done: (result: JobResult) => void): void {
+  submit(job: Job, holders: Holders, done: (result: JobResult) => void): void {
     const runner = this.#nextRunner();
     if (runner === null) {
       done({ kind: "declined" });

@@ -14,7 +14,7 @@ import { Discovery } from "../cursors/discovery.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { TermContext } from "../term-context.ts";
 import { commitSome, type Finished } from "./commit.ts";
-import { FAILING, Pool } from "./pool.ts";
+import { Pool } from "./pool.ts";
 import { takeTurn } from "./turn.ts";
 import { type Coroutine, type HandlerParts, hasMemory, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
@@ -117,11 +117,11 @@ export class Scheduler implements HandlerParts {
     const { pool, cursors } = this;
     return cursors.queue.next({
       admitsClass: (workClass) =>
-        workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.hasShare(FAILING))),
+        workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry)),
       admitsLog: (log, { workClass, tenant }) => {
         if (workClass === "outputs") return true;
-        const bytes = cursors.loaded.get(log)?.wantedBytes ?? 0;
-        return pool.hasShare(tenant) && hasMemory(this, tenant, bytes);
+        const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.lacksMemory;
+        return pool.hasShare(tenant) && hasMemory(this, tenant, isLargeJob ? "large" : "small");
       },
     });
   }

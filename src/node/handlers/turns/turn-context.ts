@@ -18,7 +18,7 @@ import type { HandlerSource } from "../../../core/handlers/position.ts";
 import { isOnlyCursor, type JobEffects, type ResultContext } from "../../../core/handlers/results.ts";
 import type { Cursor } from "../../../core/handlers/state.ts";
 import { BATCH_BYTES_MAX } from "../../../core/log/limits.ts";
-import { costMs } from "../../../isolate/rate-limiter.ts";
+import { costMs, type Holders } from "../../../isolate/rate-limiter.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { HandlerDeps } from "../stored/metadata.ts";
@@ -47,20 +47,18 @@ const SHORT_CALL_MS = 2_000;
 const UNSAVED_SHARE = 0.1;
 
 /** Who is charged for the memory of a job. */
-const holdersOf = ({ name }: Declaration, tenant: string) => [`handler ${name}`, tenant];
+const holdersOf = ({ name }: Declaration, tenant: string): Holders => [tenant, `handler ${name}`];
 
-/** A job is small if there is room for this many of its size, and for the largest outputs of one. */
-const SMALL_JOBS = 32;
+const SMALL_JOB_BYTES = 4_096;
 
 /**
- * Whether a tenant may begin a job of this size. Suppose that hanging jobs hold a handler's whole share, and
- * that share shrinks because another handler hangs too. The small jobs of other tenants must still go on.
+ * Whether a tenant may begin a job. Small ones go on even if hanging jobs hold their handler's whole share.
+ * Any other waits until the largest would fit. A stream of 100 kB jobs would otherwise take each byte that
+ * is freed, and one of 200 kB would wait for ever.
  */
-export function hasMemory({ term: { memory }, pool }: HandlerParts, tenant: string, bytes: number): boolean {
-  return (
-    memory.hasRoom(tenant, SMALL_JOBS * bytes + BATCH_BYTES_MAX) ||
-    memory.hasRoom(holdersOf(pool.handler, tenant), bytes)
-  );
+export function hasMemory({ term, pool }: HandlerParts, tenant: string, size: "small" | "large"): boolean {
+  if (size === "small") return term.memory.hasRoom(tenant, SMALL_JOB_BYTES);
+  return term.memory.hasRoom(holdersOf(pool.handler, tenant), BATCH_BYTES_MAX);
 }
 
 /** What the steps of one turn share. */
@@ -91,6 +89,11 @@ export class TurnContext {
     this.#parts = parts;
     this.#generation = item.generation;
     this.#tenant = tenantOf(parts.cursors.queue.pattern, item.log);
+  }
+
+  /** How many records its job should get. A single one may still fit when memory is short. */
+  get jobSize(): number {
+    return hasMemory(this.#parts, this.#tenant, "large") ? this.pool.jobSize : 1;
   }
 
   /** The time until which the shard may sleep, or 0 if it must stay awake. */
@@ -185,14 +188,14 @@ export class TurnContext {
       return { kind: "declined" };
     }
     const bytes = bytesOf(job);
-    if (!hasMemory(this.#parts, this.#tenant, bytes)) {
-      this.item.wantedBytes = bytes;
+    if (!hasMemory(this.#parts, this.#tenant, bytes > SMALL_JOB_BYTES ? "large" : "small")) {
+      this.item.lacksMemory = true;
       this.pool.skip(job);
       return { kind: "declined" };
     }
     this.#hold(bytes);
     const results: JobResult[] = [];
-    const holders = this.item.workClass === "retries" ? [this.#tenant, FAILING] : [this.#tenant];
+    const holders: Holders = this.item.workClass === "retries" ? [this.#tenant, FAILING] : this.#tenant;
     this.pool.submit(job, holders, (result) => results.push(result));
     yield* this.until(() => results.length > 0, invocationMs(this.handler));
     const result = results[0] ?? { kind: "lost" };
@@ -203,6 +206,7 @@ export class TurnContext {
   /**
    * Charges the log's tenant for the state that its runs have copied. One small append can cause seconds of
    * that. Beyond its quota the turn waits in line with the tenant's requests, so neither starves the other.
+   * It keeps its memory meanwhile, which limits how many of the tenant's logs can run before they pay.
    */
   *pay(copiedBytes: number): Coroutine<void> {
     const { limiter } = this.deps;

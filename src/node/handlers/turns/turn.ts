@@ -65,7 +65,7 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
   item.readAt = deps.storage.appliedIndex;
   item.tail = source === null ? 0 : committedTail(turn, source);
   turn.tailAtStart = item.tail;
-  item.wantedBytes = 0;
+  item.lacksMemory = false;
   if (source === null) return "idle";
   try {
     const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
@@ -144,14 +144,18 @@ const resumed = (cursor: Cursor, { control }: HandlerSource): Cursor => ({
 });
 
 function* invoke(turn: TurnContext, source: HandlerSource, until: number): Coroutine<Delay | null> {
-  const { item, deps, pool } = turn;
+  const { item, deps } = turn;
   const { position } = item.cursor;
-  const count = Math.min(until - position, pool.jobSize);
+  const count = Math.min(until - position, turn.jobSize);
   const job = detached(nextJob(turn, source, readRecords(turn, position, count)));
   item.waitingSince = job.batches[0]?.timestamp ?? null;
   const beganAt = deps.now();
   const result = yield* turn.run(job);
-  if (result.kind === "declined") return null;
+  if (result.kind === "declined") {
+    // Suppose that sixty logs have large states. Each would otherwise get a whole slice before it pays.
+    yield* turn.pay(job.state?.json.length ?? 0);
+    return null;
+  }
   if (result.kind === "handled" && result.next > position)
     item.recordMs = (deps.now() - beganAt) / (result.next - position);
   yield* turn.finish((latest) => {

@@ -14,7 +14,8 @@ import type { Delay } from "../../../core/handlers/state.ts";
 import { isInForce } from "../../../core/log/metadata.ts";
 import { FairQueue } from "./fair-queue.ts";
 
-export type WorkClass = "calls" | "fresh" | "backlog" | "retries" | "outputs";
+/** Large jobs that wait for memory have a class of their own, so that they hold up no small ones. */
+export type WorkClass = "calls" | "fresh" | "backlog" | "large" | "retries" | "outputs";
 
 /** What a log needs after its turn: nothing, another turn, or a delay. */
 export type TurnEnd = "idle" | "again" | Delay;
