@@ -85,8 +85,12 @@ export type TypesOf<Declared> =
     ? { record: In; state: State; result: Result }
     : { record: unknown; state: unknown; result: unknown };
 
-/** How long one request waits for the result, in milliseconds. */
-const WAIT_MS = 10_000;
+/**
+ * How long the first request waits for the result, and each later one, in milliseconds. The callers of a stuck
+ * handler would otherwise soon send more repeats than all others send calls.
+ */
+const FIRST_WAIT_MS = 10_000;
+const LATER_WAIT_MS = 30_000;
 
 /** How often a call with `recreate` starts over, because its log is missing or has only just been created. */
 const RESTARTS_MAX = 5;
@@ -124,7 +128,8 @@ export async function sendCall(
   let restartsLeft = recreate ? RESTARTS_MAX : 0;
   let isMissing = false;
   for (;;) {
-    const query = { wait: Math.ceil(Math.min(leftMs, WAIT_MS)), create: !recreate && create };
+    const waitMs = history.isUncertain ? LATER_WAIT_MS : FIRST_WAIT_MS;
+    const query = { wait: Math.ceil(Math.min(leftMs, waitMs)), create: !recreate && create };
     const retryForMs = Math.min(leftMs, connection.options.retryForMs ?? leftMs);
     try {
       if (creation && isMissing) await connection.json({ ...creation, retryForMs });

@@ -169,13 +169,16 @@ export class SilentNodes {
    */
   watch(node: NodeAddress, { hedgeMs, waitMs, runsHandler, now, onSlow, probe }: WatchedCall): SlowCall {
     const liveness = this.#livenessOf(node);
-    const silenceMaxMs = Math.max(hedgeMs, 2 * liveness.usualMs);
+    const usualSilenceMs = Math.max(hedgeMs, 2 * liveness.usualMs);
     // `abs` allows for a clock that was set back, and `floor` for timers that round their delay.
     const leftAfter = (at: number, ms: number): number => Math.floor(ms - Math.abs(now() - at));
     // The node's last sign of life before the call was reported as slow.
     let silentSince: number | null = null;
     const trustedAt = runsHandler && !this.isSuspect(node) ? now() : null;
     const notify = (): number => {
+      // Suppose that 2,000 calls wait for a stuck handler. Five checks a second for each would fill the isolate.
+      const ageMs = trustedAt === null || silentSince !== null ? 0 : now() - trustedAt;
+      const silenceMaxMs = Math.max(usualSilenceMs, Math.min(ageMs / 4, PROBE_EVERY_MS));
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;
       const aliveAt = Math.max(liveness.servedAt, confirmedAt);
       const quietInMs = leftAfter(aliveAt, silenceMaxMs);
@@ -197,7 +200,7 @@ export class SilentNodes {
       return silenceMaxMs;
     };
     // A suspect node will probably not answer this call either, so its first check comes much sooner.
-    return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : silenceMaxMs), notify };
+    return { afterMs: waitMs + (this.isSuspect(node) ? hedgeMs / 8 : usualSilenceMs), notify };
   }
 
   #livenessOf(node: NodeAddress): Liveness {

@@ -55,7 +55,6 @@ async function watchNeighbor(cluster: DistantCluster, name: string, act: Case["a
   const termBefore = await term();
   const inspector = await connectInspector(await inspectorTarget(await cluster.inspectorUrl()));
   try {
-    await inspector.call("Debugger.enable");
     const harm = act(new Client(cluster.url, LEADER).library);
     const [ms, megabytes] = await Promise.all([
       peakDuring(harm, 100, callMs),
@@ -81,9 +80,11 @@ async function peakDuring(work: Promise<void>, pauseMs: number, sample: () => Pr
 }
 
 async function liveMegabytes({ url }: DistantCluster, inspector: Inspector): Promise<number> {
+  // The debugger slows every promise down, so it is only on for a moment.
+  await inspector.call("Debugger.enable");
   const [paused, resumed] = [inspector.next("Debugger.paused"), request(`${url}/gc`, { reset: true })];
   await paused;
   const bytes = await heapBytes(inspector);
-  await Promise.all([inspector.call("Debugger.resume"), resumed]);
+  await Promise.all([inspector.call("Debugger.disable"), resumed]);
   return bytes / 1e6;
 }

@@ -3,8 +3,8 @@
  * yields "after 10 ms" never yields. In workerd the time always advances, which would hide that.
  */
 
-/** How many turns of the microtask queue a reading lasts after its last use. */
-const TURNS = 500;
+/** How many turns of the microtask queue a reading lasts after its last use. Each event pays for them. */
+const TURNS = 50;
 
 /**
  * Keeps the readings of one I/O context while its code runs on.
