@@ -233,8 +233,10 @@ export class Connection {
       call.onRetry?.();
       await pause(waitMs, signal);
       // One broken connection is no sign of overload. And a long poll that gets through may not be answered
-      // for half a minute, so it would earn nothing for the polls that wait behind it.
-      const isFree = (attempt === 1 && retryAfterMs === 0) || Boolean(call.query?.wait);
+      // for half a minute, so it would earn nothing for the polls that wait behind it. A call is like one,
+      // unless it is refused because too many wait already.
+      const isLongPoll = Boolean(call.query?.wait) && (isRead || !isProblem(error, "too-many-requests"));
+      const isFree = (attempt === 1 && retryAfterMs === 0) || isLongPoll;
       if (!isFree) await this.#budget.permit(deadline, signal);
     }
   }

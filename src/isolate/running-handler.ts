@@ -57,5 +57,5 @@ function newStorage(): ContextStorage {
 export function whyNotCall(): string | null {
   const running = storage?.getStore();
   if (running === undefined || running.isOver) return null;
-  return `The handler ${running.handler} can't make a call, because it could wait for itself. Use emit instead.`;
+  return `The handler ${running.handler} can't make a call: it could wait for itself. Use emit instead.`;
 }

@@ -176,7 +176,7 @@ export class SilentNodes {
     let silentSince: number | null = null;
     const trustedAt = runsHandler && !this.isSuspect(node) ? now() : null;
     const notify = (): number => {
-      // Suppose that 2,000 calls wait for a stuck handler. Five checks a second for each would fill the isolate.
+      // Suppose that 2,000 calls wait for a stuck handler. Five checks a second each would be too many.
       const ageMs = trustedAt === null || silentSince !== null ? 0 : now() - trustedAt;
       const silenceMaxMs = Math.max(usualSilenceMs, Math.min(ageMs / 4, PROBE_EVERY_MS));
       const confirmedAt = probe === undefined ? Number.NEGATIVE_INFINITY : liveness.confirmedAt;

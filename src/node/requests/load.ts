@@ -12,7 +12,7 @@ import type { FailureReason, Request } from "../../protocol/transport/requests.t
 const OVERHEAD_BYTES = 256;
 
 /** The least that a call is charged for while it waits, which also bounds the number of calls. */
-export const CALL_BYTES_MIN = 4_096;
+export const CALL_BYTES_MIN = 8_192;
 
 type Limits = Pick<NodeOptions, "callBytesMax" | "requestsMax" | "readersMax" | "uncommittedBytesMax">;
 

@@ -57,7 +57,7 @@ export function mustShed(deps: Deps, request: Request): boolean {
  * Only writes and linearizable reads are shed. Local reads must go on when the delay comes from a lost
  * majority. And a split, which relieves the shard, needs its pulls.
  */
-function isSheddable(request: Request): boolean {
+export function isSheddable(request: Request): boolean {
   if (request.kind === "query")
     return request.consistency === "linearizable" && request.query.kind !== "pull";
   if (request.kind === "read-index") return request.asker !== undefined;

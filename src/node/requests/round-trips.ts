@@ -27,7 +27,7 @@ export class RoundTrips implements BackgroundTask {
     this.#deps = deps;
   }
 
-  /** Counts a request, even one that is refused. */
+  /** Counts a request that may be shed, even if it is. A flow of others would never allow a quiet sample. */
   arrived(): void {
     this.#requests += 1;
   }

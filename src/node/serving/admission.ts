@@ -5,7 +5,7 @@
 import { costMs } from "../../isolate/rate-limiter.ts";
 import type { Answer, FailureReason, Request } from "../../protocol/transport/requests.ts";
 import { requestCostMs } from "../requests/load.ts";
-import { mustShed } from "../requests/overload.ts";
+import { isSheddable, mustShed } from "../requests/overload.ts";
 import { PendingRequest } from "../requests/waiting.ts";
 import type { MemberDeps } from "../wiring.ts";
 import { awaitTurn, failure, type MemberRequest } from "./context.ts";
@@ -34,7 +34,7 @@ export function admit(
   const request = withConsistency(asked, raft.state);
   const reply = replyTo(deps, request, answer);
   const measured = deps.counters.arrived(request, reply);
-  deps.roundTrips.arrived();
+  if (isSheddable(request)) deps.roundTrips.arrived();
   const refusal = refusalOf(deps, request);
   if (refusal !== null) {
     // A refusal runs no cycle. If every request is refused, nothing else would notice a lost alarm.

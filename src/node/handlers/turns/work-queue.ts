@@ -4,8 +4,8 @@
  * a class, tenants take turns. So a call waits neither behind a burst of timers, nor behind another tenant.
  *
  * Invariants:
- * - Each log in the queue is either in one class, or active, or waiting. So it has at most one turn at a time,
- *   which keeps its records in order.
+ * - Each log in the queue is either in one class, or active, or waiting. So it has at most one turn at a
+ *   time, which keeps its records in order.
  * - A log that changes during its turn gets another one, because the turn may have missed the change.
  */
 
@@ -21,7 +21,7 @@ export type WorkClass = "calls" | "fresh" | "backlog" | "large" | "retries" | "o
 export type TurnEnd = "idle" | "again" | Delay;
 
 /** Says which ready logs can get what their turns need. The others keep their places. */
-export interface Admission {
+export interface TurnAdmission {
   admitsClass(workClass: WorkClass): boolean;
   admitsLog(log: string, place: Place): boolean;
 }
@@ -97,7 +97,7 @@ export class WorkQueue {
   }
 
   /** The log whose turn is next, or null if none may begin. */
-  next(admission: Admission): string | null {
+  next(admission: TurnAdmission): string | null {
     for (const [workClass, logs] of this.#classes) {
       if (logs.size === 0 || !admission.admitsClass(workClass)) continue;
       for (const [tenant, log] of logs.heads())
