@@ -86,8 +86,8 @@ export type TypesOf<Declared> =
     : { record: unknown; state: unknown; result: unknown };
 
 /**
- * How long the first request waits for the result, and each later one, in milliseconds. The callers of a stuck
- * handler would otherwise soon send more repeats than all others send calls.
+ * How long the first request waits for the result, and each later one, in milliseconds. The callers of a
+ * stuck handler would otherwise soon send more repeats than all others send calls.
  */
 const FIRST_WAIT_MS = 10_000;
 const LATER_WAIT_MS = 30_000;

@@ -55,15 +55,12 @@ export class Deadlines {
   #fire(): void {
     this.#firesAt = Number.POSITIVE_INFINITY;
     const now = this.#now();
+    // Suppose that a long task sets a deadline of 0 ms after each step, to let requests in. The clock stands
+    // still, so that one is due already. It must wait for the next timer all the same.
+    const due = [...this.#pending].filter(({ at }) => at <= now);
+    for (const deadline of due) if (this.#pending.delete(deadline)) deadline.run();
     let next = Number.POSITIVE_INFINITY;
-    for (const deadline of this.#pending) {
-      if (deadline.at > now) {
-        next = Math.min(next, deadline.at);
-      } else {
-        this.#pending.delete(deadline);
-        deadline.run();
-      }
-    }
+    for (const { at } of this.#pending) next = Math.min(next, at);
     this.#arm(next);
   }
 }

@@ -1,6 +1,6 @@
 /** Handlers whose records can ask them to misbehave: see `../handlers/noisy-tenants.ts`. */
 import { client, type HandlerRecord, handle } from "../../../src/index.ts";
-import type { AccountCommand } from "../handlers/noisy-tenants.ts";
+import type { AccountCommand } from "./account-command.ts";
 
 const state = { records: 0, notes: [] as { id: number }[] };
 

@@ -149,6 +149,14 @@ export class Handlers implements BackgroundTask {
   }
 
   /**
+   * Like requests, handlers wait while a checkpoint makes room. A burst of timers would otherwise pile up
+   * entries that can't be applied, and no request would get in until it is over.
+   */
+  get #mayWork(): boolean {
+    return this.#knowsCommits && !this.#deps.storage.store.lacksMemory;
+  }
+
+  /**
    * Releases the retries that are due. They start from an alarm, which begins a new chain of calls, so they
    * don't run into the platform's limit on its depth (see `turns/object-calls.ts`).
    */
@@ -170,7 +178,7 @@ export class Handlers implements BackgroundTask {
   beforeReplication(): void {
     if (this.#declared.length === 0) return;
     const term = this.#current;
-    if (term === null || !this.#knowsCommits || !this.#wakeIfNeeded(term)) return;
+    if (term === null || !this.#mayWork || !this.#wakeIfNeeded(term)) return;
     const { raft, now } = this.#deps;
     if (term.run(this.#idleWaits.size > 0)) this.#continueSoon();
     if (!raft.maySleep(now()) || term.isBusy) return;
@@ -227,7 +235,7 @@ export class Handlers implements BackgroundTask {
 
   get isBusy(): boolean {
     const term = this.#declared.length > 0 ? this.#current : null;
-    return term !== null && (!this.#knowsCommits || term.isBusy);
+    return term !== null && (!this.#mayWork || term.isBusy);
   }
 
   /** Replicates the due time just before the shard sleeps, so that the followers can set their alarms. */

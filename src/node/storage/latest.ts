@@ -50,8 +50,9 @@ export class LatestMap implements MapView {
   /** Frees memory after a commit. That applies the other entries again, so it waits until half can go. */
   shrink(): void {
     const { appliedIndex } = this.#store;
+    const middle = this.#entries[Math.ceil(this.#entries.length / 2) - 1];
+    if (middle === undefined || middle.index > appliedIndex) return;
     const uncommitted = this.#entries.filter(({ index }) => index > appliedIndex);
-    if (2 * uncommitted.length > this.#entries.length) return;
     this.#entries = [];
     this.#changes = new Memtable(this.#changes.base);
     for (const entry of uncommitted) this.add(entry);

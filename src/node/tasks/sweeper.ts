@@ -49,7 +49,7 @@ export class Sweeper implements BackgroundTask {
   readonly #missed: Set<LogId>;
   /** How many of them this sweep has yet to check. */
   #missedLeft = 0;
-  /** The next step of a backlog waits for the commit of this entry. */
+  /** The next step of a backlog waits until this entry is applied. */
   #awaited = 0;
   #hasFoundWork = false;
   /** Whether Raft has refused an entry in this sweep. The rest then waits, and the shard may sleep. */
@@ -140,7 +140,7 @@ export class Sweeper implements BackgroundTask {
 
   #step(): void {
     const { raft, storage } = this.#deps;
-    if (raft.state.role.name !== "leader" || raft.state.commitIndex < this.#awaited) return;
+    if (raft.state.role.name !== "leader" || storage.appliedIndex < this.#awaited) return;
     const missed = take(this.#missed, Math.min(STEP_SIZE, this.#missedLeft));
     this.#missedLeft -= missed.length;
     for (const log of missed) this.#missed.delete(log);

@@ -43,7 +43,7 @@ export class LoadedCursor {
   waitingSince: number | null = null;
   recordMs: number | null = null;
   /** Whether there was no memory for its last job. The log gets its next turn once there is. */
-  lacksMemory = false;
+  wasTooLarge = false;
 
   constructor(log: string, cursor: Cursor, pending: Pending | null) {
     this.log = log;
@@ -59,7 +59,7 @@ export class LoadedCursor {
   get workClass(): WorkClass {
     if (blockingRetry(this.cursor) !== null) return "retries";
     if (this.cursor.outbox !== null) return "outputs";
-    return this.lacksMemory ? "large" : "backlog";
+    return this.wasTooLarge ? "large" : "backlog";
   }
 
   /**

@@ -47,7 +47,7 @@ export class DueTimers {
   /** When the next timer is due, in ms since the epoch. */
   get dueAt(): number {
     const { quotas } = this.#store.deps;
-    if (this.#taken.size > 0 || this.#passed.keys().some((tenant) => !quotas.isFull(tenant))) return 0;
+    if (this.#taken.size > 0 || [...this.#passed.keys()].some((tenant) => !quotas.isFull(tenant))) return 0;
     const { head } = this.#store.timers;
     return head === null ? Infinity : timeIn(head);
   }

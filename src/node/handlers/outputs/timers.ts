@@ -29,6 +29,9 @@ const FIRED_BYTES_MAX = 1_048_576;
 /** The most transactions in flight. A burst of timers must leave room for appends. */
 const TRANSACTIONS_MAX = 4;
 
+/** The pause after each transaction of a burst. A single node would otherwise serve nothing else. */
+const PAUSE_MS = 5;
+
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
 export const timerKey = (timer: Timer) => handlerKeys.timers(timer.handler).at(timerId(timer));
@@ -76,6 +79,7 @@ export class Timers {
   #retryAt = Infinity;
   /** Whether the last cycle left work. A retry waits for that, so that each pass gets to its end. */
   #hasMore = false;
+  #isPausing = false;
   #quotasVersion: number;
 
   constructor(term: TermContext) {
@@ -96,10 +100,12 @@ export class Timers {
 
   /** Fires some timers. Returns whether more can be done immediately. */
   run(): boolean {
+    if (this.#isPausing) return false;
     const { store, deps } = this.#term;
+    const isRetryDue = this.#retryAt <= deps.host.now() && !this.#hasMore;
     // New limits can let timers go on, and can give a log to another tenant.
     const hasNewLimits = this.#quotasVersion !== deps.quotas.version;
-    if (hasNewLimits || (this.#retryAt <= deps.host.now() && !this.#hasMore)) this.#unblock();
+    if (hasNewLimits || isRetryDue) this.#unblock();
     const hasRead = this.#due.read();
     this.#inFlight = this.#inFlight.filter((index) => index > deps.raft.state.commitIndex);
     const isReady = this.#due.hasReady || this.#answered.length > 0;
@@ -110,9 +116,18 @@ export class Timers {
         return this.#fire(next);
       });
     if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
+    if (next.length > 0 && this.#due.hasReady) this.#pause();
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
     this.#hasMore = hasRead || next.length > 0;
     return this.#hasMore;
+  }
+
+  #pause(): void {
+    this.#isPausing = true;
+    this.#term.deps.host.after(PAUSE_MS, () => {
+      this.#isPausing = false;
+      this.#term.resume();
+    });
   }
 
   #unblock(): void {

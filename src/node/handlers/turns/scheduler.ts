@@ -120,7 +120,7 @@ export class Scheduler implements HandlerParts {
         workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry)),
       admitsLog: (log, { workClass, tenant }) => {
         if (workClass === "outputs") return true;
-        const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.lacksMemory;
+        const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.wasTooLarge;
         return pool.hasShare(tenant) && hasMemory(this, tenant, isLargeJob ? "large" : "small");
       },
     });

@@ -189,7 +189,7 @@ export class TurnContext {
     }
     const bytes = bytesOf(job);
     if (!hasMemory(this.#parts, this.#tenant, bytes > SMALL_JOB_BYTES ? "large" : "small")) {
-      this.item.lacksMemory = true;
+      this.item.wasTooLarge = true;
       this.pool.skip(job);
       return { kind: "declined" };
     }

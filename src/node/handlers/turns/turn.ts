@@ -65,7 +65,7 @@ export function* takeTurn(turn: TurnContext, source: HandlerSource | null): Coro
   item.readAt = deps.storage.appliedIndex;
   item.tail = source === null ? 0 : committedTail(turn, source);
   turn.tailAtStart = item.tail;
-  item.lacksMemory = false;
+  item.wasTooLarge = false;
   if (source === null) return "idle";
   try {
     const records = { earliest: source.incarnation.state.earliest, tail: item.tail };
