@@ -49,6 +49,18 @@ it("an outage under open load causes few retries, and all requests succeed withi
   expect(Date.now()).toBeLessThan(13_000);
 });
 
+it("calls that are refused use the budget too, although they wait like long polls", async () => {
+  let requests = 0;
+  const fetch = async (): Promise<Response> => {
+    if (Date.now() >= 8_000) return Response.json({ seq: 0 });
+    requests += 1;
+    return problem("too-many-requests", 429);
+  };
+  const handler = new Timberline({ url: "https://log.test", fetch }).handler("stuck");
+  await inTime(Promise.all(Array.from({ length: 100 }, () => handler.call("a", { json: 1 }))));
+  expect(requests).toBeLessThan(130);
+});
+
 it("a burst of three times the capacity causes few retries, and drains at 70 % of the capacity or more", async () => {
   // The server takes 20 requests a second, and queues those of half a second.
   let busyUntil = 0;

@@ -44,12 +44,17 @@ interface Decided {
 const WEIGHT_MAX = 1_048_576;
 const ENTRY_WEIGHT = 1_024;
 
+/** Nor does it at this many timers and dead letters. Each is an entry, which takes time on every node. */
+const KEYS_MAX = 200;
+
 /** Commits the first steps in `finished`, and removes them from it. Returns false if no entry is accepted. */
 export function commitSome(store: HandlerStore, cursors: Cursors, finished: Set<Finished>): boolean {
   return store.save(cursors, () => {
     const decided: Decided[] = [];
     let weight = 0;
-    for (const step of finished) {
+    let keys = 0;
+    // Suppose that 100 logs have each set 50 timers. A caller must not wait until all those are stored.
+    for (const step of [...finished].sort((a, b) => Number(b.hasResults) - Number(a.hasResults))) {
       finished.delete(step);
       const { item } = step;
       const source = store.source(cursors.handler, item.log);
@@ -57,7 +62,8 @@ export function commitSome(store: HandlerStore, cursors: Cursors, finished: Set<
       if (source === null || effects === null) continue;
       decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
       weight += weightOf(effects);
-      if (weight >= WEIGHT_MAX) break;
+      keys += effects.timers.length + effects.letters.length;
+      if (weight >= WEIGHT_MAX || keys >= KEYS_MAX) break;
     }
     appendOutputs(store, decided);
     for (const one of decided) writeRest(cursors, one);
