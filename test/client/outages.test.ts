@@ -54,7 +54,9 @@ it("calls that are refused use the budget too, although they wait like long poll
   const fetch = async (): Promise<Response> => {
     if (Date.now() >= 8_000) return Response.json({ seq: 0 });
     requests += 1;
-    return problem("too-many-requests", 429);
+    const refusal = problem("too-many-requests", 429);
+    refusal.headers.set("Retry-After", "1");
+    return refusal;
   };
   const handler = new Timberline({ url: "https://log.test", fetch }).handler("stuck");
   await inTime(Promise.all(Array.from({ length: 100 }, () => handler.call("a", { json: 1 }))));

@@ -45,6 +45,13 @@ test("one that is cancelled does not run, also if another of the same moment can
   expect(ran).toEqual([]);
 });
 
+test("one that sets the next without a delay lets other events in, although the clock stands still", () => {
+  deadlines.after(10, () => after(0, "next"));
+  setTimeout(() => ran.push("request"), 10);
+  vi.advanceTimersByTime(20);
+  expect(ran).toEqual(["request", "next"]);
+});
+
 test("one that sets the next, as it runs, is followed by it", () => {
   deadlines.after(10, () => after(10, "next"));
   vi.advanceTimersByTime(19);
