@@ -135,7 +135,7 @@ const chapters: Readonly<Record<string, readonly Limit[]>> = {
       mebibytes(callBytesMax),
       "too-many-requests",
     ],
-    ["the same, for one handler; for one log", "two thirds of that; half of it", "too-many-requests"],
+    ["the same, for one handler; for one log", "88 % of that; 58 %", "too-many-requests"],
     ["open WebSockets and event streams", count(SOCKETS_MAX), "too-many-requests"],
     ["live readers of all sessions", count(LIVE_READERS_MAX), "too-many-requests"],
     [

@@ -271,8 +271,10 @@ describe("results", () => {
 
   it("that are overdue all go, although few cycles write", async () => {
     const app = await new Ledger({ nodes: 1 }).open();
-    const answers = range(0, 800).map((at) => app.cluster.send(1, calling("in/a", 1, `${at}`, 0)));
-    await app.until(() => answers.every(({ length }) => length > 0));
+    for (const ids of [range(0, 400), range(400, 800)]) {
+      const answers = ids.map((at) => app.cluster.send(1, calling("in/a", 1, `${at}`, 0)));
+      await app.until(() => answers.every(({ length }) => length > 0));
+    }
     await app.untilIdle();
     expect(resultsOf(app)).toHaveLength(800);
     app.cluster.jumpClocks(27 * hourMs);

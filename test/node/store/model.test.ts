@@ -230,7 +230,7 @@ test.each(seeds(8))("history %i survives a disk that is full at any statement", 
     isFull ||= history.random.chance(0.01);
     if (isFull) throw new Error("database or disk is full");
   };
-  for (const _ of range(0, 500))
+  for (let step = 0; step < (failures > 0 ? 500 : 5_000); step += 1)
     try {
       history.next();
     } catch (error) {

@@ -301,8 +301,10 @@ test("a handler's own calls are refused and store nothing, unlike those that oth
     ["other", "in/b"],
     ["bill", "in/a"],
     ["other", "in/a"],
-  ])
-    expect(await call(target).catch(String)).toMatch(/call-failed.+nested-call/s);
+  ]) {
+    const error = String(await call(target).catch(String));
+    for (const problem of ["call-failed", "nested-call"]) expect(error).toContain(problem);
+  }
   expect(await meanwhile).toBe(0);
   expect([app.read("in/a").length, app.read("in/b").length]).toEqual([4, 0]);
 });
