@@ -42,7 +42,9 @@ describe("the types of the package fit a strict project", () => {
       // The old compiler can't read the declarations of the platforms any more.
       const checks = { skipLibCheck: compiler === compilers.old, esModuleInterop: true };
       const strict = { strict: true, exactOptionalPropertyTypes: true, noUncheckedIndexedAccess: true };
-      const compilerOptions = { target: "es2022", noEmit: true, ...checks, ...strict, ...options };
+      // Hono's own subpaths no longer support the old resolution.
+      const paths = compiler === compilers.old ? { "hono/client": ["./node_modules/hono/dist/client"] } : {};
+      const compilerOptions = { target: "es2022", noEmit: true, paths, ...checks, ...strict, ...options };
       project.write("tsconfig.json", JSON.stringify({ compilerOptions, files: [file] }));
       // Several threads repeat each other's work. The old compiler has only one.
       const threads = compiler === compilers.old ? [] : ["--singleThreaded"];

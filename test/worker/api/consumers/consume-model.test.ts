@@ -10,7 +10,10 @@ const tail = 30;
 const faults: readonly (Fault | undefined)[] = ["lost-answer", "lost", "late"];
 
 beforeEach(() => {
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date"] });
+  // The retry budget goes by `performance`. With the real one, a fast machine would let no retry through.
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
+  });
 });
 afterEach(() => {
   vi.useRealTimers().restoreAllMocks();
