@@ -123,6 +123,8 @@ describe("the object of a segment", () => {
   it("may get its entry until one of a later term, or another segment in its place, is committed", () => {
     const machine = filled();
     expect(judged(machine, segmentOf(0, 6), 1)).toBe(false);
+    // Entries of this term that the node has not applied may have archived further.
+    expect(judged(machine, segmentOf(6, 8), 1)).toBe(false);
     expect(judged(machine, segmentOf(0, 6), 2)).toBe(true);
     archive(machine, segmentOf(0, 4));
     expect(judged(machine, segmentOf(0, 6), 1)).toBe(true);

@@ -164,16 +164,21 @@ describe("a pin", () => {
     const { shard, leader, receiver, baseIndex } = halfCopied();
     for (let at = 0; at < 20; at += 1) shard.write(put(`large${at}`, "v".repeat(defaults.appendBytesMax)));
     leader.compact();
-    // The member gets one more entry each second.
-    for (let last: number = baseIndex; last <= baseIndex + 14; last += 1) {
+    // The member gets one more entry each second, and so does the leader.
+    for (let last: number = baseIndex; last < baseIndex + 30; last += 1) {
       shard.isLost = (message) =>
-        message.type === "AppendEntries" && message.entries.some(({ index }) => index > last);
+        message.to === 3 &&
+        message.type === "AppendEntries" &&
+        message.entries.some(({ index }) => index > last);
+      shard.write(put(`later${last}`, "v".repeat(defaults.appendBytesMax)));
+      leader.compact();
       shard.pass(1_000);
+      if (last < baseIndex + 20) expect(receiver.contents).toBeNull();
     }
-    expect([leader.raft.state.snapshot.index, receiver.contents]).toEqual([baseIndex, null]);
+    expect(leader.raft.state.snapshot.index).toBe(baseIndex);
     shard.isolate(null);
     shard.pass(500);
-    expect([leader.raft.state.snapshot.index, receiver.contents]).toEqual([baseIndex + 20, leader.contents]);
+    expect([leader.raft.state.snapshot.index, receiver.contents]).toEqual([baseIndex + 50, leader.contents]);
   });
 
   test("ends before the shard sleeps without the member", () => {

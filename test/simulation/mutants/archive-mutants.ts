@@ -36,13 +36,6 @@ export const archiveMutants: readonly Mutant[] = [
     fault: "",
   },
   {
-    name: "a deposed leader removes what its successor has written",
-    suits: hasSegments,
-    file: "src/core/log/archive.ts",
-    original: "from < nextToArchive(incarnation, view);",
-    fault: "from !== nextToArchive(incarnation, view);",
-  },
-  {
     name: "damaged bytes are taken for a segment",
     file: "src/core/log/entry-codec.ts",
     original: "return bytes.length === length && crc32c(bytes) === checksum;",

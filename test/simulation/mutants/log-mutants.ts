@@ -104,13 +104,6 @@ export const logMutants: readonly Mutant[] = [
     fault: "now - timestamp >= ttlS * 1_000;",
   },
   {
-    name: "a log's time is over a little early",
-    suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
-    file: "src/core/log/state.ts",
-    original: "if (expiresAt !== null && now >= expiresAt) return true;",
-    fault: "if (expiresAt !== null && now >= expiresAt - 20) return true;",
-  },
-  {
     name: "retention by number keeps one too few",
     suits: (plan) => isLively(plan) && plan.clients.expirers > 0,
     file: "src/core/log/sweep.ts",

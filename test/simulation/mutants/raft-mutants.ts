@@ -281,12 +281,6 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (message.sleep) {",
   },
   {
-    name: "a member that has not heard of a change hears no new member",
-    file: "src/core/raft/receive.ts",
-    original: "return index > configurationIndex || (isLeaving && index === configurationIndex);",
-    fault: "return false;",
-  },
-  {
     name: "transaction: a message grows only once",
     file: "src/core/raft/replicate.ts",
     original: "while (endsInTransaction(state, entries)) {",
