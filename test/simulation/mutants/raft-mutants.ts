@@ -281,6 +281,12 @@ export const raftMutants: readonly Mutant[] = [
     fault: "if (message.sleep) {",
   },
   {
+    name: "transaction: a message ends inside it",
+    file: "src/core/raft/replicate.ts",
+    original: "while (endsInTransaction(state, entries)) {",
+    fault: "while (false) {",
+  },
+  {
     name: "transaction: a message grows only once",
     file: "src/core/raft/replicate.ts",
     original: "while (endsInTransaction(state, entries)) {",

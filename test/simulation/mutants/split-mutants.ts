@@ -19,13 +19,6 @@ export const splitMutants: readonly SplitMutant[] = [
     seed: 3,
   },
   {
-    name: "transaction: a message ends inside it",
-    file: "src/core/raft/replicate.ts",
-    original: "while (endsInTransaction(state, entries)) {",
-    fault: "while (false) {",
-    seed: 127,
-  },
-  {
     name: "split: pulled entries may be uncommitted",
     file: pulls,
     original: "Math.min(storage.appliedIndex, steps.split)",
@@ -44,7 +37,7 @@ export const splitMutants: readonly SplitMutant[] = [
     file: "src/node/serving/serve-query.ts",
     original: "deps.splits.hasMoved(request, index)",
     fault: "false",
-    seed: 267,
+    seed: 334,
   },
   {
     name: "split: the entries are released once one new node is initialized",
