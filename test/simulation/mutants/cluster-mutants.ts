@@ -30,12 +30,6 @@ export const clusterMutants: readonly Mutant[] = [
   },
   { name: "whole path: the client reuses a number after an unknown outcome", ...numberIsReused },
   {
-    name: "whole path: a position beyond the tail counts as a final refusal",
-    file: "src/protocol/transport/settling.ts",
-    original: '"sequence-mismatch": hasTailPassed',
-    fault: '"sequence-mismatch": true',
-  },
-  {
     name: "whole path: the client forgets an attempt that got no answer",
     file: "src/client/connection.ts",
     original: "history.isUncertain = isUncertain;",

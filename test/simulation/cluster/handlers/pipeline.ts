@@ -233,7 +233,10 @@ export class Pipeline {
   #isIdle(ledger: Ledger): boolean {
     const running = this.#voters(ledger).filter(({ isUp, isStarted }) => isUp && isStarted);
     // A read wakes a node without an alarm. If it restarts just then, it does nothing until its next event.
-    const rests = ({ status, isInMemory, hasAlarm }: Machine) => status?.asleep || (!isInMemory && !hasAlarm);
+    // It may still have the alarm for its daily erasure.
+    const rests = (machine: Machine) =>
+      machine.status?.asleep ||
+      (!machine.isInMemory && (machine.alarm.at ?? Infinity) > machine.now() + 20 * 3_600_000);
     const counts = progressIn(ledger).map((progress) => progress.counts);
     const hasWork =
       valueIn(ledger, handlerKeys.due()) !== null || counts.some((one) => one.waiting + one.timers > 0);
