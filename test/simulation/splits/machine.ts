@@ -156,6 +156,9 @@ export class Machine extends BaseMachine<Disk> {
         const isSalvage = request.kind.startsWith("salvage");
         if (!isSalvage && !["failure", "bootstrap", "joined", "decommission"].includes(answer.kind))
           this.#checkStarted("gives an answer");
+        // A follower may be the first to commit a write, answer it, and then fail in a checkpoint.
+        if (answer.kind === "outcome")
+          this.#checks.push(() => this.#wire.oracle.committed(this, readable ?? 0));
         this.#checks.push(() => check(answer, readable));
         this.leave(() => {
           this.#wire.oracle.left(this, answer);
@@ -193,8 +196,7 @@ export class Machine extends BaseMachine<Disk> {
     const before = this.status;
     const [node, hasFailed] = this.#run(input);
     this.#world.trace.mix(this.id + (this.status?.lastIndex ?? 0) * 16);
-    // The disk may lack what a failed follower has in memory. But only a leader is the first to commit
-    // something.
+    // The disk may lack what a failed follower has in memory. So only its answers count, in `request`.
     if (!hasFailed || this.status?.role === "leader") this.#wire.stepped(this, node, before);
     // A leader that commits its own removal steps down in that step.
     else if (before?.role === "leader") this.#wire.oracle.committed(this, this.status?.commitIndex ?? 0);
@@ -204,7 +206,17 @@ export class Machine extends BaseMachine<Disk> {
   }
 
   protected override stepOfOld(input: Input): void {
-    this.inspect(() => super.stepOfOld(input));
+    this.inspect(() =>
+      super.stepOfOld((node) => {
+        try {
+          input(node);
+        } finally {
+          // An old leader may hear of a commit, answer nobody, and still send the record to a runner.
+          if (node.deps?.raft.state.role.name === "leader")
+            this.#wire.oracle.committed(this, node.deps.raft.state.commitIndex);
+        }
+      }),
+    );
     for (const check of this.#checks.splice(0)) check();
   }
 
