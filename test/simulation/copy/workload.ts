@@ -103,7 +103,8 @@ export class CopyWorkload {
     let [from, map] = [copyStart, plainMapOf([])];
     let source: CopyMachine | undefined;
     for (; !strikes(world, 0.02, "a backup's reader vanishes"); yield) {
-      if (world.healed) [source] = this.#cluster.leaders;
+      // Without CheckQuorum, a node that was removed may go on believing that it leads.
+      if (world.healed) source = this.#cluster.leaders.find((one) => this.#cluster.members.includes(one));
       else if (!source || world.random.chance(0.3)) source = world.random.pick(this.#cluster.members);
       if (!source?.running) continue;
       const { storage } = source.running;
