@@ -72,7 +72,7 @@ export const sourcePrefix = (handler: string): string => `${SOURCE_PREFIX}${hand
 
 /**
  * The families whose ids begin with a log's name. Letters come last, because an output in either of the
- * others can become one while a scan is under way.
+ * others can become one while a scan is running.
  */
 export const logKeyKinds = ["pending", "timer", "letter"] as const;
 

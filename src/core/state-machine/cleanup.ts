@@ -36,7 +36,7 @@ export interface CleanupScope {
 }
 
 /** Yields a place where the pass could go on, and how many keys it has looked at since the last one. */
-type Visits = Generator<readonly [next: string, keys: number]>;
+type CleanupSteps = Generator<readonly [next: string, keys: number]>;
 
 /** One step of a pass. It is only valid until the next entry for one of its logs. */
 export class CleanupStep {
@@ -72,7 +72,7 @@ export class CleanupStep {
     return [...this.#frees.map(deleteRange), ...this.#usage.changes];
   }
 
-  *#visitAll(): Visits {
+  *#visitAll(): CleanupSteps {
     yield* this.#visitDueKeys();
     const view = this.#view;
     for (let id = firstLog(view.map, this.#from); id !== null; ) {
@@ -88,7 +88,7 @@ export class CleanupStep {
     }
   }
 
-  *#visitDueKeys(): Visits {
+  *#visitDueKeys(): CleanupSteps {
     const due = schema.due();
     for (const [id, { log }] of due.scan(this.#view.map, rangeFrom(this.#from, due.all))) {
       const { range } = due.at(id);
@@ -113,7 +113,7 @@ export class CleanupStep {
     this.#refund(log, ITEM_BYTES);
   }
 
-  *#visitLog(log: Incarnation): Visits {
+  *#visitLog(log: Incarnation): CleanupSteps {
     yield* this.#visitProducers(log);
     const removals = schema.removals(log.id);
     for (const [key, time] of removals.scan(this.#view.map, rangeFrom(this.#from, removals.all))) {
@@ -131,7 +131,7 @@ export class CleanupStep {
    * A producer is forgotten by its log's time, which never goes back. Suppose that this leader's clock were
    * used, and were a week ahead. The next leader would expect to know the producer, and would not find it.
    */
-  *#visitProducers(incarnation: Incarnation): Visits {
+  *#visitProducers(incarnation: Incarnation): CleanupSteps {
     const view = this.#view;
     const { id, state } = incarnation;
     const firstStored = Math.max(state.earliest, state.archived);
