@@ -103,6 +103,20 @@ it("ballast that finds no room leaves the other writes of its transaction alone"
   expect(storageOn(database).load()?.hardState.currentTerm).toBe(7);
 });
 
+it("ballast grows by writing only what it lacks, and can shrink again", () => {
+  const database = new NodeDatabase();
+  begun(storageOn(database));
+  const { sql } = database;
+  const ballast = new Ballast(sql, false);
+  // These are 3.3 MB, so the largest size does not fit twice.
+  sql.exec("PRAGMA max_page_count = 800");
+  for (const bytes of [131_072, 262_144, 2_097_152, 524_288]) {
+    ballast.take(bytes);
+    expect(ballast.read()).toBe(bytes);
+    expect(sql.exec("SELECT total(length(zeros)) AS bytes FROM ballast").one()).toEqual({ bytes });
+  }
+});
+
 it("a leader remembers through its sleep that a follower has no reserve", () => {
   const cluster = new ScriptedCluster({ manual: true, options: { sleepAfterMs: 1 } });
   const ask = (request: Request): Answer | undefined => {

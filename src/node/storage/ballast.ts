@@ -36,17 +36,21 @@ export class Ballast {
   }
 
   /**
-   * Reserves `bytes`, which must be a power of two, if the database has room for twice that much. Otherwise
-   * it leaves the node without ballast.
+   * Reserves `bytes`, or leaves the node without ballast if the database has no room. A new ballast needs
+   * room for twice that much, so that the node is not full again at once. A growing one keeps its rows.
    */
   take(bytes: number): void {
-    const piece = Math.min(bytes, PIECE_BYTES_MAX);
+    const held = this.read();
+    const from = held !== null && held < bytes ? held : 0;
+    const end = from > 0 ? bytes : 2 * bytes;
+    // All sizes are powers of two, so the pieces fit.
+    const piece = Math.min(from || bytes, PIECE_BYTES_MAX);
     // If an INSERT with SELECT runs out of space, SQLite rolls back only that statement. With VALUES it would
     // roll back the whole transaction, and the platform would reset the object.
     const insert = "INSERT INTO ballast SELECT ?, zeroblob(?)";
-    this.drop();
+    this.#sql.exec("DELETE FROM ballast WHERE until = 0 OR until > ?", from);
     try {
-      for (let until = piece; until <= 2 * bytes; until += piece) this.#sql.exec(insert, until, piece);
+      for (let until = from + piece; until <= end; until += piece) this.#sql.exec(insert, until, piece);
       // The platform may accept the write that exceeds a limit, and refuse only the next write.
       this.#sql.exec(insert, 0, 0);
       this.#sql.exec("DELETE FROM ballast WHERE until > ?", bytes);
