@@ -34,7 +34,7 @@ export const defaultStoreOptions: StoreOptions = {
   rowBytes: 1_950_000,
   spareRows: 5_120,
   replayMax: { rows: 4_096, bytes: 8_388_608 },
-  replayAsleepMax: { rows: 128, bytes: 262_144 },
+  replayAsleepMax: { rows: 160, bytes: 262_144 },
   catchUpMax: { rows: 16_384, bytes: 67_108_864 },
   chunkBytes: 524_288,
   pinBytesMax: 268_435_456,

@@ -53,7 +53,7 @@ it("a cycle costs one row, once the log has its length", () =>
 it("a wake replays little, and a lone append seldom pays for a checkpoint", () =>
   inObject(({ storage }) => {
     const { billed, open } = metered(storage);
-    const wakes = Array.from({ length: 700 }, (_, at) => {
+    const wakes = Array.from({ length: 1_000 }, (_, at) => {
       const store = open();
       store.commit(store.log.lastIndex);
       expect(textOf(store.map.get("counter"))).toBe(at === 0 ? null : `${at - 1}`);

@@ -3,11 +3,12 @@
  * view, so that one need not wait for the commit of the one before.
  */
 
+import type { MapChange } from "../../core/log/map-change.ts";
 import type { LogId } from "../../core/log/types.ts";
 import type { Incarnation } from "../../core/log/view.ts";
 import type { KeyValue, MapView } from "../../core/map/keys.ts";
 import { Memtable } from "../../core/map/memtable.ts";
-import { type Entry, toIndex } from "../../core/raft/types.ts";
+import { type Entry, type Index, toIndex } from "../../core/raft/types.ts";
 import { applyEntry } from "../../core/state-machine/apply.ts";
 import { MapReads } from "../../core/state-machine/reads.ts";
 import { schema } from "../../core/state-machine/schema.ts";
@@ -15,6 +16,11 @@ import type { TypedKey } from "../../core/state-machine/typed-keys.ts";
 import type { Store } from "../store/store.ts";
 
 type AppliedLog = Pick<Store, "log" | "appliedIndex">;
+
+interface AddedEntry {
+  readonly index: Index;
+  readonly changes: readonly MapChange[];
+}
 
 /** Enough for the logs of two full cycles. */
 const DECODED_MAX = 512;
@@ -25,7 +31,7 @@ const DECODED_MAX = 512;
  */
 export class LatestMap implements MapView {
   readonly #store: AppliedLog;
-  #entries: Entry[] = [];
+  #entries: AddedEntry[] = [];
   #changes: Memtable;
   readonly #decoded = new Map<string, unknown>();
 
@@ -39,7 +45,11 @@ export class LatestMap implements MapView {
 
   /** Call this for each new entry, before the next read. It need not be written yet. */
   add(entry: Entry): void {
-    for (const change of applyEntry(entry)) {
+    this.#apply({ index: entry.index, changes: applyEntry(entry) });
+  }
+
+  #apply(entry: AddedEntry): void {
+    for (const change of entry.changes) {
       this.#changes.apply(change);
       if (change.kind === "delete-range") this.#decoded.clear();
       else this.#decoded.delete(change.key);
@@ -55,7 +65,7 @@ export class LatestMap implements MapView {
     const uncommitted = this.#entries.filter(({ index }) => index > appliedIndex);
     this.#entries = [];
     this.#changes = new Memtable(this.#changes.base);
-    for (const entry of uncommitted) this.add(entry);
+    for (const entry of uncommitted) this.#apply(entry);
   }
 
   /** Like `typed.get`, with a cache. The value must hold no bytes, which would keep their page in memory. */

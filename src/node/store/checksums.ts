@@ -1,6 +1,6 @@
 /** Each value that the store gives to SQLite carries a checksum, which each read verifies. */
 
-import { concat, viewOf } from "../../core/log/bytes.ts";
+import { viewOf } from "../../core/log/bytes.ts";
 import { type Codec, packShared, unpack } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import type { SqlValue } from "./database.ts";
@@ -8,12 +8,17 @@ import { StorageError } from "./errors.ts";
 
 const CHECKSUM_BYTES = 4;
 
-/** Encodes a value, after its CRC-32C. */
+/** A new buffer for each page would keep the garbage collector busy. */
+let shared = new Uint8Array(0);
+
+/** Encodes a value, after its CRC-32C. The next call overwrites the result, so pass it straight to SQLite. */
 export function withChecksum<T>(codec: Codec<T, unknown[]>, value: T): Uint8Array {
   const body = packShared(codec.write(value));
-  const bytes = concat([new Uint8Array(CHECKSUM_BYTES), body]);
-  viewOf(bytes).setUint32(0, crc32c(body));
-  return bytes;
+  const length = CHECKSUM_BYTES + body.length;
+  if (shared.length < length) shared = new Uint8Array(length);
+  shared.set(body, CHECKSUM_BYTES);
+  viewOf(shared).setUint32(0, crc32c(body));
+  return shared.subarray(0, length);
 }
 
 /** The inverse of `withChecksum`. Throws `StorageError` if the column is missing or damaged. */

@@ -12,6 +12,7 @@ export interface SqlCursor<T> {
   /** Throws unless there is exactly one row. */
   one(): T;
   raw<U extends SqlValue[]>(): IterableIterator<U>;
+  readonly rowsWritten: number;
 }
 
 /** Runs statements, and caches the prepared statement for each query text. */

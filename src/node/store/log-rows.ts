@@ -11,7 +11,7 @@
 
 import { listOf, nullable, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
-import { type Index, type Term, toIndex } from "../../core/raft/types.ts";
+import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
 import { firstValue, type Sql, type SqlValue } from "./database.ts";
 
@@ -27,6 +27,8 @@ export interface RowHeader {
   /** The row replaces all entries from this index on, with its own `count` entries. */
   readonly from: Index;
   readonly count: number;
+  /** The term of all those entries, or 0 if they have several. Raft often needs only that. */
+  readonly term: Term;
   /** The size of the data in all earlier rows, and in this one. */
   readonly offset: number;
   readonly bytes: number;
@@ -63,6 +65,7 @@ export const headerCodec = tuple<RowHeader>({
   number: toNatural,
   from: toRaftIndex,
   count: toNatural,
+  term: toNatural,
   offset: toNatural,
   bytes: toNatural,
   dataChecksum: toNatural,
@@ -77,7 +80,7 @@ const directoryCodec = tuple<Directory>({
   erasureDueAt: nullable(toNatural),
 });
 
-const blank = { number: 0, from: toIndex(0), count: 0, offset: 0, bytes: 0, dataChecksum: 0 };
+const blank = { number: 0, from: toIndex(0), count: 0, term: 0, offset: 0, bytes: 0, dataChecksum: 0 };
 
 /** The number of the first row in the same extent. */
 const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
@@ -86,8 +89,8 @@ const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
 export class LogRows {
   readonly #sql: Sql;
   #directory: Directory;
-  /** The headers of the extents that were needed so far, by `extentStart`. */
-  readonly #headers = new Map<number, RowHeader[]>();
+  /** The headers that were needed so far, by the number that each should have. */
+  readonly #headers = new Map<number, RowHeader>();
   #next: number;
   /** The rows before this number exist. */
   #allocated: number;
@@ -99,11 +102,12 @@ export class LogRows {
     this.#directory = readChecked(directoryCodec, stored, "the log's directory");
     const { first, extents } = this.#directory;
     const start = extentStart(first) + (extents.length - 1) * EXTENT_ROWS;
-    const headers = this.#headersAround(start);
+    const headers = this.#readExtent(start);
     const used = headers.findLastIndex(({ number }) => number >= start) + 1;
     if (used === headers.length) throw damage("the end of the log is missing");
     this.#allocated = start + headers.length;
     this.#next = start + used;
+    for (const [at, header] of headers.slice(0, used).entries()) this.#headers.set(start + at, header);
     for (let number = Math.max(first, start); number < this.#next; number += 1) this.header(number);
   }
 
@@ -142,8 +146,8 @@ export class LogRows {
   }
 
   header(number: number): RowHeader {
-    const header = this.#headersAround(number)[number % EXTENT_ROWS];
-    if (header?.number !== number) throw damage(`row ${number} of the log is stale`);
+    const header = this.#headers.get(number) ?? this.#readHeader(number);
+    if (header.number !== number) throw damage(`row ${number} of the log is stale`);
     return header;
   }
 
@@ -158,37 +162,42 @@ export class LogRows {
   find(index: number): { readonly row: RowHeader; readonly until: number } {
     const { first, extents } = this.#directory;
     let until = Infinity;
-    for (let number = this.#next - 1; number >= first; number -= 1) {
-      const lowest = extents[this.#extentOf(number)]?.from ?? 0;
+    for (let at = extents.length - 1; at >= 0; at -= 1) {
+      const lowest = extents[at]?.from ?? 0;
       if (lowest > index) {
         until = Math.min(until, lowest);
-        number = extentStart(number);
         continue;
       }
-      const row = this.header(number);
-      if (row.from <= index) return { row, until };
-      until = Math.min(until, row.from);
+      const start = extentStart(first) + at * EXTENT_ROWS;
+      const last = Math.min(this.#next, start + EXTENT_ROWS) - 1;
+      for (let number = last; number >= Math.max(first, start); number -= 1) {
+        const row = this.header(number);
+        if (row.from <= index) return { row, until };
+        until = Math.min(until, row.from);
+      }
     }
     throw damage(`the log has no row for entry ${index}`);
   }
 
-  push(from: Index, count: number, data: Uint8Array): RowHeader {
+  push(from: Index, entries: readonly Entry[], data: Uint8Array): RowHeader {
     const number = this.#next;
     const { offset, bytes } = number === this.#directory.first ? blank : this.last;
+    const term = entries[0]?.term ?? 0;
     const header = {
       number,
       from,
-      count,
+      count: entries.length,
+      term: entries.every((entry) => entry.term === term) ? term : 0,
       offset: offset + bytes,
       bytes: data.length,
       dataChecksum: crc32c(data),
     };
     if (this.hasRoom) this.#ensureExists(number + 1);
-    const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ? RETURNING slot";
-    const slot = firstValue(this.#sql, update, withChecksum(headerCodec, header), data, this.#slotOf(number));
+    const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ?";
+    const cursor = this.#sql.exec(update, withChecksum(headerCodec, header), data, this.#slotOf(number));
     // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
-    if (slot === null) throw damage(`row ${number} of the log is missing`);
-    this.#headersAround(number)[number % EXTENT_ROWS] = header;
+    if (cursor.rowsWritten === 0) throw damage(`row ${number} of the log is missing`);
+    this.#headers.set(number, header);
     this.#next += 1;
     if (this.#next % EXTENT_ROWS === 0) this.#beginExtent();
     return header;
@@ -196,12 +205,12 @@ export class LogRows {
 
   #beginExtent(): void {
     const { first, extents, spares } = this.#directory;
-    const used = this.#headersAround(this.#next - 1).filter(({ number }) => number >= first);
-    const from = Math.min(...used.map((row) => row.from));
+    let from = Infinity;
+    for (let number = Math.max(first, this.#next - EXTENT_ROWS); number < this.#next; number += 1)
+      from = Math.min(from, this.header(number).from);
     const full = extents.map((extent) => (extent === extents.at(-1) ? { ...extent, from } : extent));
     const id = spares[0] ?? 1 + Math.max(...extents.map((extent) => extent.id));
     if (spares.length > 0) this.#allocated += EXTENT_ROWS;
-    this.#headers.set(this.#next, []);
     this.#write({ extents: [...full, { id, from: 0 }], spares: spares.slice(1) });
     this.#ensureExists(this.#next);
   }
@@ -215,9 +224,10 @@ export class LogRows {
   /** Frees the rows before the number `first`. */
   shift(first: number, compacted: CompactionPoint): void {
     const { first: old, extents, spares } = this.#directory;
-    for (let number = old; number < first; number += 1)
+    for (let number = old; number < first; number += 1) {
       if (this.header(number).bytes > KEPT_BYTES_MAX) this.#clear(number, 1);
-    for (const start of this.#headers.keys()) if (start < extentStart(first)) this.#headers.delete(start);
+      this.#headers.delete(number);
+    }
     const freed = extents.slice(0, this.#extentOf(first)).map(({ id }) => id);
     this.#write({ first, compacted, extents: extents.slice(freed.length), spares: [...spares, ...freed] });
   }
@@ -293,19 +303,20 @@ export class LogRows {
     return extent.id * EXTENT_ROWS + (number % EXTENT_ROWS);
   }
 
-  #headersAround(number: number): RowHeader[] {
-    const start = extentStart(number);
-    const known = this.#headers.get(start);
-    if (known !== undefined) return known;
+  #readHeader(number: number): RowHeader {
+    const stored = firstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", this.#slotOf(number));
+    const header = readChecked(headerCodec, stored, `row ${number} of the log`);
+    this.#headers.set(number, header);
+    return header;
+  }
+
+  /** The headers of all rows that an extent has so far, used or not. */
+  #readExtent(start: number): RowHeader[] {
     const slot = this.#slotOf(start);
     const query = "SELECT slot, header FROM wal WHERE slot >= ? AND slot < ? ORDER BY slot";
     const stored = this.#sql.exec(query, slot, slot + EXTENT_ROWS).toArray();
-    const isLast = this.#extentOf(start) === this.#directory.extents.length - 1;
-    if (stored.some((row, at) => row.slot !== slot + at) || (!isLast && stored.length < EXTENT_ROWS))
-      throw damage("a row of the log is missing");
-    const headers = stored.map(({ header }) => readChecked(headerCodec, header, "a header in the log"));
-    this.#headers.set(start, headers);
-    return headers;
+    if (stored.some((row, at) => row.slot !== slot + at)) throw damage("a row of the log is missing");
+    return stored.map(({ header }) => readChecked(headerCodec, header, "a header in the log"));
   }
 }
 

@@ -83,7 +83,10 @@ export class PageTable implements MapView {
       if (before?.equals(page)) continue;
       if (before === undefined) insert(this.#sql, page);
       else this.#sql.exec("UPDATE pages SET data = ? WHERE start = ?", rowOf(page), page.from);
-      this.#cache(page);
+      // Suppose that a busy log adds megabytes of pages. They would push the newest rows of the Raft log out
+      // of the cache, before those are sent and applied. Only the last page is likely to change again.
+      if (page === pages.at(-1)) this.#cache(page);
+      else this.#evict(page.from);
     }
   }
 

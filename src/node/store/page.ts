@@ -1,6 +1,6 @@
 /** A page has all keys of one range, and is one row. This file has its format, and says where pages end. */
 
-import { ByteWriter, viewOf } from "../../core/log/bytes.ts";
+import { ByteWriter, concat, viewOf } from "../../core/log/bytes.ts";
 import { toBytes, toText, tuple } from "../../core/log/packed.ts";
 import type { KeyValue, MapView } from "../../core/map/keys.ts";
 
@@ -53,10 +53,9 @@ export class MapPage implements MapView {
 
   static of(from: string, until: string, items: readonly KeyValue[]): MapPage {
     const ends = new ByteWriter(END_BYTES * items.length);
-    const values = new Uint8Array(items.reduce((sum, [, value]) => sum + value.length, 0));
+    const values = joined(items.map(([, value]) => value));
     let end = 0;
     for (const [, value] of items) {
-      values.set(value, end);
       end += value.length;
       ends.number(end, END_BYTES);
     }
@@ -107,6 +106,14 @@ export class MapPage implements MapView {
     }
     return low;
   }
+}
+
+/** A large value is alone in its page. It needs no copy, unless it would keep a larger buffer alive. */
+function joined(values: readonly Uint8Array[]): Uint8Array {
+  const [first] = values;
+  return values.length === 1 && first !== undefined && first.length === first.buffer.byteLength
+    ? first
+    : concat(values);
 }
 
 /** A copy. In V8, a part of a string keeps the whole alive, which here is all keys of an older page. */

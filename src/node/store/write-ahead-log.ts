@@ -77,7 +77,7 @@ export class WriteAheadLog {
 
   static create(sql: Sql, state: Uint8Array): void {
     LogRows.create(sql);
-    new LogRows(sql).push(toIndex(1), 0, pack(dataCodec.write({ entries: [], state })));
+    new LogRows(sql).push(toIndex(1), [], pack(dataCodec.write({ entries: [], state })));
   }
 
   /** The state from the last write that had one. */
@@ -98,6 +98,8 @@ export class WriteAheadLog {
   term(index: Index): Term | null {
     if (index === this.compacted.index) return this.compacted.term;
     if (index < this.compacted.index || index > this.lastIndex) return null;
+    const { term } = this.#rows.find(index).row;
+    if (term > 0) return term;
     const [entry] = this.entries(index, index);
     return entry?.term ?? null;
   }
@@ -144,7 +146,7 @@ export class WriteAheadLog {
       let next = from;
       for (const row of rows) {
         const data = pack(dataCodec.write(row));
-        this.#cache(this.#rows.push(next, row.entries.length, data), data);
+        this.#cache(this.#rows.push(next, row.entries, data), data);
         next = toIndex(next + row.entries.length);
       }
     };
@@ -173,7 +175,7 @@ export class WriteAheadLog {
 
   /** Drops all entries, and continues after `point`. Later steps free the rows. It needs a transaction. */
   restartAt(point: CompactionPoint): void {
-    this.#rows.push(toIndex(point.index + 1), 0, pack(dataCodec.write({ entries: [], state: this.#state })));
+    this.#rows.push(toIndex(point.index + 1), [], pack(dataCodec.write({ entries: [], state: this.#state })));
     this.#rows.shift(this.#rows.first.number, point);
   }
 

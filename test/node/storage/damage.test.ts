@@ -38,10 +38,11 @@ it("a storage that is marked as damaged loads, and takes no term from a damaged 
   expect(storage.load()).toMatchObject({ identity, damage: "why", lastTerm: 0 });
 });
 
-it("a damaged row gives no term, and the rows around it can still be read", () => {
+it("a damaged row gives no entry, and the rows around it can still be read", () => {
   const database = written();
   damageRows(database, atIndex(1), extraByte);
   const { log } = storageOn(database).store;
-  expect(() => log.term(toIndex(1))).toThrow("of the log is damaged");
-  expect(log.term(toIndex(2))).toBe(1);
+  const entriesAt = (index: number) => [...log.entries(toIndex(index), toIndex(index))];
+  expect(() => entriesAt(1)).toThrow("of the log is damaged");
+  expect(entriesAt(2)).toMatchObject([{ index: 2, term: 1 }]);
 });

@@ -56,6 +56,8 @@ export class NodeDatabase implements Database {
       return new Rows([], []);
     }
     const { statement, columns } = this.#prepared.get(query) ?? this.#prepare(query);
+    if (columns.length === 0)
+      return new Rows([], [], Number(statement.run(...(bindings as SQLInputValue[])).changes));
     return new Rows(columns, statement.all(...(bindings as SQLInputValue[])) as unknown as SqlValue[][]);
   }
 
@@ -98,10 +100,13 @@ export class NodeDatabase implements Database {
 
 /** The rows of a statement, in the form of `SqlStorageCursor`. */
 export class Rows {
+  /** Only known for a write that returns no rows. */
+  readonly rowsWritten: number;
   readonly #columns: readonly string[];
   readonly #rows: readonly SqlValue[][];
 
-  constructor(columns: readonly string[], rows: readonly SqlValue[][]) {
+  constructor(columns: readonly string[], rows: readonly SqlValue[][], rowsWritten = 0) {
+    this.rowsWritten = rowsWritten;
     this.#columns = columns;
     this.#rows = rows;
   }

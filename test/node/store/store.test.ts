@@ -34,6 +34,23 @@ function largestStep(disk: StoreDisk, store: Store): number {
   return largest;
 }
 
+/** After this, only writes count as traffic. */
+function fillCache(store: Store): void {
+  contents(store.map);
+}
+
+test("the log knows a term without reading the entry, unless its row has several terms", () => {
+  const disk = new StoreDisk();
+  const store = disk.open(tiny, new StoreMemory({ cacheBytes: 1, changeBytes: 1e9 }));
+  store.write({ entries: [entryOf(1, [], 2), entryOf(2, [], 2)] });
+  store.write({ entries: [entryOf(3, [], 2), entryOf(4, [], 5)] });
+  const termOf = (index: number) => store.log.term(toIndex(index));
+  disk.traffic = 0;
+  expect([1, 2].map(termOf)).toEqual([2, 2]);
+  expect(disk.traffic).toBe(0);
+  expect([3, 4].map(termOf)).toEqual([2, 5]);
+});
+
 describe("a checkpoint", () => {
   test("takes small steps, to fill one range and to delete it", () => {
     const disk = new StoreDisk();
@@ -52,9 +69,22 @@ describe("a checkpoint", () => {
     const keys = numbered("key ", 500);
     change(store, ...puts(keys));
     checkpoint(store);
+    fillCache(store);
     change(store, ...keys.map((key) => put(key, "another")));
     store.requestCheckpoint();
     expect(largestStep(disk, store)).toBeLessThan(10 * tiny.pageBytes);
+  });
+
+  test("leaves the newest entries in the cache, although it writes more pages than fit there", () => {
+    const disk = new StoreDisk();
+    const memory = new StoreMemory({ cacheBytes: 100_000, changeBytes: 1e9 });
+    const store = disk.open({ ...tiny, stepBytes: 5_000 }, memory);
+    change(store, ...puts(numbered("log/", 1_000)));
+    store.write({ entries: [entryOf(2, [put("next", "a value")])] });
+    checkpoint(store);
+    disk.traffic = 0;
+    store.commit(toIndex(2));
+    expect(disk.traffic).toBe(0);
   });
 
   test("goes on deleting a range after a restart, and spares later keys in it", () => {
@@ -99,6 +129,7 @@ describe("a checkpoint", () => {
     const store = disk.open();
     change(store, put("a", "long value"), put("b", "x".repeat(10_000)), put("c", "long value"));
     checkpoint(store);
+    fillCache(store);
     change(store, put("a", "short"), put("c", "short"));
     store.requestCheckpoint();
     expect(largestStep(disk, store)).toBeLessThan(tiny.stepBytes);

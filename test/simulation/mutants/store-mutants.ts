@@ -14,8 +14,8 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a stale row of the log counts",
     file: "src/node/store/log-rows.ts",
-    original: "header?.number !== number",
-    fault: "header === undefined",
+    original: "this.#readHeader(number);\n    if (header.number !== number)",
+    fault: "this.#readHeader(number);\n    if (false)",
     tests: "test/node/store/damage.test.ts",
     named: "never brings back a replaced entry",
   },

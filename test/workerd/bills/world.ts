@@ -126,6 +126,7 @@ export class BilledWorld {
       return result;
     };
     return {
+      rowsWritten,
       toArray: () => read(cursor.toArray()),
       one: () => read(cursor.one()),
       raw: () => read([...cursor.raw<never>()]).values(),
