@@ -200,3 +200,45 @@ describe("timers", () => {
     expect(app.read("in/ann/0").slice(1)).toEqual(range(0, 200).map(String));
   });
 });
+
+describe("while 250 logs each set fifty timers", () => {
+  /** Returns when the first timers are stored. The job of a record "slow" ends just after that. */
+  async function settingTimers(): Promise<HandlerApp> {
+    const app = new HandlerApp();
+    await app.deploy({}, async ({ json }, { emit }) => {
+      // The jobs end together, so that their steps pile up.
+      await app.io(Math.max(0, endsAt - app.now));
+      if (typeof json === "number")
+        for (const at of range(1, 51)) emit("later", { json }, { delay: at * minuteMs });
+      while (json === "slow" && app.entries < 600) await app.io(10);
+    });
+    const endsAt = app.now + 5_000;
+    app.cluster.network.latencyMs = 30;
+    app.append("in/slow", "slow");
+    app.fill(range(0, 250));
+    await app.until(() => app.entries >= 600);
+    return app;
+  }
+
+  it("only a few hundred are in flight", async () => {
+    const app = await settingTimers();
+    for (const _ of range(0, 50)) {
+      await app.pass(10);
+      const { commitIndex = 0 } = app.cluster.node(app.leader()).status() ?? {};
+      expect(app.entries - commitIndex).toBeLessThan(400);
+    }
+  });
+
+  it("a job without timers overtakes them", async () => {
+    const app = await settingTimers();
+    await app.pass(200);
+    expect(app.read()).toContain("slow");
+  });
+
+  it("a call begins at once", async () => {
+    const app = await settingTimers();
+    const answers = app.cluster.send(app.leader(), calling("in/caller", "true", "id"));
+    await app.pass(200);
+    expect(answers).toMatchObject([{ call: { status: "returned" } }]);
+  });
+});

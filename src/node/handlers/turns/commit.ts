@@ -25,6 +25,8 @@ export interface Finished {
   readonly decide: () => JobEffects | null;
   /** Whether a caller waits for this step. */
   readonly hasResults: boolean;
+  /** How many timers and dead letters it writes. Each is an entry, which takes time on every node. */
+  readonly keys: number;
   /** Whether the log has other work, which can't begin before this step is committed. */
   readonly holdsUpLog: () => boolean;
   /** When the step was ready, on Raft's clock. */
@@ -44,17 +46,23 @@ interface Decided {
 const WEIGHT_MAX = 1_048_576;
 const ENTRY_WEIGHT = 1_024;
 
-/** Nor does it at this many timers and dead letters. Each is an entry, which takes time on every node. */
-const KEYS_MAX = 200;
-
-/** Commits the first steps in `finished`, and removes them from it. Returns false if no entry is accepted. */
-export function commitSome(store: HandlerStore, cursors: Cursors, finished: Set<Finished>): boolean {
+/**
+ * Commits the first steps in `finished`, and removes them from it. Once it has `keysMax` keys, it only takes
+ * steps without any. Returns false if no entry is accepted.
+ */
+export function commitSome(
+  store: HandlerStore,
+  cursors: Cursors,
+  finished: Set<Finished>,
+  keysMax: number,
+): boolean {
   return store.save(cursors, () => {
     const decided: Decided[] = [];
     let weight = 0;
     let keys = 0;
-    // Suppose that 100 logs have each set 50 timers. A caller must not wait until all those are stored.
+    // Suppose that 100 logs have each set 50 timers. Other logs must not wait until all those are stored.
     for (const step of [...finished].sort((a, b) => Number(b.hasResults) - Number(a.hasResults))) {
+      if (step.keys > 0 && keys >= keysMax) continue;
       finished.delete(step);
       const { item } = step;
       const source = store.source(cursors.handler, item.log);
@@ -62,8 +70,8 @@ export function commitSome(store: HandlerStore, cursors: Cursors, finished: Set<
       if (source === null || effects === null) continue;
       decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
       weight += weightOf(effects);
-      keys += effects.timers.length + effects.letters.length;
-      if (weight >= WEIGHT_MAX || keys >= KEYS_MAX) break;
+      keys += step.keys;
+      if (weight >= WEIGHT_MAX) break;
     }
     appendOutputs(store, decided);
     for (const one of decided) writeRest(cursors, one);

@@ -26,6 +26,16 @@ const TURNS_MAX = 128;
 const TRANSACTIONS_MAX = 4;
 const CALL_TRANSACTIONS_MAX = 8;
 
+/**
+ * The most timers and dead letters in one transaction, and in flight. Suppose that 300 logs each set fifty
+ * timers. If eight full transactions were queued at a slow follower, it would miss its leader's heartbeats.
+ */
+const KEYS_MAX = 100;
+const KEYS_IN_FLIGHT_MAX = 300;
+
+const keysOf = (parts: readonly { readonly keys: number }[]): number =>
+  parts.reduce((sum, { keys }) => sum + keys, 0);
+
 /** How long a change without effects may wait for a transaction, so that more can share it. */
 const LINGER_MS = 500;
 
@@ -45,8 +55,8 @@ export class Scheduler implements HandlerParts {
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
   /** The version of the control that was last applied. */
   #controlVersion: number | null = null;
-  /** The last entries of the transactions in flight. */
-  #inFlight: readonly number[] = [];
+  /** The transactions in flight, with the index of their last entry. */
+  #inFlight: readonly { readonly index: number; readonly keys: number }[] = [];
   /** The logs that have had a turn, until discovery has caught up with the calls that may have been lost. */
   #suspected: Set<string> | null;
   /** Whether an alarm has found cursors that are due, and some are still to be loaded. */
@@ -113,11 +123,13 @@ export class Scheduler implements HandlerParts {
    * The first ready log whose tenant has room. A new outbox needs no runner. It must not wait for other logs'
    * jobs, which may take minutes.
    */
-  #firstAdmitted(hasRunner: boolean): string | null {
+  #firstAdmitted(hasRunner: boolean, onlyCalls = false): string | null {
     const { pool, cursors } = this;
     return cursors.queue.next({
-      admitsClass: (workClass) =>
-        workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry)),
+      admitsClass: (workClass) => {
+        if (onlyCalls && workClass !== "calls") return false;
+        return workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry));
+      },
       admitsLog: (log, { workClass, tenant }) => {
         if (workClass === "outputs") return true;
         const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.wasTooLarge;
@@ -128,8 +140,12 @@ export class Scheduler implements HandlerParts {
 
   /** The log whose turn may begin now, if any. */
   get #nextLog(): string | null {
-    const mustSave = this.finished.size >= TURNS_MAX || this.cursors.fillsTransaction;
-    return mustSave || this.term.subrequestsLeft <= 0 ? null : this.#firstAdmitted(this.pool.hasRoom);
+    if (this.cursors.fillsTransaction || this.term.subrequestsLeft <= 0) return null;
+    const isCrowded = this.finished.size >= TURNS_MAX;
+    // A call's step will overtake the others, so it only waits for other calls.
+    if (isCrowded && [...this.finished].filter(({ hasResults }) => hasResults).length >= TURNS_MAX)
+      return null;
+    return this.#firstAdmitted(this.pool.hasRoom, isCrowded);
   }
 
   /** Whether `run` could do more immediately. */
@@ -227,19 +243,21 @@ export class Scheduler implements HandlerParts {
 
   #save(isAwaited: boolean): void {
     const { raft } = this.term.deps;
-    if (!this.#mustSave(isAwaited)) return;
-    this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
-    const hasCallers = [...this.finished].some(({ hasResults }) => hasResults);
-    const inFlightMax = hasCallers ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
-    if (this.#inFlight.length < inFlightMax && commitSome(this.term.store, this.cursors, this.finished))
-      this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
+    this.#inFlight = this.#inFlight.filter(({ index }) => index > raft.state.commitIndex);
+    const keysMax = Math.min(KEYS_MAX, KEYS_IN_FLIGHT_MAX - keysOf(this.#inFlight));
+    const steps = [...this.finished].filter(({ keys }) => keys === 0 || keysMax > 0);
+    if (!this.#mustSave(steps, isAwaited)) return;
+    const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
+    if (this.#inFlight.length >= inFlightMax) return;
+    if (!commitSome(this.term.store, this.cursors, this.finished, keysMax)) return;
+    const keys = keysOf(steps.filter((step) => !this.finished.has(step)));
+    this.#inFlight = [...this.#inFlight, { index: raft.state.lastIndex, keys }];
   }
 
   /** Changes wait for a cycle that writes anyway, unless that would hold up a caller or a backlog. */
-  #mustSave(isAwaited: boolean): boolean {
+  #mustSave(steps: readonly Finished[], isAwaited: boolean): boolean {
     const { sharedCycles, now } = this.term.deps;
     const { changedAt, fillsTransaction, queue } = this.cursors;
-    const steps = [...this.finished];
     const readyAt = Math.min(steps[0]?.at ?? Infinity, (changedAt ?? Infinity) + LINGER_MS);
     if (isAwaited || fillsTransaction) return readyAt < Infinity;
     if (now() < readyAt) return false;

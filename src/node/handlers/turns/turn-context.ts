@@ -131,7 +131,8 @@ export class TurnContext {
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
     const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
     const holdsUpLog = () => hasWork(effects.cursor, item.tail) || cursors.expectsCall(item.log);
-    const step = { item, decide: () => rule(item.cursor), hasResults, holdsUpLog, at: this.deps.now() };
+    const keys = effects.timers.length + effects.letters.length;
+    const step = { item, decide: () => rule(item.cursor), hasResults, keys, holdsUpLog, at: this.deps.now() };
     this.#hold(weightOf(effects));
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
