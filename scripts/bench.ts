@@ -5,7 +5,7 @@ import { printCheck } from "./bench/commands/check.ts";
 import { printComparison } from "./bench/commands/compare.ts";
 import { printMemory } from "./bench/commands/memory.ts";
 import { PROFILE_FILE, printProfile } from "./bench/commands/profile.ts";
-import { printReference, scenarioNames } from "./bench/commands/reference.ts";
+import { printAgedBill, printReference, scenarioNames } from "./bench/commands/reference.ts";
 import { handlerRowNames, kindNames, printRegions, rowNames, setupNames } from "./bench/commands/regions.ts";
 import { printRetention } from "./bench/commands/retention.ts";
 import { printShards } from "./bench/commands/shards.ts";
@@ -28,6 +28,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --reference         Measures the reference application under open load and faults instead: see below
+  --bill              Measures the reference application's bill on a live cluster instead, in half an hour
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
   --storage           Measures bills in simulated time, and the store of one node instead: see below
@@ -83,6 +84,7 @@ await runProgram(USAGE, async () => {
       from: { type: "string" },
       trace: { type: "boolean", default: false },
       reference: { type: "boolean", default: false },
+      bill: { type: "boolean", default: false },
       timeline: { type: "boolean", default: false },
       rate: { type: "string", default: "30" },
       "no-handlers": { type: "boolean", default: false },
@@ -96,6 +98,7 @@ await runProgram(USAGE, async () => {
     },
   });
   if (values.reference) return printReference(values);
+  if (values.bill) return printAgedBill();
   if (values.storage) return printStorage(values.only, values.quick);
   const rounds = values.quick ? 1 : integerOption("rounds", values.rounds, 1, 100);
   const asked = values.seconds === undefined ? undefined : integerOption("seconds", values.seconds, 1, 3_600);

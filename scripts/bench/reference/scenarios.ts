@@ -208,7 +208,7 @@ function refusals(run: Run, peak: Phase): readonly Figure[] {
   ];
 }
 
-const atMost = (value: number, limit: number) => ({ text: `≤ ${limit}`, holds: value <= limit });
+export const atMost = (value: number, limit: number) => ({ text: `≤ ${limit}`, holds: value <= limit });
 
 function usualLatency({ appends }: Run, usual: Phase): Figure {
   const measured = latenciesOf(endedIn(appends, usual).filter(isSuccess));
