@@ -14,7 +14,11 @@ const tuple = fc.record({ id: fc.constantFrom("p", "q"), epoch: small, seq: smal
 const anyAppend: fc.Arbitrary<AppendCommand> = fc
   .record({
     name,
-    batch: fc.record({ count: fc.integer({ min: 1, max: 3 }), records: fc.uint8Array({ maxLength: 3 }) }),
+    // Even an empty record has a frame.
+    batch: fc.record({
+      count: fc.integer({ min: 1, max: 3 }),
+      records: fc.uint8Array({ minLength: 1, maxLength: 3 }),
+    }),
     parts: fc.record({
       expectedSeq: fc.option(fc.integer({ min: 0, max: 12 }), { freq: 2 }),
       producer: fc.option(tuple, { freq: 4 }),
@@ -148,6 +152,7 @@ class ModelLog {
     const { producer, count } = asked;
     const before = producer && this.#known(producer);
     if (typeof before === "string") return before;
+    if (before && this.#hasLostPositions(producer.id, before)) return "batch-trimmed";
     if (before) return { kind: "appended", start: before.start, end: before.end, duplicate: true };
     const unmet = this.#unmet(asked);
     if (unmet !== null) return unmet;
@@ -159,6 +164,11 @@ class ModelLog {
     if (producer) this.#remember(producer, start);
     const { closed, time: timestamp } = this;
     return { kind: "appended", start, end: this.tail, timestamp, duplicate: false, closed };
+  }
+
+  /** A trim keeps only the positions of each producer's last batch. */
+  #hasLostPositions(producer: string, batch: Done): boolean {
+    return batch.end <= this.earliest && batch !== this.done.get(producer)?.at(-1);
   }
 
   #unmet({ writerSeq, expectedSeq, fencingToken }: AppendCommand): string | null {
