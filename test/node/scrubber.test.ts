@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
+import { AFTER_KEYS } from "../../src/core/map/keys.ts";
 import { defaultStoreOptions } from "../../src/core/store-options.ts";
 import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
 import { ids, run, shardWith, times } from "./compacting.ts";
@@ -20,6 +21,7 @@ function filled(pages: number, sleepAfterMs = 0): ScriptedCluster {
   cluster.pass(options.heartbeatMs);
   cluster.compact(...ids);
   run(cluster, ...times(20, appendTo("b")));
+  for (const id of ids) Array.from(cluster.node(id).deps?.storage.committed.map.scan("", AFTER_KEYS) ?? []);
   return cluster;
 }
 
