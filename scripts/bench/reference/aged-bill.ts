@@ -65,7 +65,9 @@ async function addPast(client: Timberline): Promise<void> {
     for (const name of [log, invoicesLog(log)])
       for (let added = 0; added < records; added += pastBatch.length)
         await client.log(name).append(pastBatch);
-    for (const handler of handlers) await handler.replay({ log, from: records });
   });
+  // A handler refuses a replay that a later one has overtaken, so these go one by one.
+  for (let customer = 0; customer < CUSTOMERS; customer += 1)
+    await Promise.all(handlers.map((handler) => handler.replay({ log: ordersLog(customer), from: records })));
   for (const handler of handlers) await handler.resume();
 }
