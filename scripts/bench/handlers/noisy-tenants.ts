@@ -9,7 +9,8 @@ import type { Timberline } from "../../../src/client/timberline.ts";
 import type { AccountCommand } from "../worker/account-command.ts";
 import { inParallel } from "./shop.ts";
 
-const HANDLED_WITHIN_MS = 120_000;
+/** A burst yields to clients and outages, so it has no deadline. But each of its logs must move. */
+const STALLED_MS_MAX = 120_000;
 
 const logsOf = (tenant: string, length: number): string[] =>
   Array.from({ length }, (_, at) => `${tenant}/accounts/${at}`);
@@ -19,13 +20,15 @@ const send = (client: Timberline, logs: readonly string[], json: AccountCommand)
 
 /** Waits until the state of each log has counted exactly this many records. */
 async function untilHandled(client: Timberline, logs: readonly string[], records: number): Promise<void> {
-  const deadline = Date.now() + HANDLED_WITHIN_MS;
   await inParallel(logs.length, async (at) => {
     const log = logs[at] ?? "";
     const read = async () =>
       Reflect.get(Object((await client.handler("accounts").state(log)).state), "records");
+    let last = { counted: undefined, at: Date.now() };
     for (let counted = await read(); counted !== records; counted = await read()) {
-      if (Date.now() > deadline) throw new Error(`${log} has counted ${counted} records, not ${records}.`);
+      if (counted !== last.counted) last = { counted, at: Date.now() };
+      if (Date.now() > last.at + STALLED_MS_MAX)
+        throw new Error(`${log} has counted ${counted} records, not ${records}.`);
       await setTimeout(2_000);
     }
   });

@@ -210,6 +210,7 @@ describe("while 250 logs each set fifty timers", () => {
       await app.io(Math.max(0, endsAt - app.now));
       if (typeof json === "number")
         for (const at of range(1, 51)) emit("later", { json }, { delay: at * minuteMs });
+      else emit("later", { json }, { delay: "1h" });
       while (json === "slow" && app.entries < 600) await app.io(10);
     });
     const endsAt = app.now + 5_000;
@@ -220,16 +221,21 @@ describe("while 250 logs each set fifty timers", () => {
     return app;
   }
 
-  it("only a few hundred are in flight", async () => {
+  it("the nodes are free for half of the time", async () => {
     const app = await settingTimers();
-    for (const _ of range(0, 50)) {
+    await app.pass(500);
+    const inFlight: number[] = [];
+    for (const _ of range(0, 60)) {
       await app.pass(10);
-      const { commitIndex = 0 } = app.cluster.node(app.leader()).status() ?? {};
-      expect(app.entries - commitIndex).toBeLessThan(400);
+      inFlight.push(app.entries - (app.cluster.node(app.leader()).status()?.commitIndex ?? 0));
     }
+    expect(Math.max(...inFlight)).toBeLessThan(250);
+    expect(inFlight.filter((entries) => entries === 0).length).toBeGreaterThan(20);
+    await app.untilAsleep();
+    expect(app.status()?.timers).toBe(250 * 50 + 1);
   });
 
-  it("a job without timers overtakes them", async () => {
+  it("a job with one timer overtakes them", async () => {
     const app = await settingTimers();
     await app.pass(200);
     expect(app.read()).toContain("slow");

@@ -16,6 +16,7 @@ import type { Timer } from "../../../core/handlers/state.ts";
 import { SHARDS_MAX } from "../../../core/log/slot.ts";
 import { isOver } from "../../../core/log/state.ts";
 import type { Cursors } from "../cursors/cursors.ts";
+import { Pacer } from "../pacer.ts";
 import { changeLetters } from "../stored/letters.ts";
 import type { TermContext } from "../term-context.ts";
 import { FairQueue } from "../turns/fair-queue.ts";
@@ -28,12 +29,6 @@ const FIRED_BYTES_MAX = 1_048_576;
 
 /** The most transactions in flight. */
 const TRANSACTIONS_MAX = 4;
-
-/** A single node commits at once, and without a pause would serve nothing else during a burst. */
-const PAUSE_MS_MIN = 5;
-
-/** A commit that took longer than this has waited for an outage, and not for a busy node. */
-const PAUSE_MS_MAX = 1_000;
 
 const TOO_OLD = "the timer is six days late. It may be stored, and its log may no longer recognize a repeat";
 
@@ -72,6 +67,7 @@ interface Firing extends DueTimer {
 export class Timers {
   readonly #term: TermContext;
   readonly #due: DueTimers;
+  readonly #pacer: Pacer;
   /** The timers that wait for the relay, by range, and those that another shard has answered. */
   readonly #unsent = new Map<number, FairQueue<DueTimer>>();
   readonly #answered: (DueTimer & { readonly answer: Verdict })[] = [];
@@ -82,12 +78,11 @@ export class Timers {
   #retryAt = Infinity;
   /** Whether the last cycle left work. A retry waits for that, so that each pass gets to its end. */
   #hasMore = false;
-  /** The last transaction of a burst, until the pause after it is over. `at` is on Raft's clock. */
-  #burst: { readonly index: number; readonly at: number; isPausing: boolean } | null = null;
   #quotasVersion: number;
 
   constructor(term: TermContext) {
     this.#term = term;
+    this.#pacer = new Pacer(term);
     this.#due = new DueTimers(term.store);
     this.#quotasVersion = term.deps.quotas.version;
   }
@@ -104,7 +99,7 @@ export class Timers {
 
   /** Fires some timers. Returns whether more can be done immediately. */
   run(): boolean {
-    if (this.#yieldsToClients()) return false;
+    if (this.#pacer.mustWait()) return false;
     const { store, deps } = this.#term;
     const isRetryDue = this.#retryAt <= deps.host.now() && !this.#hasMore;
     // New limits can let timers go on, and can give a log to another tenant.
@@ -120,28 +115,10 @@ export class Timers {
         return this.#fire(next);
       });
     if (next.length > 0) this.#inFlight = [...this.#inFlight, deps.raft.state.lastIndex];
-    if (next.length > 0 && this.#due.hasReady)
-      this.#burst = { index: deps.raft.state.lastIndex, at: deps.now(), isPausing: false };
+    if (next.length > 0 && this.#due.hasReady) this.#pacer.proposed();
     for (const [range, unsent] of this.#unsent) this.#send(range, unsent);
     this.#hasMore = hasRead || next.length > 0;
     return this.#hasMore;
-  }
-
-  /**
-   * Suppose that 15,000 timers come due. If they kept the nodes busy, the leader would shed its clients'
-   * requests. So a burst waits for each commit, and then as long again.
-   */
-  #yieldsToClients(): boolean {
-    const { raft, host, now } = this.#term.deps;
-    const burst = this.#burst;
-    if (burst === null) return false;
-    if (burst.isPausing || raft.state.commitIndex < burst.index) return true;
-    burst.isPausing = true;
-    host.after(Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, now() - burst.at)), () => {
-      this.#burst = null;
-      this.#term.resume();
-    });
-    return true;
   }
 
   #unblock(): void {

@@ -25,8 +25,8 @@ export interface Finished {
   readonly decide: () => JobEffects | null;
   /** Whether a caller waits for this step. */
   readonly hasResults: boolean;
-  /** How many timers and dead letters it writes. Each is an entry, which takes time on every node. */
-  readonly keys: number;
+  /** See `bulkKeysOf`. */
+  readonly bulkKeys: number;
   /** Whether the log has other work, which can't begin before this step is committed. */
   readonly holdsUpLog: () => boolean;
   /** When the step was ready, on Raft's clock. */
@@ -47,8 +47,8 @@ const WEIGHT_MAX = 1_048_576;
 const ENTRY_WEIGHT = 1_024;
 
 /**
- * Commits the first steps in `finished`, and removes them from it. Once it has `keysMax` keys, it only takes
- * steps without any. Returns false if no entry is accepted.
+ * Commits the first steps in `finished`, and removes them from it. Once it has `keysMax` bulk keys, it only
+ * takes steps without any. Returns false if no entry is accepted.
  */
 export function commitSome(
   store: HandlerStore,
@@ -62,7 +62,7 @@ export function commitSome(
     let keys = 0;
     // Suppose that 100 logs have each set 50 timers. Other logs must not wait until all those are stored.
     for (const step of [...finished].sort((a, b) => Number(b.hasResults) - Number(a.hasResults))) {
-      if (step.keys > 0 && keys >= keysMax) continue;
+      if (step.bulkKeys > 0 && keys >= keysMax) continue;
       finished.delete(step);
       const { item } = step;
       const source = store.source(cursors.handler, item.log);
@@ -70,12 +70,21 @@ export function commitSome(
       if (source === null || effects === null) continue;
       decided.push({ item, incarnation: source.incarnation, effects, delayed: [], refused: [] });
       weight += weightOf(effects);
-      keys += step.keys;
+      keys += step.bulkKeys;
       if (weight >= WEIGHT_MAX) break;
     }
     appendOutputs(store, decided);
     for (const one of decided) writeRest(cursors, one);
   });
+}
+
+/**
+ * A job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't count,
+ * so that an ordinary job never waits for another log's burst.
+ */
+export function bulkKeysOf({ timers, letters }: JobEffects): number {
+  const keys = timers.length + letters.length;
+  return keys > 2 ? keys : 0;
 }
 
 export function weightOf({ cursor, outputs, timers, letters, state, results }: JobEffects): number {

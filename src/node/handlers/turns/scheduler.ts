@@ -12,6 +12,7 @@ import { waitOf } from "../../../core/handlers/plan.ts";
 import type { Cursors } from "../cursors/cursors.ts";
 import { Discovery } from "../cursors/discovery.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
+import { Pacer } from "../pacer.ts";
 import type { TermContext } from "../term-context.ts";
 import { commitSome, type Finished } from "./commit.ts";
 import { Pool } from "./pool.ts";
@@ -26,15 +27,8 @@ const TURNS_MAX = 128;
 const TRANSACTIONS_MAX = 4;
 const CALL_TRANSACTIONS_MAX = 8;
 
-/**
- * The most timers and dead letters in one transaction, and in flight. Suppose that 300 logs each set fifty
- * timers. If eight full transactions were queued at a slow follower, it would miss its leader's heartbeats.
- */
-const KEYS_MAX = 100;
-const KEYS_IN_FLIGHT_MAX = 300;
-
-const keysOf = (parts: readonly { readonly keys: number }[]): number =>
-  parts.reduce((sum, { keys }) => sum + keys, 0);
+/** A transaction with this many `Finished.bulkKeys` takes no more, and the next ones are paced. */
+const BULK_KEYS_MAX = 200;
 
 /** How long a change without effects may wait for a transaction, so that more can share it. */
 const LINGER_MS = 500;
@@ -55,8 +49,9 @@ export class Scheduler implements HandlerParts {
   readonly #turns = new Map<TurnContext, Coroutine<TurnEnd>>();
   /** The version of the control that was last applied. */
   #controlVersion: number | null = null;
-  /** The transactions in flight, with the index of their last entry. */
-  #inFlight: readonly { readonly index: number; readonly keys: number }[] = [];
+  readonly #pacer: Pacer;
+  /** The last entries of the transactions in flight. */
+  #inFlight: readonly number[] = [];
   /** The logs that have had a turn, until discovery has caught up with the calls that may have been lost. */
   #suspected: Set<string> | null;
   /** Whether an alarm has found cursors that are due, and some are still to be loaded. */
@@ -67,6 +62,7 @@ export class Scheduler implements HandlerParts {
   /** `mayHaveLostCalls` says that an earlier leader, or an earlier instance of this one, was making calls. */
   constructor(term: TermContext, handler: Declaration, mayHaveLostCalls: boolean) {
     this.term = term;
+    this.#pacer = new Pacer(term);
     this.cursors = term.store.cursorsOf(handler.name);
     this.pool = new Pool(term, handler);
     this.discovery = new Discovery(this.cursors, handler.pattern);
@@ -243,15 +239,16 @@ export class Scheduler implements HandlerParts {
 
   #save(isAwaited: boolean): void {
     const { raft } = this.term.deps;
-    this.#inFlight = this.#inFlight.filter(({ index }) => index > raft.state.commitIndex);
-    const keysMax = Math.min(KEYS_MAX, KEYS_IN_FLIGHT_MAX - keysOf(this.#inFlight));
-    const steps = [...this.finished].filter(({ keys }) => keys === 0 || keysMax > 0);
+    this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
+    const keysMax = this.#pacer.mustWait() ? 0 : BULK_KEYS_MAX;
+    const steps = [...this.finished].filter(({ bulkKeys }) => bulkKeys === 0 || keysMax > 0);
     if (!this.#mustSave(steps, isAwaited)) return;
     const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
     if (this.#inFlight.length >= inFlightMax) return;
     if (!commitSome(this.term.store, this.cursors, this.finished, keysMax)) return;
-    const keys = keysOf(steps.filter((step) => !this.finished.has(step)));
-    this.#inFlight = [...this.#inFlight, { index: raft.state.lastIndex, keys }];
+    this.#inFlight = [...this.#inFlight, raft.state.lastIndex];
+    const taken = steps.filter((step) => !this.finished.has(step));
+    if (taken.reduce((sum, { bulkKeys }) => sum + bulkKeys, 0) >= BULK_KEYS_MAX) this.#pacer.proposed();
   }
 
   /** Changes wait for a cycle that writes anyway, unless that would hold up a caller or a backlog. */

@@ -23,7 +23,7 @@ import type { Cursors } from "../cursors/cursors.ts";
 import { isLarge, type LoadedCursor } from "../cursors/loaded-cursor.ts";
 import type { HandlerDeps } from "../stored/metadata.ts";
 import type { TermContext } from "../term-context.ts";
-import { type Finished, weightOf } from "./commit.ts";
+import { bulkKeysOf, type Finished, weightOf } from "./commit.ts";
 import { bytesOf, FAILING, type Pool } from "./pool.ts";
 
 /** Work that spans several cycles. The scheduler resumes it once in each cycle. */
@@ -131,8 +131,15 @@ export class TurnContext {
     // trip. Its result comes later in the Raft log, so it can't commit without the state that it is based on.
     const mayGoOn = hasResults && this.#hasCaughtUp(effects, this.tailAtStart);
     const holdsUpLog = () => hasWork(effects.cursor, item.tail) || cursors.expectsCall(item.log);
-    const keys = effects.timers.length + effects.letters.length;
-    const step = { item, decide: () => rule(item.cursor), hasResults, keys, holdsUpLog, at: this.deps.now() };
+    const bulkKeys = bulkKeysOf(effects);
+    const step = {
+      item,
+      decide: () => rule(item.cursor),
+      hasResults,
+      bulkKeys,
+      holdsUpLog,
+      at: this.deps.now(),
+    };
     this.#hold(weightOf(effects));
     this.#parts.finished.add(step);
     while (this.#parts.finished.has(step)) yield;
