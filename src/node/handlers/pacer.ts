@@ -35,7 +35,7 @@ export class Pacer {
     if (last.isPausing || raft.state.commitIndex < last.index) return true;
     last.isPausing = true;
     host.after(Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, now() - last.at)), () => {
-      this.#last = null;
+      if (this.#last === last) this.#last = null;
       this.#term.resume();
     });
     return true;

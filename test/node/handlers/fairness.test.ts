@@ -241,10 +241,13 @@ describe("while 250 logs each set fifty timers", () => {
     expect(app.read()).toContain("slow");
   });
 
-  it("a call begins at once", async () => {
+  it.each([
+    ["small", 1, 200],
+    ["large", 20_000, 400],
+  ])("a %s call does not wait for them", async (_, length, withinMs) => {
     const app = await settingTimers();
-    const answers = app.cluster.send(app.leader(), calling("in/caller", "true", "id"));
-    await app.pass(200);
+    const answers = app.cluster.send(app.leader(), calling("in/caller", `"${"x".repeat(length)}"`, "id"));
+    await app.pass(withinMs);
     expect(answers).toMatchObject([{ call: { status: "returned" } }]);
   });
 });

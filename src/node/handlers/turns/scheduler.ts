@@ -123,10 +123,11 @@ export class Scheduler implements HandlerParts {
     const { pool, cursors } = this;
     return cursors.queue.next({
       admitsClass: (workClass) => {
-        if (onlyCalls && workClass !== "calls") return false;
+        if (onlyCalls && workClass !== "calls" && workClass !== "large") return false;
         return workClass === "outputs" || (hasRunner && (workClass !== "retries" || pool.mayRetry));
       },
       admitsLog: (log, { workClass, tenant }) => {
+        if (onlyCalls && !this.term.store.hasCallers(log)) return false;
         if (workClass === "outputs") return true;
         const isLargeJob = workClass === "large" || cursors.loaded.get(log)?.wasTooLarge;
         return pool.hasShare(tenant) && hasMemory(this, tenant, isLargeJob ? "large" : "small");
@@ -240,7 +241,8 @@ export class Scheduler implements HandlerParts {
   #save(isAwaited: boolean): void {
     const { raft } = this.term.deps;
     this.#inFlight = this.#inFlight.filter((index) => index > raft.state.commitIndex);
-    const keysMax = this.#pacer.mustWait() ? 0 : BULK_KEYS_MAX;
+    // Waiting steps hold memory. Once a newcomer would find none, a pause delays it more than a write does.
+    const keysMax = this.#pacer.mustWait() && hasMemory(this, "", "large") ? 0 : BULK_KEYS_MAX;
     const steps = [...this.finished].filter(({ bulkKeys }) => bulkKeys === 0 || keysMax > 0);
     if (!this.#mustSave(steps, isAwaited)) return;
     const inFlightMax = steps.some(({ hasResults }) => hasResults) ? CALL_TRANSACTIONS_MAX : TRANSACTIONS_MAX;
