@@ -28,7 +28,7 @@ same writes and calls without Raft. Other load on the machine affects both, but 
   --check             Compares only the processor times with those that "npm run figures" has kept; exits with 1 if one is higher
   --regions           Measures latencies, pauses and handlers between distant regions instead: see below
   --reference         Measures the reference application under open load and faults instead: see below
-  --bill              Measures the reference application's bill on a live cluster instead, in half an hour
+  --bill              Measures the reference application's bill on a live cluster instead, in 40 minutes
   --shards COUNTS     Measures instead how shards divide the work of appends to 1,000 logs: --shards 1,4,16
   --retention         Measures instead how late retention is among 30,000 logs
   --storage           Measures bills in simulated time, and the store of one node instead: see below

@@ -24,7 +24,7 @@ const CHECKPOINT_S = 315;
 /** Single appends would take hours. With its padding, a record takes about the room of one of those. */
 const pastBatch = Array(40).fill({ json: { price: 50, padding: "x".repeat(110) } });
 
-/** It takes half an hour. The bill begins after two checkpoints, once the Raft log reuses its rows. */
+/** It takes 40 minutes. The bill begins after two checkpoints, once the Raft log reuses its rows. */
 export function measureAgedBill(): Promise<readonly Figure[]> {
   return withReferenceShop({ client: true, hasHandlers: true, trace: false }, async (shop) => {
     const client = new Timberline({ url: shop.cluster.url });
