@@ -80,7 +80,7 @@ export function commitSome(
 
 /**
  * A job's timers and dead letters. Each is an entry, which takes time on every node. One or two don't count,
- * so that an ordinary job never waits for another log's burst.
+ * so that an ordinary job commits ahead of another log's burst.
  */
 export function bulkKeysOf({ timers, letters }: JobEffects): number {
   const keys = timers.length + letters.length;

@@ -20,7 +20,7 @@ import { takeTurn } from "./turn.ts";
 import { type Coroutine, type HandlerParts, hasMemory, TurnContext } from "./turn-context.ts";
 import type { TurnEnd } from "./work-queue.ts";
 
-/** The most turns that begin in one cycle. None begins while this many results wait for a transaction. */
+/** The most turns that begin in one cycle. Only calls begin while this many steps wait for a transaction. */
 const TURNS_MAX = 128;
 
 /** The most transactions in flight. Further steps wait and share one, which saves rows but delays callers. */
