@@ -1,6 +1,7 @@
 /** The rules of `npm run lint` that Biome does not have. */
 
-import { globSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, globSync, readFileSync } from "node:fs";
 import biome from "../biome.json" with { type: "json" };
 
 interface Rule {
@@ -33,6 +34,39 @@ const rules: readonly Rule[] = [
 /** Each of these is one concept that two layers declare, because neither may import the other's. */
 const declaredTwice = ["Region", "TimberlineNode"];
 
+/** All that belongs at the top of the repository. Profilers and debuggers leave their output there. */
+const topLevel = new Set([
+  ".ci",
+  ".dev.vars.example",
+  ".github",
+  ".gitignore",
+  ".npmrc",
+  "ARCHITECTURE.md",
+  "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "LICENSE",
+  "README.md",
+  "SECURITY.md",
+  "biome.json",
+  "docs",
+  "examples",
+  "monitoring",
+  "package-lock.json",
+  "package.json",
+  "scripts",
+  "site",
+  "src",
+  "templates",
+  "test",
+  "tsconfig.browser.json",
+  "tsconfig.json",
+  "tsconfig.node.json",
+  "tsconfig.simulation.json",
+  "tsconfig.workers.json",
+  "vitest.config.ts",
+  "wrangler.toml",
+]);
+
 const exporters = new Map<string, string>();
 
 function report(file: string, index: number, advice: string): void {
@@ -49,6 +83,20 @@ function checkExport(file: string, index: number, line: string): void {
   if (other !== file) report(file, index, `${other} exports ${name} too. Rename one of them.`);
   exporters.set(name, other);
 }
+
+/** Checks the files that are committed, and those that `git add .` would add. */
+function checkTopLevel(): void {
+  const files = execFileSync("git", ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], {
+    encoding: "utf8",
+  });
+  for (const name of new Set(files.split("\0").map((file) => file.split("/")[0]))) {
+    if (name && !topLevel.has(name))
+      report(name, 0, "Delete this, or add it to `topLevel` in scripts/check-style.ts.");
+  }
+}
+
+// A downloaded archive is no repository, so nothing can be committed from it.
+if (existsSync(".git")) checkTopLevel();
 
 const patterns = ["*.ts", "{src,test,scripts,site,examples,templates}/**/*.{ts,tsx}"];
 for (const file of globSync(patterns, { exclude: ["**/node_modules", "**/dist"] })) {
