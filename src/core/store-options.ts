@@ -18,7 +18,7 @@ export interface StoreOptions {
   readonly replayMax: LogSize;
   /** The same before a sleep. It is less, because a request waits for each wake. */
   readonly replayAsleepMax: LogSize;
-  /** How much the log keeps beyond a checkpoint for a member that is behind. */
+  /** How much the log keeps beyond a checkpoint for a member that is behind (decision 53). */
   readonly catchUpMax: LogSize;
   /** The size of a chunk. A single key always fits. */
   readonly chunkBytes: number;
@@ -35,7 +35,7 @@ export const defaultStoreOptions: StoreOptions = {
   spareRows: 5_120,
   replayMax: { rows: 4_096, bytes: 8_388_608 },
   replayAsleepMax: { rows: 160, bytes: 262_144 },
-  catchUpMax: { rows: 16_384, bytes: 67_108_864 },
+  catchUpMax: { rows: 1_200_000, bytes: 1_073_741_824 },
   chunkBytes: 524_288,
   pinBytesMax: 268_435_456,
   pinIdleMsMax: 60_000,

@@ -1,7 +1,8 @@
 // The counters behind the status and `/metrics`, and the log line of a traced request. Storing counters would
 // cost billed writes, so they live in memory and start from zero whenever the object restarts.
+// The counters of writes are the exception: the store keeps them in the rows that it writes anyway.
 
-import type { Batch, Command } from "../core/log/types.ts";
+import type { Command } from "../core/log/types.ts";
 import { membersOf } from "../core/raft/configuration.ts";
 import type { Message } from "../core/raft/messages.ts";
 import type { State } from "../core/raft/state.ts";
@@ -34,8 +35,6 @@ export class NodeCounters {
     reads: new Histogram(),
     handlerCalls: new Histogram(),
     callOutcomes: zeros(["returned", "failed", "pending", "gone"]),
-    records: 0,
-    recordBytes: 0,
     refusals: {},
     /** Each reason starts at 0. Otherwise Prometheus misses its first increase. */
     failures: zeros(failureReasons),
@@ -137,17 +136,7 @@ export class NodeCounters {
       this.#counts.handlerCalls.add(ms);
       increment(this.#counts.callOutcomes, answer.call.status);
     } else if (command.kind === "append") this.#counts.appends.add(ms);
-    const batch = newBatch(command, answer);
-    if (batch === null) return;
-    this.#counts.records += batch.count;
-    this.#counts.recordBytes += batch.records.byteLength;
   }
-}
-
-/** The records that a command has added, or null if it added none. A duplicate adds none. */
-function newBatch(command: Command, { outcome }: OutcomeAnswer): Batch | null {
-  if (command.kind === "append") return outcome.kind === "appended" && !outcome.duplicate ? command : null;
-  return command.kind === "create" && outcome.kind === "created" && outcome.fresh ? command.batch : null;
 }
 
 function zeros(keys: readonly (string | number)[]): Record<string, number> {
@@ -207,7 +196,7 @@ export class ObjectCounters {
   }
 
   get measures() {
-    const { requests, socketMessages, rowsWritten } = this;
+    const { requests, socketMessages } = this;
     const activeMs = this.#activeMs + msSince(this.#activeSince, this.#now());
     const roundTripsMs = Object.fromEntries(
       Array.from(this.#callsMs, ([peer, ms]) => [peer, Math.min(...ms)]),
@@ -215,7 +204,6 @@ export class ObjectCounters {
     return {
       requests,
       socketMessages,
-      rowsWritten,
       activeMs,
       roundTripsMs,
     } satisfies Partial<ObjectMeasures>;

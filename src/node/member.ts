@@ -146,7 +146,7 @@ export class Member {
     storage.commit(raft.state.commitIndex);
     const messages = afterPersist.messages.map((message) =>
       message.type === "AppendEntries"
-        ? { ...message, slowestIndex: storage.store.slowestIndex(raft) }
+        ? { ...message, slowestIndex: storage.store.lagging.announce(raft.state) }
         : message,
     );
     this.#output.add({ messages, reads: afterPersist.reads }, reply);
@@ -204,10 +204,11 @@ export class Member {
         if (message === null) continue;
         if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
         raft.step(message, now());
+        // This precedes the write, which may be the last one before a sleep.
+        if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)
+          storage.store.lagging.heard(message.slowestIndex, raft.state);
         this.#takeReady(reply);
         detector.received(message);
-        if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)
-          storage.store.heardSlowest(message.slowestIndex);
       }
     });
   }

@@ -1,7 +1,7 @@
 // The only place where a node proposes a change to a log. Requests, handlers and background tasks all come
 // through here, so the state that a leader derives from its entries (quotas, load) misses none.
 
-import { encodeLogEntry } from "../core/log/entry-codec.ts";
+import { batchOf, encodeLogEntry } from "../core/log/entry-codec.ts";
 import { formatOf } from "../core/log/format-of.ts";
 import { SHARDS_LOG } from "../core/log/limits.ts";
 import { holds } from "../core/log/slot.ts";
@@ -21,6 +21,7 @@ interface Deps {
   readonly splits: Splits;
   readonly write: () => void;
   readonly logs: MapReads;
+  readonly store: { countRecords(records: number, bytes: number): void };
   readonly quotas: { proposed(name: string, entry: LogEntry): void };
   readonly sweeper: { proposed(entry: LogEntry): void };
   readonly growth: { wrote(count: number, read: () => Pick<Incarnation, "name" | "state"> | null): void };
@@ -51,7 +52,7 @@ export const mustProposeAgain = (result: ProposeResult): boolean =>
 /** Appends an entry to the leader's log and writes it, so that the next decision already sees it. */
 export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
   const { by, name, entry, writes = 0, continues = false } = proposal;
-  const { raft, transactions, splits, logs, quotas, sweeper, growth, write } = deps;
+  const { raft, transactions, splits, logs, store, quotas, sweeper, growth, write } = deps;
   // After a split, the keys of the logs that moved stay here until the splitter deletes them. A task that
   // scans the map still finds such a log, and might expire it although it is in use in the other shard.
   const isMoved = by === "task" && "state" in entry && !holds(splits.slotsAt(raft.state.lastIndex), entry);
@@ -69,6 +70,8 @@ export function proposeEntry(deps: Deps, proposal: NewEntry): ProposeResult {
     // The quotas compare the entry with the logs as they were before it, so this precedes the write.
     quotas.proposed(name, whole);
     sweeper.proposed(whole);
+    const batch = by === "request" ? batchOf(entry) : null;
+    if (batch !== null) store.countRecords(batch.count, batch.records.byteLength);
     if (writes > 0) growth.wrote(writes, () => ("state" in entry ? entry : logs.incarnation(name)));
   }
   write();

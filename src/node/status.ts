@@ -15,6 +15,7 @@ type Deps = Pick<
   | "waiting"
   | "storage"
   | "placement"
+  | "compaction"
   | "growth"
   | "splitter"
   | "now"
@@ -55,6 +56,8 @@ export function statusOf(boot: Boot, member: Deps | null, clock: number): Status
   };
   const overload = member?.growth.overload ?? null;
   const isRemoved = state?.isRemoved === true;
+  const erasure = member?.compaction.waitingErasure;
+  if (erasure) Object.assign(status, { erasure });
   if (member === null || (overload === null && !isRemoved && member.splits.all.length === 0)) return status;
   const { splitPoints } = member.splits;
   const split = member.splitter.status;
@@ -88,13 +91,14 @@ function loadOf({ raft, load, waiting }: Deps): LoadStatus {
   return { requests: load.requests.total, readers, queuedBytes: load.bytes.total, uncommittedBytes };
 }
 
-/** What a member has counted since it started. */
+/** What a member has counted. */
 export function measuresOf(
   member: Pick<MemberDeps, "raft" | "counters" | "limiter" | "load" | "storage" | "storageLimit">,
 ): MemberMeasures {
   const { raft, counters, limiter, load, storage, storageLimit } = member;
   return {
     ...counters.measures(raft.state),
+    ...storage.store.totals,
     tenants: limiter.busiest(TENANTS_MAX).map((one) => ({ ...one, ...load.of(one.tenant) })),
     storageObsoleteBytes: storage.store.space.obsoleteBytes,
     storageLimitBytes: storageLimit.highWaterMark,

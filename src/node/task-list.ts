@@ -29,6 +29,7 @@ export function createTasks(
   const storageLimit = new StorageLimit(deps, hints);
   const growth = new Growth(deps, storageLimit, splitter, hints);
   const sweeper = new Sweeper(deps, hints);
+  const compaction = new Compaction(deps, storageLimit);
   const archiving = archive ? [new Archiver(deps, archive, hints), new Reclaimer(deps, archive, hints)] : [];
   const tasks: readonly BackgroundTask[] = [
     splitter,
@@ -43,7 +44,7 @@ export function createTasks(
     growth,
     new Scrubber(deps),
     // Compaction comes last, because the other tasks may read the entries that it drops.
-    new Compaction(deps, storageLimit),
+    compaction,
   ];
-  return { tasks, placement, storageLimit, sweeper, growth };
+  return { tasks, placement, storageLimit, sweeper, growth, compaction };
 }

@@ -156,6 +156,7 @@ export class TimberlineNode extends DurableObject<NodeEnv> {
         },
       },
       kv: storage.kv,
+      rowsWritten: () => this.#counters.rowsWritten,
       transactionSync: (body) => storage.transactionSync(body),
     };
   }

@@ -59,7 +59,10 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
   const transaction: NodeDeps["transaction"] = (body, format) => transactions.run(body, format);
   // Proposals need the quotas and two tasks, which are created below. No constructor proposes.
   const proposeToRaft = (entry: NewEntry): ProposeResult =>
-    proposeEntry({ raft, transactions, splits, logs, quotas, sweeper, growth, write: loop.write }, entry);
+    proposeEntry(
+      { raft, transactions, splits, logs, store: storage.store, quotas, sweeper, growth, write: loop.write },
+      entry,
+    );
   const sharedCycles = new SharedCycles({ ...loop, host, storage, now });
   const propose = (entry: NewEntry): ProposeResult => {
     if (entry.by === "request") sharedCycles.clientWrites();

@@ -1,58 +1,11 @@
 /** When deleted bytes leave the rows of the nodes: see docs/guides/erasure.md. */
 import { describe, expect, it } from "vitest";
 import { createCommand } from "../../src/core/log/state.ts";
-import type { Command } from "../../src/core/log/types.ts";
-import type { ErasurePosition } from "../../src/protocol/transport/erasure.ts";
-import type { ScriptedCluster } from "../simulation/scripted/cluster.ts";
-import { hasHadCopy, ids, run, shardWith, storeAt, times } from "./compacting.ts";
+import { hasHadCopy, ids, run, shardWith, storeAt } from "./compacting.ts";
+import { dayMs, erase, holders, plant, planted, secretRecord, stayBusy } from "./erasing.ts";
 import { high, split } from "./splitting.ts";
-import { appendTo, snapshotOf } from "./storage/fixture.ts";
-import { isPage, rowsContaining, storedRows } from "./storage/stored.ts";
-
-const SECRET = "s".repeat(12);
-const dayMs = 86_400_000;
-
-const secretRecord = (name: string): Command => appendTo(name, { fill: SECRET.charCodeAt(0), bytes: 400 });
-
-function plant(cluster: ScriptedCluster, name: string): void {
-  const consumer = { consumer: SECRET, position: 0, expectedVersion: null, holder: null, leaseMs: null };
-  run(cluster, ...times(70, secretRecord(name)), snapshotOf(name, 0, SECRET), {
-    kind: "consumer",
-    name,
-    ...consumer,
-  });
-  run(cluster, appendTo(name, { producer: { id: SECRET, epoch: 0, seq: 0 } }));
-}
-
-/** The log "a" has the secret in values and keys, which are in pages and in rows of the log. */
-function planted(sleepAfterMs = 0): ScriptedCluster {
-  const cluster = shardWith({ sleepAfterMs });
-  plant(cluster, "a");
-  for (const id of ids) storeAt(cluster, id).requestCheckpoint();
-  run(cluster, secretRecord("a"));
-  cluster.pass(1_000);
-  expect(holders(cluster)).toEqual(["main/1", "main/2", "main/3"]);
-  return cluster;
-}
-
-function erase(cluster: ScriptedCluster, name = "a"): void {
-  for (const pass of ["logs", "copies"] as const)
-    for (let position: ErasurePosition | null = { pass, after: "", nonce: null }; position !== null; ) {
-      const answer = cluster.ask(1, { kind: "erase", name, isPrefix: false, position });
-      if (answer.kind !== "erase") throw new Error(JSON.stringify(answer));
-      position = answer.next;
-    }
-}
-
-const holders = ({ machines }: ScriptedCluster): string[] =>
-  machines.filter(({ database }) => rowsContaining(database, SECRET) > 0).map(({ name }) => name);
-
-function stayBusy(cluster: ScriptedCluster, ms: number): void {
-  for (const command of times(ms / 100, appendTo("b"))) {
-    run(cluster, command);
-    cluster.pass(100);
-  }
-}
+import { appendTo } from "./storage/fixture.ts";
+import { isPage, storedRows } from "./storage/stored.ts";
 
 describe("an erased log leaves all rows", () => {
   it.each([false, true])("within ten seconds, and costs no copy. It was deleted before: %s", (isDeleted) => {
@@ -94,11 +47,13 @@ describe("an erased log leaves all rows", () => {
     expect(holders(cluster)).toEqual([]);
   });
 
-  it("of a member that was down, once it is back. The others don't wait for it", () => {
+  it("of a member that was down, once it is back. The others wait a day for it", () => {
     const cluster = planted();
     cluster.stop(3);
     erase(cluster);
-    stayBusy(cluster, 11_000);
+    stayBusy(cluster, 1_000);
+    cluster.jumpClocks(dayMs);
+    cluster.pass(5_000);
     expect(holders(cluster)).toEqual(["main/3"]);
     cluster.restart(3);
     cluster.pass(3_000);
@@ -117,6 +72,10 @@ describe("an erasure costs a member that lags no copy,", () => {
     cluster.pass(ms);
     cluster.isolate(...away);
     cluster.pass(10_000);
+    expect(storeAt(cluster, 3).appliedIndex).toBe(storeAt(cluster, 2).log.lastIndex);
+    // A new leader can't tell what the old one has, so it waits for that one too.
+    cluster.heal();
+    cluster.pass(1_000);
     expect([holders(cluster), hasHadCopy(cluster, 3)]).toEqual([[], false]);
   });
 });

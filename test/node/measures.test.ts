@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { MemberMeasures } from "../../src/protocol/transport/status.ts";
 import { ScriptedCluster } from "../simulation/scripted/cluster.ts";
+import { searchSize } from "../suite/nightly.ts";
 import { append, create, Leader, once, page } from "./leader.ts";
 import { appendTo } from "./storage/fixture.ts";
 
@@ -88,4 +89,18 @@ test("elections, new leaders and the time without one are counted as the node se
   cluster.heartbeat(2);
   expect(cluster.node(2).measures).toMatchObject({ elections: 1, leaderChanges: 1 });
   expect(cluster.node(3).measures).toMatchObject({ elections: 0, leaderChanges: 1 });
+});
+
+test.each([1, 3])("the totals of records survive an eviction after each append, with %i nodes", (nodes) => {
+  const cluster = new ScriptedCluster({ options: { sleepAfterMs: 200 }, regions: Array(nodes).fill("weur") });
+  const command = appendTo("a", { count: 2 });
+  const appends = searchSize({ usual: 30, nightly: 1_000 });
+  cluster.ask(1, create);
+  for (let at = 0; at < appends; at += 1) {
+    cluster.ask(1, { kind: "command", command });
+    cluster.untilAsleep();
+    cluster.restart(1);
+  }
+  const totals = { records: 2 * appends, recordBytes: appends * command.records.byteLength };
+  expect(cluster.node(1).measures).toMatchObject(totals);
 });

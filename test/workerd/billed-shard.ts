@@ -122,7 +122,8 @@ export class BilledShard {
       });
     const { configuration } = this.machine(this.machine(1).isDown ? 2 : 1).node;
     const member = configuration && votersIn(configuration).findLast((voter) => voter.region === region);
-    return this.machine(member?.id ?? 1);
+    const nearest = this.machine(member?.id ?? 1);
+    return nearest.isDown ? this.machine(2) : nearest;
   }
 
   readonly #machineAt = (address: NodeAddress): BilledMachine => {

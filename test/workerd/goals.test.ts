@@ -6,7 +6,16 @@ import { inObject } from "./bare.ts";
 import { goals } from "./bills/goals.ts";
 
 const usual: readonly BillName[] = ["shop", "log"];
-const nightly: readonly BillName[] = [...usual, "lone", "idle", "replacement", "copies", "young", "timers"];
+const nightly: readonly BillName[] = [
+  ...usual,
+  "lone",
+  "idle",
+  "replacement",
+  "copies",
+  "young",
+  "timers",
+  "outage",
+];
 
 test.for(env.IS_NIGHTLY ? nightly : usual)("the bill meets its goals: %s", { timeout: 900_000 }, (name) =>
   inObject(async ({ storage }) => {

@@ -105,7 +105,7 @@ function writeFormat({ sql }: DurableObjectStorage, version: number): void {
   sql.exec("INSERT INTO schema_version VALUES (?)", version);
 }
 
-it.each([1, 99])("storage of format %i is refused, and nothing is changed", (version) =>
+it.each([1, 2, 99])("storage of format %i is refused, and nothing is changed", (version) =>
   inObject(({ storage }) => {
     writeFormat(storage, version);
     const written = () => [storage.sql.databaseSize, storage.sql.exec("SELECT total_changes()").one()];

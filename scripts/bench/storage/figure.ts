@@ -25,6 +25,7 @@ export const billNames = [
   "customers",
   "ids",
   "copies",
+  "outage",
 ] as const;
 
 export type BillName = (typeof billNames)[number];

@@ -113,11 +113,10 @@ export class Growth implements BackgroundTask {
     const { shardsMax, afterMs } = this.#deps.options.split;
     if (shardsMax === 1 || raft.state.sleepState !== null) return false;
     this.#endWindow();
-    const isOverHalf =
-      raft.state.role.name === "leader" && this.#limit.gauge.bytes > this.#limit.highWaterMark / 2;
+    const isOverHalf = raft.state.role.name === "leader" && this.#bytes > this.#limit.highWaterMark / 2;
     this.#largeSince = isOverHalf ? (this.#largeSince ?? host.now()) : null;
     // Suppose that the one large log is trimmed, and others grow. That growth counts from the smaller size.
-    this.#unevenBytes = isOverHalf ? Math.min(this.#unevenBytes, this.#limit.gauge.bytes) : 0;
+    this.#unevenBytes = isOverHalf ? Math.min(this.#unevenBytes, this.#bytes) : 0;
     // Every attempt copies rows, which is billed. So the pause doubles with each consecutive cancellation.
     const cancelled =
       splits.all.length - 1 - splits.all.findLastIndex(({ steps }) => steps.cancelled === NEVER);
@@ -126,9 +125,14 @@ export class Growth implements BackgroundTask {
     // begin until this clock had caught up.
     const isCoolingDown = splits.all.some(({ timestamp }) => Math.abs(host.now() - timestamp) < coolDownMs);
     const mayBegin = !isCoolingDown && maySplit(this.#slots, shardsMax);
-    const isUnweighed = this.#isLarge && this.#limit.gauge.bytes > this.#unevenBytes * WEIGH_AGAIN_AT;
+    const isUnweighed = this.#isLarge && this.#bytes > this.#unevenBytes * WEIGH_AGAIN_AT;
     if (!mayBegin || !isUnweighed) this.#weighing = null;
     return mayBegin && (this.#evenWindows >= WINDOWS || (isUnweighed && this.#weigh()));
+  }
+
+  /** The log that is kept for a member that is down goes by itself, and no split would shorten it. */
+  get #bytes(): number {
+    return this.#limit.gauge.bytes - this.#deps.storage.store.space.trailingBytes;
   }
 
   get #slots(): Slots {
@@ -175,7 +179,7 @@ export class Growth implements BackgroundTask {
     const last = counters[WEIGHED_MAX - 1];
     this.#weighing = last === undefined ? null : { halves, after: last[0] };
     if (this.#weighing !== null) return false;
-    this.#unevenBytes = isEven(halves) ? 0 : this.#limit.gauge.bytes;
+    this.#unevenBytes = isEven(halves) ? 0 : this.#bytes;
     return isEven(halves);
   }
 }

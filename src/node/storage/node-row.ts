@@ -7,8 +7,8 @@ import { damage, readChecked, withChecksum } from "../store/checksums.ts";
 import { firstValue, type Sql } from "../store/database.ts";
 import { StorageError } from "../store/errors.ts";
 
-/** Read decision 17 before you change this. Version 1 was never released. */
-const SCHEMA_VERSION = 2;
+/** Read decision 17 before you change this. Versions 1 and 2 were never released. */
+const SCHEMA_VERSION = 3;
 
 export interface NodeRow {
   readonly identity: Identity;

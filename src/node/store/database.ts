@@ -27,6 +27,8 @@ export interface Database {
   readonly sql: Sql;
   readonly kv: { get(key: string): unknown };
   transactionSync<T>(body: () => T): T;
+  /** The billed rows since the object started. Only a Durable Object counts them. */
+  rowsWritten?(): number;
 }
 
 /** The queries that `withFixedPlans` has rewritten. Values are always bound, so this stays small. */

@@ -1,7 +1,7 @@
 /**
  * The rows of the write-ahead log: a queue in which each row has a number. Overwriting a row is billed once,
  * and inserting and deleting it twice. So rows are allocated in extents of 64, which are used again. The
- * directory is one more row. It lists the extents in order, and changes only when one is filled or freed.
+ * directory (`log-directory.ts`) has their order, and changes when one is filled or freed.
  *
  * Invariants, which make a lost or stale row show:
  * - The row after the last one exists, and so do all before it. An unused one is blank, or has a number from
@@ -9,16 +9,31 @@
  * - The last extent is never full, because its last row is written together with the next directory.
  */
 
-import { listOf, nullable, toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { crc32c } from "../../core/raft/crc32c.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { damage, readChecked, withChecksum } from "./checksums.ts";
 import { firstValue, type Sql, type SqlValue } from "./database.ts";
+import {
+  type CompactionPoint,
+  type Directory,
+  directoryCodec,
+  type Erasure,
+  extentAt,
+  extentCount,
+  nextExtent,
+  withExtent,
+  withoutFirst,
+} from "./log-directory.ts";
+import { RowCounter } from "./row-counter.ts";
 
 export const EXTENT_ROWS = 64;
 
 /** An unused row keeps its bytes up to this size. A larger one is worth a write that clears it. */
 export const KEPT_BYTES_MAX = 4_096;
+
+/** All headers of a log of the usual length fit into the cache. They take about a megabyte. */
+const CACHED_HEADERS_MAX = 8_192;
 
 /** Has a column of its own, so that finding an entry reads no other row's data. */
 export interface RowHeader {
@@ -33,32 +48,8 @@ export interface RowHeader {
   readonly offset: number;
   readonly bytes: number;
   readonly dataChecksum: number;
-}
-
-/** The last entry that the log has dropped. */
-export interface CompactionPoint {
-  readonly index: Index;
-  readonly term: Term;
-}
-
-interface Extent {
-  /** Its rows are at the slots from `id * EXTENT_ROWS` on. */
-  readonly id: number;
-  /** The lowest `from` of its rows. It is 0 until the extent is full. */
-  readonly from: number;
-}
-
-interface Directory {
-  readonly compacted: CompactionPoint;
-  /** The number of the first row in use, which is in the first extent. */
-  readonly first: number;
-  readonly extents: readonly Extent[];
-  /** The ids of the unused extents. */
-  readonly spares: readonly number[];
-  /** The index of the running erasure, and of the next. */
-  readonly erasures: readonly Index[];
-  /** When the node wants to begin another, in ms since the epoch. */
-  readonly erasureDueAt: number | null;
+  /** See `RowCounter`. */
+  readonly rowsWritten: number;
 }
 
 export const headerCodec = tuple<RowHeader>({
@@ -69,18 +60,19 @@ export const headerCodec = tuple<RowHeader>({
   offset: toNatural,
   bytes: toNatural,
   dataChecksum: toNatural,
+  rowsWritten: toNatural,
 });
 
-const directoryCodec = tuple<Directory>({
-  compacted: tuple<CompactionPoint>({ index: toRaftIndex, term: toNatural }),
-  first: toNatural,
-  extents: listOf(tuple<Extent>({ id: toNatural, from: toNatural })),
-  spares: listOf({ read: toNatural, write: (id) => id }),
-  erasures: listOf({ read: toRaftIndex, write: (index) => index }),
-  erasureDueAt: nullable(toNatural),
-});
-
-const blank = { number: 0, from: toIndex(0), count: 0, term: 0, offset: 0, bytes: 0, dataChecksum: 0 };
+const blank = {
+  number: 0,
+  from: toIndex(0),
+  count: 0,
+  term: 0,
+  offset: 0,
+  bytes: 0,
+  dataChecksum: 0,
+  rowsWritten: 0,
+};
 
 /** The number of the first row in the same extent. */
 const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
@@ -88,27 +80,31 @@ const extentStart = (number: number): number => number - (number % EXTENT_ROWS);
 /** Reads throw `StorageError`. Changes must be made in a transaction, unless their comment says otherwise. */
 export class LogRows {
   readonly #sql: Sql;
+  readonly #counter: RowCounter;
   #directory: Directory;
-  /** The headers that were needed so far, by the number that each should have. */
+  /** The headers that were needed lately, by the number that each should have. */
   readonly #headers = new Map<number, RowHeader>();
   #next: number;
   /** The rows before this number exist. */
   #allocated: number;
   #scrubbed: number | null = null;
 
-  constructor(sql: Sql) {
+  constructor(sql: Sql, counter = new RowCounter()) {
     this.#sql = sql;
+    this.#counter = counter;
     const stored = firstValue(sql, "SELECT data FROM wal_directory");
     this.#directory = readChecked(directoryCodec, stored, "the log's directory");
-    const { first, extents } = this.#directory;
-    const start = extentStart(first) + (extents.length - 1) * EXTENT_ROWS;
+    const { first, rowsWritten } = this.#directory;
+    const start = extentStart(first) + (extentCount(this.#directory) - 1) * EXTENT_ROWS;
     const headers = this.#readExtent(start);
     const used = headers.findLastIndex(({ number }) => number >= start) + 1;
     if (used === headers.length) throw damage("the end of the log is missing");
     this.#allocated = start + headers.length;
     this.#next = start + used;
     for (const [at, header] of headers.slice(0, used).entries()) this.#headers.set(start + at, header);
-    for (let number = Math.max(first, start); number < this.#next; number += 1) this.header(number);
+    for (let number = Math.max(first, start); number < this.#next; number += 1)
+      this.#noteRewind(this.header(number));
+    counter.load(Math.max(rowsWritten, headers[used - 1]?.rowsWritten ?? 0));
   }
 
   /** Creates a queue without a row. */
@@ -117,10 +113,12 @@ export class LogRows {
     const directory = {
       compacted,
       first: EXTENT_ROWS,
-      extents: [{ id: 0, from: 0 }],
+      runs: [{ id: 0, count: 1 }],
       spares: [],
+      rewinds: [],
       erasures: [],
       erasureDueAt: null,
+      rowsWritten: 0,
     };
     sql.exec("CREATE TABLE IF NOT EXISTS wal (slot INTEGER PRIMARY KEY, header BLOB, data BLOB)");
     sql.exec("CREATE TABLE IF NOT EXISTS wal_directory (data BLOB)");
@@ -158,30 +156,31 @@ export class LogRows {
 
   /**
    * The newest row that begins at or before `index`. Its entries from `until` on were replaced by later rows.
+   * `probe` reads the headers that only guide the search.
    */
-  find(index: number): { readonly row: RowHeader; readonly until: number } {
-    const { first, extents } = this.#directory;
-    let until = Infinity;
-    for (let at = extents.length - 1; at >= 0; at -= 1) {
-      const lowest = extents[at]?.from ?? 0;
-      if (lowest > index) {
-        until = Math.min(until, lowest);
-        continue;
+  find(
+    index: number,
+    probe = (number: number) => this.header(number),
+  ): { readonly row: RowHeader; readonly until: number } {
+    const { first, rewinds } = this.#directory;
+    let [start, end, until] = [first, this.#next, Infinity];
+    // Between two rewinds, the rows are sorted by `from`.
+    for (const { number, from } of rewinds.toReversed()) {
+      if (from <= index) {
+        start = number;
+        break;
       }
-      const start = extentStart(first) + at * EXTENT_ROWS;
-      const last = Math.min(this.#next, start + EXTENT_ROWS) - 1;
-      for (let number = last; number >= Math.max(first, start); number -= 1) {
-        const row = this.header(number);
-        if (row.from <= index) return { row, until };
-        until = Math.min(until, row.from);
-      }
+      [end, until] = [number, Math.min(until, from)];
     }
-    throw damage(`the log has no row for entry ${index}`);
+    const row = this.header(lastWhere(start, end, (number) => probe(number).from <= index));
+    if (row.from > index) throw damage(`the log has no row for entry ${index}`);
+    return { row, until: row.number + 1 < end ? Math.min(until, this.header(row.number + 1).from) : until };
   }
 
   push(from: Index, entries: readonly Entry[], data: Uint8Array): RowHeader {
     const number = this.#next;
     const { offset, bytes } = number === this.#directory.first ? blank : this.last;
+    if (this.hasRoom) this.#ensureExists(number + 1);
     const term = entries[0]?.term ?? 0;
     const header = {
       number,
@@ -191,28 +190,33 @@ export class LogRows {
       offset: offset + bytes,
       bytes: data.length,
       dataChecksum: crc32c(data),
+      rowsWritten: this.#counter.next(),
     };
-    if (this.hasRoom) this.#ensureExists(number + 1);
     const update = "UPDATE wal SET header = ?, data = ? WHERE slot = ?";
     const cursor = this.#sql.exec(update, withChecksum(headerCodec, header), data, this.#slotOf(number));
     // An update of a row that has vanished succeeds. The node would acknowledge entries that it never stored.
     if (cursor.rowsWritten === 0) throw damage(`row ${number} of the log is missing`);
-    this.#headers.set(number, header);
+    this.#noteRewind(header);
+    this.#cache(number, header);
     this.#next += 1;
     if (this.#next % EXTENT_ROWS === 0) this.#beginExtent();
     return header;
   }
 
+  /** It costs no write. The directory is stored at the latest when the row's extent is full. */
+  #noteRewind({ number, from }: RowHeader): void {
+    const { first, rewinds } = this.#directory;
+    const isNew = number > (rewinds.at(-1)?.number ?? first);
+    if (isNew && from < this.header(number - 1).from)
+      this.#directory = { ...this.#directory, rewinds: [...rewinds, { number, from }] };
+  }
+
   #beginExtent(): void {
-    const { first, extents, spares } = this.#directory;
-    let from = Infinity;
-    for (let number = Math.max(first, this.#next - EXTENT_ROWS); number < this.#next; number += 1)
-      from = Math.min(from, this.header(number).from);
-    const full = extents.map((extent) => (extent === extents.at(-1) ? { ...extent, from } : extent));
-    const id = spares[0] ?? 1 + Math.max(...extents.map((extent) => extent.id));
-    if (spares.length > 0) this.#allocated += EXTENT_ROWS;
-    this.#write({ extents: [...full, { id, from: 0 }], spares: spares.slice(1) });
-    this.#ensureExists(this.#next);
+    const id = nextExtent(this.#directory);
+    const isSpare = this.#directory.spares.includes(id);
+    if (!isSpare) allocate(this.#sql, id * EXTENT_ROWS);
+    this.#allocated += isSpare ? EXTENT_ROWS : 1;
+    this.#write(withExtent(this.#directory, id));
   }
 
   #ensureExists(number: number): void {
@@ -223,13 +227,13 @@ export class LogRows {
 
   /** Frees the rows before the number `first`. */
   shift(first: number, compacted: CompactionPoint): void {
-    const { first: old, extents, spares } = this.#directory;
+    const { first: old, rewinds } = this.#directory;
     for (let number = old; number < first; number += 1) {
       if (this.header(number).bytes > KEPT_BYTES_MAX) this.#clear(number, 1);
       this.#headers.delete(number);
     }
-    const freed = extents.slice(0, this.#extentOf(first)).map(({ id }) => id);
-    this.#write({ first, compacted, extents: extents.slice(freed.length), spares: [...spares, ...freed] });
+    const extents = withoutFirst(this.#directory, this.#extentOf(first));
+    this.#write({ ...extents, first, compacted, rewinds: rewinds.filter(({ number }) => number > first) });
   }
 
   get spareRows(): number {
@@ -248,7 +252,7 @@ export class LogRows {
     this.#write({ spares: spares.slice(count) });
   }
 
-  get erasures(): readonly Index[] {
+  get erasures(): readonly Erasure[] {
     return this.#directory.erasures;
   }
 
@@ -257,7 +261,7 @@ export class LogRows {
   }
 
   /** Needs no transaction. */
-  setErasures(erasures: readonly Index[], erasureDueAt = this.erasureDueAt): void {
+  setErasures(erasures: readonly Erasure[], erasureDueAt = this.erasureDueAt): void {
     this.#write({ erasures, erasureDueAt });
   }
 
@@ -288,7 +292,7 @@ export class LogRows {
   }
 
   #write(change: Partial<Directory>): void {
-    this.#directory = { ...this.#directory, ...change };
+    this.#directory = { ...this.#directory, ...change, rowsWritten: this.#counter.next() };
     this.#sql.exec("UPDATE wal_directory SET data = ?", withChecksum(directoryCodec, this.#directory));
   }
 
@@ -298,16 +302,21 @@ export class LogRows {
   }
 
   #slotOf(number: number): number {
-    const extent = this.#directory.extents[this.#extentOf(number)];
-    if (extent === undefined) throw damage(`the log's directory lacks row ${number}`);
-    return extent.id * EXTENT_ROWS + (number % EXTENT_ROWS);
+    const id = extentAt(this.#directory, this.#extentOf(number));
+    if (id === null) throw damage(`the log's directory lacks row ${number}`);
+    return id * EXTENT_ROWS + (number % EXTENT_ROWS);
   }
 
   #readHeader(number: number): RowHeader {
     const stored = firstValue(this.#sql, "SELECT header FROM wal WHERE slot = ?", this.#slotOf(number));
     const header = readChecked(headerCodec, stored, `row ${number} of the log`);
-    this.#headers.set(number, header);
+    this.#cache(number, header);
     return header;
+  }
+
+  #cache(number: number, header: RowHeader): void {
+    if (this.#headers.size >= CACHED_HEADERS_MAX) this.#headers.clear();
+    this.#headers.set(number, header);
   }
 
   /** The headers of all rows that an extent has so far, used or not. */
@@ -318,6 +327,25 @@ export class LogRows {
     if (stored.some((row, at) => row.slot !== slot + at)) throw damage("a row of the log is missing");
     return stored.map(({ header }) => readChecked(headerCodec, header, "a header in the log"));
   }
+}
+
+/**
+ * A binary search for the last number before `end` that passes `test`. It is `start` if no later one does.
+ *
+ * It only cuts at multiples of powers of two. If it cut in the middle, each new row would move all cuts, and
+ * the same search would miss the cache in each cycle. It first gallops back, since most end near the end.
+ */
+function lastWhere(start: number, end: number, test: (number: number) => boolean): number {
+  let [low, high, step] = [start, end, 1];
+  const cut = (): void => {
+    const number = high - 1 - ((high - 1) % step);
+    if (number <= low) return;
+    if (test(number)) low = number;
+    else high = number;
+  };
+  for (; high - low > step; step *= 2) cut();
+  for (; high - low > 1; step = Math.max(1, step / 2)) cut();
+  return low;
 }
 
 function checkedData({ number, dataChecksum }: RowHeader, stored: SqlValue | undefined): Uint8Array {

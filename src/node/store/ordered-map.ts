@@ -10,7 +10,7 @@
  */
 
 import type { KeyRange, MapChange } from "../../core/log/map-change.ts";
-import { toRaftIndex, tuple } from "../../core/log/packed.ts";
+import { toNatural, toRaftIndex, tuple } from "../../core/log/packed.ts";
 import { AFTER_KEYS, type KeyValue, type MapView } from "../../core/map/keys.ts";
 import { Memtable } from "../../core/map/memtable.ts";
 import { type Index, invariant, toIndex } from "../../core/raft/types.ts";
@@ -20,6 +20,7 @@ import { type Database, firstValue, type Sql } from "./database.ts";
 import type { StoreMemory } from "./memory.ts";
 import { itemBytes, type MapPage, paginate, SMALL_SHARE } from "./page.ts";
 import { type CopyTarget, PageTable } from "./page-table.ts";
+import type { RowCounter } from "./row-counter.ts";
 
 /** The pages have all changes up to `complete`, some up to `begun`, and no later one. */
 export interface CheckpointIndexes {
@@ -27,10 +28,19 @@ export interface CheckpointIndexes {
   readonly begun: Index;
 }
 
-const indexesCodec = tuple<CheckpointIndexes>({ complete: toRaftIndex, begun: toRaftIndex });
+interface CheckpointRow extends CheckpointIndexes {
+  /** See `RowCounter`. */
+  readonly rowsWritten: number;
+}
+
+const indexesCodec = tuple<CheckpointRow>({
+  complete: toRaftIndex,
+  begun: toRaftIndex,
+  rowsWritten: toNatural,
+});
 
 /** Throws `StorageError`. */
-export const readCheckpoint = (sql: Sql): CheckpointIndexes =>
+export const readCheckpoint = (sql: Sql): CheckpointRow =>
   readChecked(indexesCodec, firstValue(sql, "SELECT data FROM checkpoint"), "the checkpoint");
 
 /**
@@ -49,6 +59,7 @@ export class OrderedMap implements MapView {
   readonly #database: Pick<Database, "sql" | "transactionSync">;
   readonly #options: StoreOptions;
   readonly #pages: PageTable;
+  readonly #counter: RowCounter;
   #recent: Memtable;
   #checkpoint: Checkpoint | null = null;
   #indexes: CheckpointIndexes;
@@ -58,16 +69,20 @@ export class OrderedMap implements MapView {
     database: Pick<Database, "sql" | "transactionSync">,
     memory: StoreMemory,
     options: StoreOptions,
+    counter: RowCounter,
   ) {
     this.#database = database;
     this.#options = options;
     this.#pages = new PageTable(database.sql, memory);
     this.#recent = new Memtable(this.#pages);
-    this.#indexes = readCheckpoint(database.sql);
+    const { rowsWritten, ...indexes } = readCheckpoint(database.sql);
+    this.#indexes = indexes;
+    this.#counter = counter;
+    counter.load(rowsWritten);
   }
 
   static create(sql: Sql): void {
-    const none = { complete: toIndex(0), begun: toIndex(0) };
+    const none = { complete: toIndex(0), begun: toIndex(0), rowsWritten: 0 };
     PageTable.create(sql);
     sql.exec("CREATE TABLE IF NOT EXISTS checkpoint (data BLOB)");
     sql.exec("INSERT INTO checkpoint VALUES (?)", withChecksum(indexesCodec, none));
@@ -149,7 +164,8 @@ export class OrderedMap implements MapView {
   }
 
   #writeIndexes(indexes: CheckpointIndexes): void {
-    this.#database.sql.exec("UPDATE checkpoint SET data = ?", withChecksum(indexesCodec, indexes));
+    const row = { ...indexes, rowsWritten: this.#counter.next() };
+    this.#database.sql.exec("UPDATE checkpoint SET data = ?", withChecksum(indexesCodec, row));
     this.#indexes = indexes;
   }
 

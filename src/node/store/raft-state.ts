@@ -27,6 +27,21 @@ export interface RowState {
   readonly hints: string | null;
 }
 
+/** What is not worth a write. It is stored along with the next row of the log. */
+export interface RowExtras {
+  /** The members that the log is kept for have all entries up to here, and those are committed. */
+  slowestIndex: Index;
+  /** The records that this node has appended for requests as a leader, and their encoded size. */
+  records: number;
+  recordBytes: number;
+}
+
+const extrasCodec = tuple<RowExtras>({
+  slowestIndex: toRaftIndex,
+  records: toNatural,
+  recordBytes: toNatural,
+});
+
 const hardStateCodec = tuple<Omit<HardState, "isRemoved"> & { readonly isRemoved: boolean }>({
   currentTerm: toNatural,
   votedFor: nullable(toNatural),
@@ -43,12 +58,16 @@ const sleepStateCodec: Codec<Required<SleepState> | null> = nullable(
   }),
 );
 
-export const encodeRowState = ({ hardState, sleepState, hints }: RowState): Uint8Array =>
+export const encodeRowState = ({ hardState, sleepState, hints }: RowState, extras: RowExtras): Uint8Array =>
   pack([
     hardStateCodec.write({ isRemoved: false, ...hardState }),
     sleepStateCodec.write(sleepState && { absent: [], ...sleepState }),
     hints,
+    extrasCodec.write(extras),
   ]);
+
+/** Throws `CodecError`. */
+export const decodeRowExtras = (bytes: Uint8Array): RowExtras => extrasCodec.read(unpack(bytes)[3]);
 
 /** Throws `CodecError`. */
 export function decodeRowState(bytes: Uint8Array): RowState {

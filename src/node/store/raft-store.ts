@@ -17,16 +17,19 @@ import { BackupPins } from "./backup-pins.ts";
 import { withChecksum } from "./checksums.ts";
 import { firstEntries, itemsOfChunk, scanChunk } from "./chunks.ts";
 import { column, type Database, type Sql } from "./database.ts";
+import { LaggingMembers } from "./lagging-members.ts";
 import type { StoreMemory } from "./memory.ts";
 import {
+  decodeRowExtras,
   decodeRowState,
   encodeRowState,
   type RaftMetadata,
+  type RowExtras,
   type RowState,
   raftMetadataCodec,
   readRaftMetadata,
 } from "./raft-state.ts";
-import { type ErasureWait, type MemberPin, type StateMachine, Store } from "./store.ts";
+import { type ErasureWait, type StateMachine, Store } from "./store.ts";
 
 /** What a node knows about Raft when it starts. */
 export interface StoredRaft extends RowState, Pick<RaftInit, "lastIndex" | "lastTerm" | "snapshot"> {
@@ -50,16 +53,15 @@ type Consensus = Pick<Raft, "state" | "compact">;
 const peersOf = ({ state: { role } }: Consensus): readonly Progress[] =>
   role.name === "leader" ? [...role.peers.values()] : [];
 
-/** One failed call does not count, because giving up on a member costs it a copy. */
-const isUp = ({ isAbsent, fault }: Progress): boolean => !isAbsent && fault === null;
-
 export class RaftStore {
+  readonly lagging: LaggingMembers;
   readonly #database: Database;
   readonly #options: StoreOptions;
   readonly #store: Store;
   readonly #backups = new BackupPins();
   #metadata: RaftMetadata;
-  #slowest: Index | null = null;
+  #rowState: RowState;
+  readonly #extras: RowExtras;
   #heldIndex = (): Index | null => null;
 
   /** Writes nothing. Throws `StorageError`. */
@@ -68,13 +70,16 @@ export class RaftStore {
     this.#options = options;
     this.#store = new Store(database, machine, memory, options);
     this.#metadata = readRaftMetadata(database.sql);
+    this.#rowState = decodeRowState(this.#store.log.state);
+    this.#extras = decodeRowExtras(this.#store.log.state);
+    this.lagging = new LaggingMembers(this.#store, this.#extras);
   }
 
   static create(database: Database): void {
     const metadata = { configurations: [], incomingCopy: null, readableIndex: toIndex(0) };
     const state = { hardState: { currentTerm: 0, votedFor: null }, sleepState: null, hints: null };
     database.transactionSync(() => {
-      Store.create(database, encodeRowState(state));
+      Store.create(database, encodeRowState(state, { slowestIndex: toIndex(0), records: 0, recordBytes: 0 }));
       database.sql.exec("CREATE TABLE IF NOT EXISTS raft_metadata (data BLOB)");
       database.sql.exec("INSERT INTO raft_metadata VALUES (?)", withChecksum(raftMetadataCodec, metadata));
     });
@@ -148,6 +153,10 @@ export class RaftStore {
     return this.#store.isErasing;
   }
 
+  get arePagesErased(): boolean {
+    return this.#store.arePagesErased;
+  }
+
   get space(): Pick<Store, "roomBytes" | "obsoleteBytes" | "trailingBytes" | "deletions" | "replaySize"> {
     return this.#store;
   }
@@ -155,6 +164,18 @@ export class RaftStore {
   readonly requestCheckpoint = (): void => this.#store.requestCheckpoint();
   readonly requestErasure = (): void => this.#store.requestErasure();
   readonly prepareSleep = (): void => this.#store.prepareSleep();
+
+  /** What this node has written since it was set up. No restart lowers these numbers. */
+  get totals() {
+    const { records, recordBytes } = this.#extras;
+    return { records, recordBytes, rowsWritten: this.#store.rowsWritten };
+  }
+
+  /** Call it before their entry is written, so that the same row stores the totals. */
+  countRecords(records: number, bytes: number): void {
+    this.#extras.records += records;
+    this.#extras.recordBytes += bytes;
+  }
 
   /** Stores all of it or none of it. */
   write(persist: Write): void {
@@ -187,32 +208,11 @@ export class RaftStore {
     // No checkpoint may run during a scan. It would write changes of the old map into the new one.
     if (incomingCopy !== null)
       return incomingCopy.next === SCAN_START && this.#store.copyTarget.dropSome(stepBytes);
-    const members = this.#members(raft);
+    const members = this.lagging.members(raft.state);
     const copy = toIndex(Math.min(this.#store.appliedIndex, this.#backups.index, ...this.#pins(raft)));
     const hasWorked = this.#store.step({ copy, members, erasureWaitsFor });
     raft.compact(this.#store.log.compacted.index);
     return hasWorked;
-  }
-
-  /** The last entry that all members have, as far as this node knows. */
-  slowestIndex(raft: Consensus): Index {
-    return toIndex(Math.min(raft.state.lastIndex, ...this.#members(raft).map(({ index }) => index)));
-  }
-
-  /**
-   * Takes the leader's `slowestIndex`. Suppose that a member returns after some minutes, and the leader dies
-   * just then. If only that leader had kept the entries, nothing could commit until a whole copy had ended.
-   */
-  heardSlowest(index: Index): void {
-    this.#slowest = index;
-  }
-
-  #members(raft: Consensus): readonly MemberPin[] {
-    if (raft.state.role.name !== "leader")
-      return this.#slowest === null ? [] : [{ index: this.#slowest, isUp: false }];
-    // A leader that was just elected or woken does not know what an absent member has. It may need all.
-    const oldest = this.#store.log.compacted.index;
-    return peersOf(raft).map((peer) => ({ index: peer.matchIndex || oldest, isUp: isUp(peer) }));
   }
 
   /** Like `step`, for a node that has a copy but is no member yet. Nobody needs its entries. */
@@ -271,18 +271,19 @@ export class RaftStore {
     const { hardState, sleep, truncateFrom, append: entries } = write;
     const hasState = hardState !== null || sleep !== null;
     if (!hasState && truncateFrom === null && entries.length === 0) return;
-    const state = hasState ? this.#rowStateAfter(write) : this.#store.log.state;
+    if (hasState) this.#rowState = this.#rowStateAfter(write);
+    const state = encodeRowState(this.#rowState, this.#extras);
     this.#store.write({ entries, state, ...(truncateFrom !== null && { truncateFrom }) });
   }
 
-  #rowStateAfter({ hardState, sleep, hints }: Write): Uint8Array {
-    const before = decodeRowState(this.#store.log.state);
+  #rowStateAfter({ hardState, sleep, hints }: Write): RowState {
+    const before = this.#rowState;
     const sleepState = sleep === "awake" ? null : (sleep ?? before.sleepState);
-    return encodeRowState({
+    return {
       hardState: hardState ?? before.hardState,
       sleepState,
       hints: sleep === null ? before.hints : (hints ?? null),
-    });
+    };
   }
 
   /** Null if the write neither adds a configuration nor removes one. */

@@ -8,7 +8,8 @@ import { AFTER_KEYS, type KeyValue } from "../../core/map/keys.ts";
 import { type Entry, type Index, type Term, toIndex } from "../../core/raft/types.ts";
 import { firstValue, type Sql } from "./database.ts";
 import { ifIntact } from "./errors.ts";
-import { type CompactionPoint, LogRows } from "./log-rows.ts";
+import type { CompactionPoint } from "./log-directory.ts";
+import { LogRows, type RowHeader } from "./log-rows.ts";
 import { StoreMemory } from "./memory.ts";
 import { readCheckpoint } from "./ordered-map.ts";
 import { PageTable } from "./page-table.ts";
@@ -87,10 +88,19 @@ export class SalvagedStore {
 
   #entryAt(index: number): Entry | null {
     const rows = this.#rows;
-    const row = rows && ifIntact(() => rows.find(index).row);
+    const row = rows && ifIntact(() => rows.find(index, (number) => intactFrom(rows, number)).row);
     if (rows === null || row === null) return null;
     if (this.#lastRead?.number !== row.number)
       this.#lastRead = { number: row.number, entries: ifIntact(() => decodeRow(rows.data(row)).entries) };
     return this.#lastRead.entries?.[index - row.from] ?? null;
   }
+}
+
+/** Many searches pass the same header. If its damage ended them, it would cost a large part of the log. */
+function intactFrom(rows: LogRows, start: number): RowHeader {
+  for (let number = start; number < rows.last.number; number += 1) {
+    const header = ifIntact(() => rows.header(number));
+    if (header !== null) return header;
+  }
+  return rows.last;
 }

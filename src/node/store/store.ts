@@ -17,10 +17,11 @@ import { defaultStoreOptions, type LogSize, type StoreOptions } from "../../core
 import { damage } from "./checksums.ts";
 import { type Database, withFixedPlans } from "./database.ts";
 import { Deletions } from "./deletions.ts";
-import type { CompactionPoint } from "./log-rows.ts";
+import type { CompactionPoint } from "./log-directory.ts";
 import type { StoreMemory } from "./memory.ts";
 import { OrderedMap } from "./ordered-map.ts";
 import type { CopyTarget } from "./page-table.ts";
+import { RowCounter } from "./row-counter.ts";
 import { type LogWrite, WriteAheadLog } from "./write-ahead-log.ts";
 
 /** What entries mean. Both functions must depend on nothing but the entry. */
@@ -39,7 +40,7 @@ export interface LogPins {
   readonly erasureWaitsFor?: ErasureWait;
 }
 
-/** For which members an erasure keeps the log. It can't wait for ever: one that is up may be very slow. */
+/** For which members an erasure keeps the entries that they lack. It never keeps anything in the pages. */
 export type ErasureWait = "everybody" | "members-up" | "nobody";
 
 export interface MemberPin {
@@ -48,8 +49,12 @@ export interface MemberPin {
   readonly isUp: boolean;
 }
 
-/** The share of `catchUpMax` that is kept although no member is known to need it. */
+/** The share of `catchUpMax` that is kept although no member is known to need it, and its limit. */
 const TRAILING_SHARE = 1 / 32;
+const TRAILING_MAX: LogSize = { rows: 512, bytes: 2_097_152 };
+
+/** How many steps the log may take ahead of a checkpoint that is due. They free more than one adds. */
+const LOG_STEPS_MAX = 64;
 
 const reaches = (size: LogSize, max: LogSize): boolean => size.rows >= max.rows || size.bytes >= max.bytes;
 
@@ -59,6 +64,7 @@ export class Store {
   readonly #machine: StateMachine;
   readonly #memory: StoreMemory;
   readonly #options: StoreOptions;
+  readonly #counter: RowCounter;
   readonly #id = Symbol();
   /** Both are at the end of a transaction. They differ only if memory has run out. */
   #commitIndex: Index;
@@ -68,6 +74,8 @@ export class Store {
   #deletions = new Deletions();
   /** The deleted bytes that the running checkpoint or erasure will free. */
   #freeingBytes = 0;
+  /** The steps that have compacted the log since the last checkpoint began. */
+  #logSteps = 0;
 
   /** Opens a store without writing, so a node with a full disk can still read. Throws `StorageError`. */
   constructor(database: Database, machine: StateMachine, memory: StoreMemory, options = defaultStoreOptions) {
@@ -75,8 +83,9 @@ export class Store {
       sql: withFixedPlans(database.sql),
       transactionSync: database.transactionSync.bind(database),
     };
-    this.#log = new WriteAheadLog(tables, memory, options);
-    this.#map = new OrderedMap(tables, memory, options);
+    this.#counter = new RowCounter(database);
+    this.#log = new WriteAheadLog(tables, memory, options, this.#counter);
+    this.#map = new OrderedMap(tables, memory, options, this.#counter);
     this.#machine = machine;
     this.#memory = memory;
     this.#options = options;
@@ -120,6 +129,26 @@ export class Store {
 
   get isErasing(): boolean {
     return this.#log.erasureEnd !== null || this.#deletions.isErasureAsked;
+  }
+
+  /** Whether the pages are free of all that must be erased, so that at most the log has it. */
+  get arePagesErased(): boolean {
+    return !this.#deletions.isErasureAsked && this.#map.indexes.complete >= this.#lastErased;
+  }
+
+  get #lastErased(): number {
+    return this.#log.erasures.at(-1)?.index ?? 0;
+  }
+
+  /** See `RowCounter.total`. */
+  get rowsWritten(): number {
+    return this.#counter.total;
+  }
+
+  /** Whether the log is kept for a member that has the entries up to `index`. Otherwise it needs a copy. */
+  canCatchUp(index: Index): boolean {
+    if (index < this.#log.compacted.index) return false;
+    return !reaches(this.#log.sizeOf(index, this.#map.indexes.complete), this.#options.catchUpMax);
   }
 
   /** Those that no checkpoint and no erasure has taken yet. */
@@ -184,8 +213,6 @@ export class Store {
    * full node frees all the space that it can. The request costs a row, and survives a restart.
    */
   requestErasure(): void {
-    // Requests during an erasure share the next one, and its checkpoint.
-    if (this.#log.erasureEnd === null) this.requestCheckpoint();
     this.#log.requestErasure(this.#commitIndex);
     this.#takeDeletions();
   }
@@ -201,10 +228,16 @@ export class Store {
     }
     if (!this.isErasing) this.#freeingBytes = 0;
     // The log comes first. If checkpoints followed each other under load, it would never be compacted.
-    if (this.#log.compact(this.#unneededIndex(pins))) return true;
+    // But a long log takes thousands of steps, and requests that wait for memory can't wait for those.
+    const isLogsTurn = this.#logSteps < LOG_STEPS_MAX || !this.#isCheckpointDue;
+    if (isLogsTurn && this.#log.compact(this.#unneededIndex(pins))) {
+      this.#logSteps += 1;
+      return true;
+    }
     if (this.#deletions.measureSome((range) => this.#map.bytesIn(range))) return true;
     if (!this.#isCheckpointDue) return false;
     this.#takeDeletions();
+    this.#logSteps = 0;
     this.#map.beginCheckpoint(this.#appliedIndex);
     this.#memory.reserve(this.#id, 0);
     return true;
@@ -273,6 +306,8 @@ export class Store {
     if (complete === this.#appliedIndex) return false;
     const erasureEnd = this.#log.erasureEnd ?? 0;
     if (complete < erasureEnd && erasureEnd <= this.#appliedIndex) return true;
+    // The running erasure may wait for a day. The pages of the next one must not wait with it.
+    if (complete < this.#lastErased) return true;
     return (
       complete < this.#wantedIndex || this.lacksMemory || reaches(this.replaySize, this.#options.replayMax)
     );
@@ -282,15 +317,9 @@ export class Store {
   #unneededIndex({ copy, members = [], erasureWaitsFor = "members-up" }: LogPins): Index {
     const { complete } = this.#map.indexes;
     const erasureEnd = this.#log.erasureEnd ?? 0;
-    if (erasureEnd > 0 && erasureWaitsFor === "everybody") return this.#log.compacted.index;
-    const canCatchUp = ({ index }: MemberPin): boolean =>
-      index >= this.#log.compacted.index &&
-      !reaches(this.#log.sizeOf(index, complete), this.#options.catchUpMax);
-    // The slower follower is always a few entries behind. If an erasure did not wait for it, each would cost
-    // it a copy of the whole map. But a member that is down may stay away for days.
     const isAwaited = ({ index, isUp }: MemberPin): boolean =>
-      index >= erasureEnd || (isUp && erasureWaitsFor !== "nobody");
-    const needed = members.filter((member) => canCatchUp(member) && isAwaited(member));
+      index >= erasureEnd || erasureWaitsFor === "everybody" || (isUp && erasureWaitsFor !== "nobody");
+    const needed = members.filter((member) => this.canCatchUp(member.index) && isAwaited(member));
     const indexes = [Math.max(erasureEnd, this.#trailingStart), ...needed.map(({ index }) => index)];
     return toIndex(Math.min(complete, copy ?? complete, ...indexes));
   }
@@ -301,7 +330,10 @@ export class Store {
    */
   get #trailingStart(): Index {
     const { rows, bytes } = this.#options.catchUpMax;
-    const size = { rows: Math.floor(rows * TRAILING_SHARE), bytes: bytes * TRAILING_SHARE };
+    const size = {
+      rows: Math.min(TRAILING_MAX.rows, Math.floor(rows * TRAILING_SHARE)),
+      bytes: Math.min(TRAILING_MAX.bytes, bytes * TRAILING_SHARE),
+    };
     return this.#log.indexBefore(this.#map.indexes.complete, size);
   }
 }

@@ -19,8 +19,10 @@ import { type Entry, type Index, invariant, type Term, toIndex } from "../../cor
 import type { LogSize, StoreOptions } from "../../core/store-options.ts";
 import { damage } from "./checksums.ts";
 import type { Database, Sql } from "./database.ts";
-import { type CompactionPoint, EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
+import type { CompactionPoint, Erasure } from "./log-directory.ts";
+import { EXTENT_ROWS, KEPT_BYTES_MAX, LogRows, type RowHeader } from "./log-rows.ts";
 import type { StoreMemory } from "./memory.ts";
+import type { RowCounter } from "./row-counter.ts";
 
 /** What one cycle makes durable. */
 export interface LogWrite {
@@ -65,11 +67,12 @@ export class WriteAheadLog {
     database: Pick<Database, "sql" | "transactionSync">,
     memory: StoreMemory,
     options: StoreOptions,
+    counter: RowCounter,
   ) {
     this.#database = database;
     this.#memory = memory;
     this.#options = options;
-    this.#rows = new LogRows(database.sql);
+    this.#rows = new LogRows(database.sql, counter);
     const { state } = this.#read(this.#rows.last);
     if (state === null) throw damage("the log ends inside a write");
     this.#state = new Uint8Array(state);
@@ -130,7 +133,7 @@ export class WriteAheadLog {
     const end = this.#firstNeeded(upTo);
     let row = this.#rows.header(Math.max(this.#rows.first.number, end.number - size.rows));
     while (sizeBetween(row, end).bytes > size.bytes) row = this.#rows.header(row.number + 1);
-    return row === end ? upTo : toIndex(Math.min(upTo, row.from - 1));
+    return row.number === end.number ? upTo : toIndex(Math.min(upTo, row.from - 1));
   }
 
   /** Stores all of a write or none of it. */
@@ -160,6 +163,8 @@ export class WriteAheadLog {
    * small rows are not worth a write, so they stay unless they must be erased.
    */
   compact(index: Index): boolean {
+    // This comes first, so that the directory never lists all extents of a long log as spares.
+    if (this.#dropSpares(this.#options.spareRows)) return true;
     const { erasureEnd } = this;
     if (erasureEnd !== null && erasureEnd <= index) {
       this.#erase(erasureEnd);
@@ -168,7 +173,7 @@ export class WriteAheadLog {
     const { rows, bytes } = sizeBetween(this.#rows.first, this.#firstNeeded(index));
     // An erasure will delete the unused rows anyway. On a full disk, its checkpoint can use their room.
     if (rows < Math.min(EXTENT_ROWS, this.#options.replayMax.rows) && bytes < EXTENT_ROWS * KEPT_BYTES_MAX)
-      return this.#dropSpares(erasureEnd === null ? this.#options.spareRows : 0);
+      return erasureEnd !== null && this.#dropSpares(0);
     this.#shift(index);
     return true;
   }
@@ -183,9 +188,23 @@ export class WriteAheadLog {
   requestErasure(index: Index): void {
     // If each request moved the running erasure, it might never end. So later ones share the next erasure.
     const { erasures, erasureDueAt } = this.#rows;
-    const isNew = erasures.every((other) => other < index);
-    if (isNew) this.#rows.setErasures([...erasures.slice(0, 1), index], null);
+    const isNew = erasures.every((other) => other.index < index);
+    const next = { index, deadline: erasures[1]?.deadline ?? null };
+    if (isNew) this.#rows.setErasures([...erasures.slice(0, 1), next], null);
     else if (erasureDueAt !== null) this.#rows.setErasures(erasures, null);
+  }
+
+  /** The running erasure, and the next. */
+  get erasures(): readonly Erasure[] {
+    return this.#rows.erasures;
+  }
+
+  /** Stores a deadline for each erasure that has no earlier one. */
+  limitErasures(at: number): void {
+    const isLimited = ({ deadline }: Erasure): boolean => deadline !== null && deadline <= at;
+    if (this.erasures.every(isLimited)) return;
+    const deadline = Math.floor(at);
+    this.#rows.setErasures(this.erasures.map((one) => (isLimited(one) ? one : { ...one, deadline })));
   }
 
   /** The time of `scheduleErasure`, until the next `requestErasure`. */
@@ -208,7 +227,7 @@ export class WriteAheadLog {
    * this can be a later entry than was requested.
    */
   get erasureEnd(): Index | null {
-    const [index] = this.#rows.erasures;
+    const index = this.erasures[0]?.index;
     if (index === undefined) return null;
     if (index < this.#firstNeeded(this.compacted.index).from) return index;
     const { row, until } = this.#rows.find(index);

@@ -8,8 +8,12 @@
 // - at once, if an entry asks for it (`store/deletions.ts`), or if it is almost full;
 // - if much is deleted, as soon as no member is behind;
 // - otherwise a day after a trim or a deletion.
+//
+// An erasure clears the pages at once. The log's rows wait for a member that lacks them, which has the old
+// bytes anyway and would otherwise need a whole copy. They wait at most a day (decision 53).
 
 import type { Index } from "../../core/raft/types.ts";
+import type { Status } from "../../protocol/transport/status.ts";
 import type { NodeDeps } from "../host.ts";
 import type { ErasureWait } from "../store/store.ts";
 import type { StorageLimit } from "./storage-limit.ts";
@@ -27,8 +31,14 @@ const ERASE_AFTER_MS = 86_400_000;
 const LARGE_BYTES = 131_072;
 const LARGE_BYTES_PER_ROW = 4_096;
 
-/** How long an erasure keeps the log for all members, and then once more for those that are up. */
-const ERASURE_WAIT_MS = 5_000;
+/** How long an erasure keeps the log for members that lack some of it. */
+const ERASURE_WAIT_MS = 86_400_000;
+
+/** A healthy member lags less. A node that needs room waits no longer, and only a longer wait is reported. */
+const LAG_MS_MAX = 10_000;
+
+/** When an alarm continues an erasure that a restart has interrupted. */
+const RESUME_AFTER_MS = 5_000;
 
 export class Compaction implements BackgroundTask {
   readonly #deps: Deps;
@@ -50,27 +60,51 @@ export class Compaction implements BackgroundTask {
   }
 
   get isBusy(): boolean {
-    return this.#deps.storage.store.isErasing;
+    return this.#deps.storage.store.isErasing && this.#waitsUntil === null;
+  }
+
+  /** What a leader's erasure waits for, once that is worth a report. */
+  get waitingErasure(): Status["erasure"] | null {
+    const { host, raft, storage } = this.#deps;
+    const until = this.#deadline;
+    if (until === null || host.now() < until - ERASURE_WAIT_MS + LAG_MS_MAX) return null;
+    const waitsFor = storage.store.lagging.behindErasure(raft.state).flatMap(({ id }) => id ?? []);
+    return waitsFor.length === 0 ? null : { waitsFor, until };
+  }
+
+  get #deadline(): number | null {
+    return this.#deps.storage.store.log.erasures[0]?.deadline ?? null;
+  }
+
+  /** The deadline of an erasure that has nothing to do but wait for a member. Otherwise null. */
+  get #waitsUntil(): number | null {
+    const { raft, storage } = this.#deps;
+    const { arePagesErased, lagging } = storage.store;
+    const waits = arePagesErased && !this.#limit.needsErasure && lagging.behindErasure(raft.state).length > 0;
+    return waits ? this.#deadline : null;
   }
 
   /** A follower may be told to sleep in the middle of an erasure. If it then restarts, its timer is gone. */
   get alarmAt(): number | null {
     const { host, raft, storage } = this.#deps;
-    const dueAt = storage.store.isErasing ? 0 : storage.store.log.erasureDueAt;
-    if (dueAt === null || raft.state.isRemoved) return null;
-    return Math.max(dueAt, host.now() + ERASURE_WAIT_MS);
+    const continuesAt = storage.store.isErasing ? (this.#waitsUntil ?? 0) : Infinity;
+    const dueAt = Math.min(continuesAt, storage.store.log.erasureDueAt ?? Infinity);
+    if (dueAt === Infinity || raft.state.isRemoved) return null;
+    return Math.max(dueAt, host.now() + RESUME_AFTER_MS);
   }
 
   /** A step comes after the cycle's messages and answers, so that they don't wait for its write. */
   afterCycle(): void {
-    const { raft, storage, options, now } = this.#deps;
+    const { host, raft, storage, options, now } = this.#deps;
     const { store } = storage;
     const isIdle = this.#maySleep || raft.state.sleepState !== null;
     this.#maySleep = false;
     if (raft.state.sleepState !== null) store.prepareSleep();
     if (this.#limit.needsCheckpoint) store.requestCheckpoint();
     this.#planErasure(isIdle);
-    const hasWorked = store.step(raft, now(), this.#erasureWait(isIdle));
+    const hasWorked = store.step(raft, now(), this.#erasureWait());
+    if (store.lagging.behindErasure(raft.state).length > 0)
+      store.log.limitErasures(host.now() + ERASURE_WAIT_MS);
     if (hasWorked) this.#limit.stepped(now());
     const pauseMs = store.lacksMemory ? 0 : options.heartbeatMs * STEP_PAUSE;
     this.#continueAt(hasWorked ? now() + pauseMs : store.pinExpiresAt);
@@ -90,7 +124,8 @@ export class Compaction implements BackgroundTask {
     // for a few seconds. So they wait until all members have every entry.
     if (isLarge) store.requestCheckpoint();
     this.#hasLargeDeletion ||= isLarge;
-    const freesSpace = this.#hasLargeDeletion && store.slowestIndex(raft) === raft.state.lastIndex;
+    const freesSpace =
+      this.#hasLargeDeletion && store.lagging.slowestIndex(raft.state) === raft.state.lastIndex;
     if (freesSpace) this.#hasLargeDeletion = false;
     if (isDue || freesSpace || (this.#limit.needsErasure && !store.isErasing)) store.requestErasure();
     // A time that is set already stays, unless it came from a clock that was ahead.
@@ -98,18 +133,15 @@ export class Compaction implements BackgroundTask {
       store.log.scheduleErasure(host.now() + ERASE_AFTER_MS);
   }
 
-  /**
-   * Only a leader knows what the others have. Suppose that a follower dropped its log at once, and is elected
-   * while the third member lacks one entry. That member would need a whole copy. In an idle shard, all
-   * members that are present have the whole log.
-   */
-  #erasureWait(isIdle: boolean): ErasureWait {
-    const { storage, now } = this.#deps;
+  #erasureWait(): ErasureWait {
+    const { host, storage, now } = this.#deps;
     const end = storage.store.log.erasureEnd;
     if (end !== this.#erasure?.end) this.#erasure = end === null ? null : { end, since: now() };
-    const ageMs = this.#erasure === null ? 0 : now() - this.#erasure.since;
-    if (ageMs >= 2 * ERASURE_WAIT_MS) return "nobody";
-    return ageMs >= ERASURE_WAIT_MS || isIdle || this.#limit.needsErasure ? "members-up" : "everybody";
+    if (host.now() >= (this.#deadline ?? Infinity)) return "nobody";
+    if (this.#erasure === null || !this.#limit.needsErasure) return "everybody";
+    // The slower follower is always a few entries behind. If a node that needs room did not even wait for
+    // that one, each erasure would cost it a copy.
+    return now() - this.#erasure.since < LAG_MS_MAX ? "members-up" : "nobody";
   }
 
   /** A timer keeps the object in memory, so it is cancelled once nothing is left to do. */

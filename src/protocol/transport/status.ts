@@ -52,6 +52,11 @@ export interface Status {
   readonly split?: SplitStatus;
   /** Only a leader reports it. Absent if the shard is below both thresholds, or will split. */
   readonly overload?: Overload;
+  /**
+   * Set on a leader that has kept erased entries for over ten seconds, because these members lack them. It
+   * stops waiting at `until`, in ms since the epoch.
+   */
+  readonly erasure?: { readonly waitsFor: readonly NodeId[]; readonly until: number };
   /** Only a leader reports them. */
   readonly handlers?: readonly ShardHandlerStatus[];
   /** Only a node that runs in a Durable Object has measures. */
@@ -125,7 +130,7 @@ export interface Counters {
 /** The numbers for `GET /metrics`. A prepared node has no work, so it lacks the `MemberMeasures`. */
 export type Measures = Partial<MemberMeasures & ObjectMeasures>;
 
-/** What a member has counted since its object started. */
+/** What a member has counted. Only `records`, `recordBytes` and `rowsWritten` survive a restart. */
 export interface MemberMeasures {
   /** The tenants that caused most work. */
   readonly tenants: readonly TenantMeasures[];
@@ -135,10 +140,11 @@ export interface MemberMeasures {
   /** The calls of handlers whose records were stored, and how many had each status of `CallOutcome`. */
   readonly handlerCalls: Durations;
   readonly callOutcomes: Readonly<Record<string, number>>;
-  /** Records that the member has acknowledged as the leader, not counting duplicates. */
+  /** Records that the member has appended for requests as the leader, not counting duplicates. */
   readonly records: number;
   /** The encoded bytes of these records. */
   readonly recordBytes: number;
+  readonly rowsWritten: number;
   readonly refusals: Counts;
   /** If a failed request was forwarded, both nodes may count it. */
   readonly failures: Counts;
@@ -169,7 +175,6 @@ export interface ObjectMeasures {
   /** HTTP requests from the Worker and from peers, also for status and metrics. */
   readonly requests: number;
   readonly socketMessages: number;
-  readonly rowsWritten: number;
   /** Missing if the cluster has no archive. */
   readonly archiveFailures?: number;
   readonly archiveIsFailing?: boolean;

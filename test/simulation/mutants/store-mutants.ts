@@ -118,7 +118,7 @@ export const storeMutants: readonly TestedMutant[] = [
     named: "leaves the name in no row",
   },
   {
-    name: "store: an erasure waits for a member that is down",
+    name: "store: an urgent erasure waits for a member that is down",
     file: "src/node/store/store.ts",
     original: 'isUp && erasureWaitsFor !== "nobody"',
     fault: 'erasureWaitsFor !== "nobody"',
@@ -161,8 +161,8 @@ export const storeMutants: readonly TestedMutant[] = [
   {
     name: "store: a full disk keeps its unused rows",
     file: "src/node/store/write-ahead-log.ts",
-    original: "erasureEnd === null ? this.#options.spareRows : 0",
-    fault: "this.#options.spareRows",
+    original: "erasureEnd !== null && this.#dropSpares(0)",
+    fault: "false",
     tests: "test/node/store/full-disk.test.ts",
     named: "gives up its unused rows",
   },

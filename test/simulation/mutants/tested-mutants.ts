@@ -5,6 +5,7 @@ import { cursorMutants } from "./cursor-mutants.ts";
 import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
+import { outageMutants } from "./outage-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
@@ -367,6 +368,7 @@ export const testedMutants: readonly TestedMutant[] = [
   ...testedCleanupMutants,
   ...storeMutants,
   ...diskMutants,
+  ...outageMutants,
   ...backupMutants,
   ...testedCopyMutants,
 ];

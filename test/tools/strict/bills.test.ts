@@ -34,6 +34,33 @@ function usageAtRest(): Promise<BilledUsage> {
   }, polling);
 }
 
+test("the counters of writes in /metrics survive evictions, and follow the bill", async () => {
+  const totals = async () => {
+    await expect.poll(async () => (await status()).asleep, polling).toBe(true);
+    await evict();
+    const text = await (await get("/metrics")).text();
+    const sumOf = (name: string): number =>
+      [...text.matchAll(new RegExp(`^timberline_node_${name}_total{.*} (\\d+)$`, "gm"))].reduce(
+        (sum, [, value]) => sum + Number(value),
+        0,
+      );
+    return { records: sumOf("appended_records"), rows: sumOf("rows_written") };
+  };
+  await createLog(cluster.url, "counted");
+  await cluster.platform.beginDay();
+  let before = await totals();
+  const first = before;
+  for (const seq of [0, 1, 2]) {
+    await appendText(cluster.url, "counted", "x", { id: "p", seq });
+    const after = await totals();
+    expect(after.records).toBeGreaterThan(before.records);
+    // Each node writes the entry, and then its sleep state.
+    expect(after.rows).toBeGreaterThanOrEqual(before.rows + 6);
+    before = after;
+  }
+  expect(before.rows - first.rows).toBeLessThanOrEqual((await usageAtRest()).rowsWritten);
+});
+
 /**
  * The full size takes minutes. `workerd/rows-read.test.ts` always has it, but at one node and without the
  * routes.

@@ -2,6 +2,7 @@
 import { CUSTOMERS, ORDERS_PER_SECOND } from "../../../scripts/bench/reference/workload.ts";
 import type { BillName, Figure } from "../../../scripts/bench/storage/figure.ts";
 import { shopMonth } from "../../../scripts/cost/shop.ts";
+import { shopInOutage } from "./outage.ts";
 import { Shop, type Variant } from "./shop.ts";
 import {
   billOfAppend,
@@ -15,7 +16,7 @@ import type { Bill } from "./world.ts";
 export interface Setup {
   /** Returns an empty database. It may empty the previous one. */
   newDisk(): Promise<DurableObjectStorage>;
-  /** A quick run has one checkpoint, fewer idle logs and smaller copies. */
+  /** A quick run has one checkpoint, fewer idle logs, smaller copies and a shorter outage. */
   readonly isQuick: boolean;
 }
 
@@ -95,6 +96,30 @@ export const goals: Record<BillName, Measure> = {
       goal: 0,
       detail: `${Math.round(bytes / 1e6)} MB in ${Math.round(seconds)} simulated seconds`,
     }));
+  },
+
+  async outage({ newDisk, isQuick }) {
+    const minutes = isQuick ? 5 : 300;
+    const run = await shopInOutage(await newDisk(), minutes * 60_000, isQuick ? 50 : CUSTOMERS);
+    const kept = `${run.kept.rows} rows and ${Math.round(run.kept.bytes / 1e6)} MB`;
+    return [
+      {
+        what: `snapshots: a region is gone for ${minutes} minutes of the shop`,
+        value: run.snapshots,
+        goal: 0,
+        detail: `it caught up on ${kept} in ${run.catchUpS.toFixed(1)} simulated seconds`,
+      },
+      { what: "rows read: a wake with that log", value: run.wakeRows, goal: 300 },
+      { what: "bytes: that log's directory", value: run.directoryBytes, goal: 1_000 },
+      {
+        what: "pages with erased records, during the outage",
+        value: run.erasedInPages,
+        goal: 0,
+        detail: `${run.erasedInLog} rows of the log wait`,
+      },
+      { what: "rows with erased records, a minute after the catch-up", value: run.erasedAfter, goal: 0 },
+      { what: "rows of the log by then", value: run.rowsAfter, goal: 20_000 },
+    ];
   },
 };
 

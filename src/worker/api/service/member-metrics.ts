@@ -55,7 +55,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("archive_failures", "Failed calls to the bucket of the archive", (node) => node.archiveFailures),
   gauge(
     "start_time_seconds",
-    "When the member's object started and its counters were reset, in seconds since the epoch.",
+    "When the member's object started and most counters were reset, in seconds since the epoch.",
     (node) => seconds(node.startedAt),
   ),
 
@@ -78,8 +78,8 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("handler_calls", "Answers to calls of handlers, by outcome,", (node) =>
     by("outcome", node.callOutcomes),
   ),
-  counter("appended_records", "Records acknowledged as the leader", (node) => node.records),
-  counter("appended_bytes", "Bytes of the records acknowledged as the leader", (node) => node.recordBytes),
+  storedCounter("appended_records", "Records appended as the leader", (node) => node.records),
+  storedCounter("appended_bytes", "Bytes of the records appended as the leader", (node) => node.recordBytes),
   counter("refusals", "Commands refused because of a log's state, by reason,", (node) =>
     by("reason", node.refusals),
   ),
@@ -102,7 +102,7 @@ export const nodeMetrics: readonly Metric<Measured>[] = [
   counter("socket_messages", "WebSocket messages received", (node) => node.socketMessages),
   counter("alarms", "Alarms fired", ({ member }) => member.counters?.alarms),
   counter("peer_calls", "Calls made to peers", ({ member }) => member.counters?.calls),
-  counter(
+  storedCounter(
     "rows_written",
     "Rows written or removed, with index rows, and alarms set",
     (node) => node.rowsWritten,
@@ -160,6 +160,11 @@ export function gauge<T>(name: string, help: string, of: Metric<T>["of"]): Metri
 
 function counter(name: string, help: string, of: Metric<Measured>["of"]): Metric<Measured> {
   return { type: "counter", name: `${name}_total`, help: `${help} since its object started.`, of };
+}
+
+/** A counter that survives a restart. */
+function storedCounter(name: string, help: string, of: Metric<Measured>["of"]): Metric<Measured> {
+  return { ...counter(name, help, of), help: `${help} since the member was set up.` };
 }
 
 function histogram(
