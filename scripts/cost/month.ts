@@ -1,5 +1,5 @@
+import { roundTripMs } from "../../src/protocol/platform/round-trips.ts";
 import { fullPriceOf, priceOf, prices, type Work, type Workload, workOf } from "../../src/tools/cli/cost.ts";
-import { roundTripMs } from "../../src/tools/distance/round-trips.ts";
 import { checkpointRowsOf, OVERHEAD_BYTES, type Records } from "./checkpoints.ts";
 
 /** How far the model's price may be from that of the strict runtime's bill. */

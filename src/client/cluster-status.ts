@@ -38,7 +38,7 @@ export interface ClusterStatus {
    */
   readonly lastTransfer: {
     readonly to: number;
-    readonly cause: "writers" | "request";
+    readonly cause: "writers" | "sickness" | "request";
     readonly at: number;
   } | null;
   /** The state of each member. */

@@ -65,6 +65,8 @@ export interface RateLimiterParts {
  * The tenant `""` owns the whole cluster, and never waits.
  */
 export class RateLimiter {
+  /** The work of all tenants so far: see `costMs`. */
+  workMs = 0;
   readonly #parts: RateLimiterParts;
   readonly #clock: Clock;
   readonly #accounts = new Map<string, RateBalance>();
@@ -104,6 +106,7 @@ export class RateLimiter {
     this.#lastAt = now;
     const account = this.#accounts.get(tenant) ?? this.#open(tenant, now);
     const isAlone = now >= this.#sharedUntil && this.#parts.seesAll();
+    this.workMs += ms;
     account.workMs += ms;
     if (tenant !== "")
       account.paidAt = Math.max(account.paidAt, now) + (isAlone ? ms : ms / this.#parts.quota);

@@ -12,8 +12,11 @@ import type { Message, PreVote } from "../core/raft/messages.ts";
 import type { NodeId, Term } from "../core/raft/types.ts";
 import type { Answer } from "../protocol/transport/requests.ts";
 import type { NodeDeps } from "./host.ts";
+import type { SicknessMonitor } from "./sickness/monitor.ts";
 
-type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | "enter" | "now">;
+type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "counters" | "write" | "enter" | "now"> & {
+  readonly sickness: SicknessMonitor;
+};
 
 /** While a request waits, a leader that has been silent for this fraction of `pingMs` gets a ping. */
 const SILENCE_SHARE = 0.8;
@@ -137,6 +140,7 @@ export class FailureDetector {
     const ping: Ping = { leader, term, isAnswered: false, isHeard: false, cancelTimer, waiters: [] };
     this.#ping = ping;
     this.#pinged = leader;
+    this.#deps.sickness.doubtLeader();
     counters.calls += 1;
     host.forward(leader, { kind: "leader", suspects: [leader] }, this.#pingMs, (answer) =>
       enter(() => {

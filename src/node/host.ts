@@ -39,7 +39,10 @@ export interface Host {
   now(): number;
   /** Returns a uniformly distributed number in [0, 1). */
   random(): number;
-  /** Sends messages to a peer. The host passes the replies to `Node.receive`, or calls `Node.unreachable`. */
+  /**
+   * Sends messages to a peer, or none as a probe. The host then calls `Node.answered` and passes the replies
+   * to `Node.receive`, or it calls `Node.unreachable`.
+   */
   send(to: NodeId, messages: readonly Message[]): void;
   /**
    * Sends a request to a peer. `answer` is called at most once, with null if the peer is unreachable or times

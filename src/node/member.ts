@@ -98,6 +98,7 @@ export class Member {
     output.send(this.deps);
     storage.flush();
     storageLimit.review(now());
+    if (this.#wrote !== null) this.deps.sickness.wrote();
     if (this.#wrote !== null || raft.awaitsOwnCopy) this.#awaitDisk();
     output.reply();
     // Callers get their answers here, even if this node no longer leads. See `requests/waiting.ts`.
@@ -132,7 +133,7 @@ export class Member {
    * immediately, even if they are flushed only after the messages are sent.
    */
   #takeReady(reply: MessageReply | null = null): void {
-    const { raft, storage, splits, storageLimit } = this.deps;
+    const { raft, storage, splits, storageLimit, sickness } = this.deps;
     const { persist, afterPersist } = raft.ready();
     if (persist !== null) {
       const waits = raft.state.role.name === "leader" && onlyAppends(persist);
@@ -149,7 +150,10 @@ export class Member {
         ? { ...message, slowestIndex: storage.store.lagging.announce(raft.state) }
         : message,
     );
-    this.#output.add({ messages, reads: afterPersist.reads }, reply);
+    this.#output.add(
+      { messages: messages.map((one) => sickness.withGossip(one)), reads: afterPersist.reads },
+      reply,
+    );
   }
 
   /**
@@ -191,7 +195,7 @@ export class Member {
    * completes the majority (`core/raft/answers.ts`).
    */
   receive(messages: readonly Message[], give: (messages: readonly Message[]) => void): void {
-    const { raft, storage, readers, detector, storageLimit, enter, now } = this.deps;
+    const { raft, storage, readers, detector, sickness, storageLimit, enter, now } = this.deps;
     const reply: MessageReply = { to: messages[0]?.from ?? null, messages: [], give };
     enter(() => {
       // Any message may depose this leader, so first propose the appends that it has queued.
@@ -203,6 +207,7 @@ export class Member {
         const message = detector.ignores(sent) ? null : this.#withinBacklog(sent);
         if (message === null) continue;
         if (message.type === "AppendEntriesAccepted") storageLimit.heard(message.from, message.storageBytes);
+        sickness.received(message);
         raft.step(message, now());
         // This precedes the write, which may be the last one before a sleep.
         if (message.type === "AppendEntries" && message.from === raft.state.leader && message.slowestIndex)

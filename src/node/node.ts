@@ -199,10 +199,24 @@ export class Node {
     else this.#bootstrapping.wait(this.#options.electionTimeoutMs / 2, deliver);
   }
 
+  /** Reports how long a peer took to reply to `Host.send`. */
+  answered(peer: NodeId, tookMs: number): void {
+    this.#member?.deps.sickness.answered(peer, tookMs);
+  }
+
+  /**
+   * Reports a failed call that the host repeats by itself. Clients' requests can't be repeated like that, so
+   * a peer whose links keep breaking while the shard is awake counts as sick.
+   */
+  linkBroke(peer: NodeId): void {
+    this.#member?.deps.sickness.linkBroke(peer);
+  }
+
   /** Reports that messages to this peer may have been lost. */
   unreachable(peer: NodeId): void {
     const deps = this.#member?.deps;
     deps?.counters.lost(peer);
+    deps?.sickness.failed(peer);
     deps?.enter(() => deps.raft.unreachable(peer));
   }
 
@@ -309,6 +323,13 @@ export class Node {
   /** Serves reads directly from this node's map. Null unless the node is a member. */
   get replica(): Replica | null {
     return this.#member?.deps.replica ?? null;
+  }
+
+  /** Whether the leader has found this follower sick. Its clients are better off at another node. */
+  get isSickFollower(): boolean {
+    if (this.#member === null) return false;
+    const { raft, sickness } = this.#member.deps;
+    return raft.state.role.name !== "leader" && sickness.of(raft.state.id) !== undefined;
   }
 
   /** Tells the node whether it has live readers. If so, it needs to hear of commits without delay. */

@@ -90,7 +90,9 @@ export class ObjectHost implements Host {
     const sentAt = this.now();
     counters.until(sendMessages(this.#keptLink(to), messages, messageTimeoutMs)).then(
       (answers) => {
-        counters.answered(to, this.now() - sentAt);
+        const tookMs = this.now() - sentAt;
+        counters.answered(to, tookMs);
+        node().answered(to, tookMs);
         guard(() => node().receive(answers, () => {}));
       },
       (error: unknown) => {
@@ -98,6 +100,7 @@ export class ObjectHost implements Host {
         // A reused link breaks when the peer restarts, so the peer may well be healthy. Retry on a new link,
         // which is safe because Raft tolerates duplicate messages.
         if (isKept && error instanceof TransportError && error.linkBroke) {
+          node().linkBroke(to);
           this.send(to, messages);
           return;
         }

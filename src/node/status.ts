@@ -16,6 +16,7 @@ type Deps = Pick<
   | "storage"
   | "placement"
   | "compaction"
+  | "sickness"
   | "growth"
   | "splitter"
   | "now"
@@ -78,8 +79,9 @@ function peersOf(member: Deps): readonly PeerStatus[] {
     const suffrage = suffrageOf(configuration, id);
     const caughtUp = suffrage !== "learner" || role.catchUps.get(id)?.isDone === true;
     const appendShare = member.placement.shareOf(id);
+    const sickness = member.sickness.of(id);
     const lag = lastIndex - matchIndex;
-    return { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare };
+    return { id, region, suffrage, matchIndex, lag, silentMs, mode, caughtUp, appendShare, sickness };
   });
 }
 

@@ -2,6 +2,7 @@ import { Archiver } from "./archive/archiver.ts";
 import { Reclaimer } from "./archive/reclaimer.ts";
 import type { NodeDeps } from "./host.ts";
 import type { Quotas } from "./requests/quotas.ts";
+import type { SicknessMonitor } from "./sickness/monitor.ts";
 import { Growth } from "./splits/growth.ts";
 import type { Splitter } from "./splits/splitter.ts";
 import { Cleaner } from "./tasks/cleaner.ts";
@@ -19,7 +20,7 @@ import type { BackgroundTask } from "./tasks/task.ts";
  * also returned by name.
  */
 export function createTasks(
-  deps: NodeDeps & { readonly permitted: TrimPermit },
+  deps: NodeDeps & { readonly permitted: TrimPermit; readonly sickness: SicknessMonitor },
   hints: object,
   splitter: Splitter,
   quotas: Quotas,

@@ -18,6 +18,7 @@ import { RecentRequests } from "./requests/recent-requests.ts";
 import { RoundTrips } from "./requests/round-trips.ts";
 import { type CoalescingAppend, Waiting, WaitingReaders } from "./requests/waiting.ts";
 import { SharedCycles } from "./shared-cycles.ts";
+import { SicknessMonitor } from "./sickness/monitor.ts";
 import { Splitter } from "./splits/splitter.ts";
 import { MemberStorage } from "./storage/member-storage.ts";
 import type { Boot } from "./storage/storage.ts";
@@ -90,12 +91,13 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     seesAll: () => raft.state.role.name === "leader",
   });
   const quotas = new Quotas(node, logs, limiter, hints);
+  const sickness = new SicknessMonitor({ ...node, limiter });
   const splitter = new Splitter(node);
   const permitted: TrimPermit = (log, before) => handlers.store?.retention.permitted(log, before) ?? 0;
-  const background = createTasks({ ...node, permitted }, hints, splitter, quotas);
+  const background = createTasks({ ...node, permitted, sickness }, hints, splitter, quotas);
   const { storageLimit, sweeper, growth } = background;
   const replica = new Replica(node, new BlockCache(host.archive, limiter), limiter);
-  const detector = new FailureDetector(node);
+  const detector = new FailureDetector({ ...node, sickness });
   const handlers = new Handlers(
     { ...node, propose: proposeToRaft, logs, replica, limiter, quotas, storageLimit, sharedCycles },
     detector,
@@ -118,6 +120,7 @@ export function wire(host: Host, options: NodeOptions, boot: Boot, loop: DriveLo
     replica,
     readers: new WaitingReaders(serving),
     detector,
+    sickness,
     roundTrips,
     queue: new RequestQueue(),
     recent: new RecentRequests(),

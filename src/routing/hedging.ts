@@ -4,6 +4,9 @@
 // Instead, a call that takes unusually long is reported as slow, and the caller hedges: it asks another node
 // too. The slow node is then "silent" until it answers again, and later requests try it last.
 //
+// A node that is only sick answers most calls, so one isolate would take long to notice. Instead, the answers
+// of all members name the sick ones (decision 52), and requests avoid those too.
+//
 // Everything here is a heuristic. A wrong guess costs time or extra calls, but never safety.
 
 import type { NodeId } from "../core/raft/types.ts";
@@ -126,6 +129,19 @@ export class SilentNodes {
   readonly #statusCheckAt = new Map<string, number>();
   readonly #liveness = new Map<string, Liveness>();
   readonly #failed = new Set<string>();
+  /** The sick members of each shard that has any. */
+  readonly #sick = new Map<string, readonly NodeId[]>();
+
+  /** Records which members an answer has named as sick. */
+  heardSick(from: NodeAddress, sick: readonly NodeId[] | undefined): void {
+    if (sick !== undefined) this.#sick.set(from.shard, sick);
+    // A node that has just restarted has forgotten that it is sick.
+    else if (!this.isSick(from)) this.#sick.delete(from.shard);
+  }
+
+  isSick({ shard, id }: NodeAddress): boolean {
+    return this.#sick.get(shard)?.includes(id) ?? false;
+  }
 
   missed(node: NodeAddress, now: number): void {
     this.#failed.add(nameOf(node));
@@ -264,10 +280,13 @@ export class SilentNodes {
     return at !== undefined;
   }
 
-  /** Sorts nodes stably: healthy ones first, then those in a silent region, then silent ones. */
+  /** Sorts nodes stably: healthy ones, sick ones, those in a silent region, and silent ones. */
   last(nodes: readonly NodeAddress[]): readonly NodeAddress[] {
-    if (this.#probeAt.size === 0) return nodes;
-    const rank = (node: NodeAddress): number => Number(this.isSuspect(node)) + Number(this.has(node));
+    if (this.#probeAt.size + this.#sick.size === 0) return nodes;
+    const rank = (node: NodeAddress): number => {
+      if (this.isSuspect(node)) return this.has(node) ? 3 : 2;
+      return this.isSick(node) ? 1 : 0;
+    };
     return nodes.toSorted((a, b) => rank(a) - rank(b));
   }
 }

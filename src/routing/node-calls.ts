@@ -101,7 +101,8 @@ export class NodeCalls {
         silent.served(node, now(), runsHandler ? null : now() - sentAt, hedgeMs);
       this.#noteTraffic(request, answer);
       if (members !== null) membership.learn(shard, members);
-      const { splitPoints }: Answer = answer;
+      const { splitPoints, sick }: Answer = answer;
+      silent.heardSick(node, sick);
       // A node omits `shards` if its cluster began with one shard, but also if the node is empty. An empty
       // node only answers with failures, so a failure without these fields tells us nothing.
       const revealsShards = shards !== undefined || splitPoints !== undefined || answer.kind !== "failure";

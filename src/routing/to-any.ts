@@ -98,7 +98,7 @@ export async function toAny<R extends QueryRequest | { readonly kind: "leader" }
   }
 }
 
-/** The preferred node comes first, then the nearest. Silent nodes come last. */
+/** The preferred node comes first, then the nearest. Sick and silent nodes come last. */
 function readOrder(calls: NodeCalls): readonly NodeAddress[] {
   const rank = ({ id }: NodeAddress): number => (id === calls.call.preferred ? 0 : 1);
   return calls.state.silent.last(calls.nearestFirst().toSorted((a, b) => rank(a) - rank(b)));

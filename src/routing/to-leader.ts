@@ -215,7 +215,9 @@ export class LeaderCall<R extends RoutedRequest> {
     const location = members.length === 1 || members.length > 3 ? null : this.#calls.locate();
     if (location === null) return null;
     const leader = target.node;
-    const followers = members.filter((one) => one.id !== leader.id && !silent.isSuspect(one));
+    const followers = members.filter(
+      (one) => one.id !== leader.id && !silent.isSuspect(one) && !silent.isSick(one),
+    );
     const toLeader = ({ region }: NodeAddress): number => distanceBetween(region, leader.region);
     const through = (one: NodeAddress): number => distance(one.region, location) + toLeader(one);
     const [best] = followers.toSorted((a, b) => through(a) - through(b));

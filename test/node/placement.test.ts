@@ -25,6 +25,7 @@ function setUp(
     options: { ...options, followWriters },
     now: () => cluster.clock.now,
     host: { now: () => 1_700_000_000_000 },
+    sickness: { review: () => {}, of: () => undefined },
   });
   /**
    * Runs the given number of windows in which appends enter near `near`; heartbeats are answered meanwhile.

@@ -71,6 +71,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   const outcomes: string[] = [];
   const node = {
     identity: { shard: "main" },
+    answered: vi.fn(),
     receive: () => outcomes.push("answered"),
     unreachable: () => outcomes.push("lost"),
   };
@@ -96,6 +97,7 @@ it("messages to a peer use one stub until a call fails, so that calls get no dee
   await sendTo(2, 3, 2, 2);
   expect(stubsTaken).toEqual(["main/2", "main/3", "main/2"]);
   expect(outcomes.slice(4)).toEqual(["lost", "answered", "answered", "answered"]);
+  expect(node.answered).toHaveBeenLastCalledWith(2, expect.any(Number));
 });
 
 it("the runtime repeats no message and no request", () => {

@@ -1,8 +1,8 @@
 /** The time from sending an order until a live reader has its invoice. */
 import { pause } from "../../../src/client/pause.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { steadily } from "../../../src/tools/cli/measure.ts";
 import type { RegionFault } from "../../../src/tools/distance/protocol.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { moveLeadership } from "../../../src/tools/local/requests.ts";
 import { timed } from "../../../src/tools/rehearsal/protocol.ts";
 import { untilAsleep } from "../cluster.ts";

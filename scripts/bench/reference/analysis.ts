@@ -1,5 +1,5 @@
 /** Turns the appends of a run into figures. */
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { quantile } from "../statistics.ts";
 import type { Append, Phase } from "./run.ts";
 import { regions } from "./workload.ts";

@@ -1,6 +1,6 @@
 import type { ShardSummary } from "../../../src/client/cluster-status.ts";
 import { Timberline } from "../../../src/client/timberline.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { type ClusterOptions, withCluster } from "../../../src/tools/local/cluster.ts";
 import { Distance } from "../../../src/tools/local/requests.ts";
 import { shardsIn } from "../../../src/wording/health.ts";

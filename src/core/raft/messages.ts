@@ -86,6 +86,8 @@ export interface AppendEntries extends RequestEnvelope {
   readonly sleep: boolean;
   /** The last entry that all members are known to have. The host adds and reads it, to compact its log. */
   readonly slowestIndex?: Index | undefined;
+  /** What the hosts tell each other to find sick nodes. Opaque to consensus. */
+  readonly gossip?: string | undefined;
 }
 
 export interface AppendEntriesAccepted extends Envelope {
@@ -101,6 +103,8 @@ export interface AppendEntriesAccepted extends Envelope {
   readonly storageBytes: number;
   /** The newest format of entries that the follower understands. */
   readonly format: number;
+  /** As in `AppendEntries`. */
+  readonly gossip?: string | undefined;
 }
 
 export interface AppendEntriesRejected extends Envelope {

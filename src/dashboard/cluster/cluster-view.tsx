@@ -117,7 +117,11 @@ function withChanges(
 }
 
 /** The reasons for a leadership transfer, in words. */
-const causes = { writers: "it is closest to most writers", request: "someone asked for it" } as const;
+const causes = {
+  sickness: "the last leader was slow or failing",
+  writers: "it is closest to most writers",
+  request: "someone asked for it",
+} as const;
 
 interface ChangesProps {
   readonly changes: readonly Change[];

@@ -23,8 +23,7 @@ export function admit(
   give: (answer: Answer) => void,
 ): () => void {
   const { raft, host, splits, load, waiting, coalescing } = deps;
-  const answer = (given: Answer): void =>
-    give(splits.all.length === 0 ? given : { splitPoints: splits.splitPoints, ...given });
+  const answer = (given: Answer): void => give(withRoutingNews(deps, given));
   // Slots never move back, so any member can answer `moved` without asking the leader or waking the shard.
   if (splits.hasMoved(asked, splits.committedTo)) {
     deps.alarm.arm();
@@ -65,6 +64,13 @@ export function admit(
     if (coalescing.length <= length) deps.write();
   });
   return cancel;
+}
+
+/** Adds what the Worker needs to route its next requests. The leader's own news, if forwarded, is newer. */
+function withRoutingNews({ splits, sickness }: Deps, given: Answer): Answer {
+  const sick = sickness.sickNodes;
+  const answer = sick.length === 0 ? given : { sick, ...given };
+  return splits.all.length === 0 ? answer : { splitPoints: splits.splitPoints, ...answer };
 }
 
 function refusalOf(deps: Deps, request: Request): FailureReason | null {

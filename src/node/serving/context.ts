@@ -182,15 +182,17 @@ function afterCommit(
  * For `asker` and `mayWrite` see `Raft.read`.
  */
 export function confirmLeadership(
-  deps: Pick<MemberDeps, "raft" | "waiting" | "storageLimit">,
+  deps: Pick<MemberDeps, "raft" | "waiting" | "storageLimit" | "sickness">,
   atLeast: Index,
   pending: Pick<PendingRequest, "answer">,
   then: (index: Index) => void,
   asker: Asker | null = null,
   mayWrite = false,
 ): void {
-  const { storageLimit } = deps;
-  const context = deps.raft.read(atLeast, asker, mayWrite && !storageLimit.isFull && !storageLimit.isShort);
+  const { storageLimit, sickness } = deps;
+  // A read quorum would wait for a sick voter. So an entry confirms the read, as if that voter were down.
+  const wantsEntry = mayWrite || sickness.sickNodes.length > 0;
+  const context = deps.raft.read(atLeast, asker, wantsEntry && !storageLimit.isFull && !storageLimit.isShort);
   if (context === "not-leader") {
     pending.answer(failure(deps, context));
     return;

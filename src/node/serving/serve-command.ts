@@ -39,6 +39,7 @@ export type CommandDeps = Pick<
   | "coalescing"
   | "quotas"
   | "storageLimit"
+  | "sickness"
   | "handlers"
   | "placement"
   | "waiting"

@@ -30,7 +30,7 @@ import {
 } from "./context.ts";
 
 export type QueryDeps = ForwardDeps &
-  Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit">;
+  Pick<MemberDeps, "storage" | "splits" | "options" | "replica" | "limiter" | "storageLimit" | "sickness">;
 
 type ReadRequest = RequestHeader & QueryRequest;
 

@@ -82,10 +82,12 @@ export class Sockets implements SessionNode {
   readonly #permits = new PermitPool(SOCKETS_MAX);
   /** When the next token expires, in ms since the epoch. */
   #firstExpiresAt = Number.POSITIVE_INFINITY;
+  #wasSick: boolean;
 
   constructor(deps: SocketDeps) {
     const { state, env, node, host, fanOutOptions } = deps;
     this.#deps = deps;
+    this.#wasSick = node.isSickFollower;
     this.fanOut = new FanOut(() => node.replica, host, fanOutOptions);
     this.leaderWaits = new LeaderWaits(host);
     this.unread = new Unread(host, (socket) => isReleased(state, socket));
@@ -188,7 +190,10 @@ export class Sockets implements SessionNode {
 
   /** Called after every event at the node. */
   settled(): void {
-    if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true)) this.#closeAll();
+    // A removed node learns of no more commits.
+    if (this.#sessions.size > 0 && (this.#deps.node.replica?.isRemoved ?? true))
+      this.#closeAll("the node is no longer a member");
+    this.#leaveIfSick();
     this.#endExpired();
     const term = this.#deps.node.replica?.ledTerm ?? null;
     if (term !== null) this.leaderWaits.sawLeader(term);
@@ -240,10 +245,20 @@ export class Sockets implements SessionNode {
       this.#deps.host.wakeAt(Math.ceil(this.#firstExpiresAt / EXPIRY_STEP_MS) * EXPIRY_STEP_MS);
   }
 
-  /** A removed node learns of no more commits, so its clients must continue at another node. */
-  #closeAll(): void {
+  /**
+   * Sends the clients away once, when this node falls sick. The Worker then tries it last. So a client that
+   * comes back has found no other node, and may stay.
+   */
+  #leaveIfSick(): void {
+    const { isSickFollower } = this.#deps.node;
+    if (isSickFollower && !this.#wasSick) this.#closeAll("the node is slow or failing");
+    this.#wasSick = isSickFollower;
+  }
+
+  /** Makes all clients continue at another node. */
+  #closeAll(reason: string): void {
     for (const [socket, session] of [...this.#sessions]) {
-      session.close(closeCodes.moved, "the node is no longer a member");
+      session.close(closeCodes.moved, reason);
       this.#remove(socket);
     }
   }

@@ -1,12 +1,16 @@
 // Moves leadership close to the writers. If a clear majority of the appends keeps coming from near another
 // member, the leader hands over to that member. This affects only latency, so the counts are kept in memory
 // and start over in each term.
+//
+// A sick leader hands over at once, and no leader hands over to a sick member (decision 52).
 
 import { isMember } from "../../core/raft/configuration.ts";
 import type { Raft } from "../../core/raft/raft.ts";
 import type { NodeId, Options } from "../../core/raft/types.ts";
+import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import type { LeadershipTransfer } from "../../protocol/transport/status.ts";
 import type { Host, NodeDeps } from "../host.ts";
+import type { SicknessMonitor } from "../sickness/monitor.ts";
 import type { BackgroundTask } from "./task.ts";
 import { Writers } from "./writers.ts";
 
@@ -15,13 +19,21 @@ import { Writers } from "./writers.ts";
  */
 const LAG_MAX = 64;
 
-type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & { readonly host: Pick<Host, "now"> };
+/** A failed handover has paused writes for an election timeout. The next one waits for this many. */
+const RETRY_TIMEOUTS = 3;
+
+type Deps = Pick<NodeDeps, "raft" | "options" | "now"> & {
+  readonly host: Pick<Host, "now">;
+  readonly sickness: Pick<SicknessMonitor, "review" | "of">;
+};
 
 export class Placement implements BackgroundTask {
   readonly #deps: Deps;
   #writers: Writers;
   /** The term that the counts in `#writers` belong to. */
   #term: number;
+  /** When this node may next try to hand over because it is sick. */
+  #retryAt = 0;
   /** The last leadership transfer that this node began since its object started. */
   lastTransfer: LeadershipTransfer | null = null;
 
@@ -55,6 +67,28 @@ export class Placement implements BackgroundTask {
     this.#writers = new Writers(this.#deps.options.writers, now);
   }
 
+  beforeReplication(): void {
+    const { raft, sickness } = this.#deps;
+    if (raft.state.role.name !== "leader" || raft.state.sleepState !== null) return;
+    sickness.review();
+    if (sickness.of(raft.state.id) !== undefined) this.#handOver(this.#deps.now());
+  }
+
+  /** The successor is in the most preferred region, or else the nearest to this leader and its writers. */
+  #handOver(now: number): void {
+    if (now < this.#retryAt) return;
+    const { raft, options } = this.#deps;
+    const { voters, regions } = raft.state.configuration;
+    const rank = (id: NodeId): number => rankIn(options.leaderRegions, regions[id] ?? "").rank;
+    const distanceMs = (id: NodeId): number => roundTripMs(regions[raft.state.id] ?? "", regions[id] ?? "");
+    const [to] = voters
+      .filter((id) => this.#isReady(id, now))
+      .sort((a, b) => rank(a) - rank(b) || distanceMs(a) - distanceMs(b));
+    if (to === undefined) return;
+    this.#retryAt = now + RETRY_TIMEOUTS * options.electionTimeoutMs;
+    this.transfer(to, "sickness");
+  }
+
   /** Starts a leadership transfer, which may still fail later, and records it for the status. */
   transfer(to: NodeId, cause: LeadershipTransfer["cause"]): ReturnType<Raft["transfer"]> {
     const begun = this.#deps.raft.transfer(to, this.#deps.now());
@@ -68,14 +102,15 @@ export class Placement implements BackgroundTask {
   }
 
   /**
-   * Whether a peer can take over: it answers, it lacks only a few entries, and no other leadership transfer
-   * is in progress.
+   * Whether a peer can take over: it answers, it is not sick, it lacks only a few committed entries, and no
+   * other leadership transfer is in progress.
    */
   #isReady(to: NodeId, now: number): boolean {
-    const { role, lastIndex } = this.#deps.raft.state;
+    const { role, commitIndex } = this.#deps.raft.state;
     if (role.name !== "leader" || role.transfer !== null) return false;
+    if (this.#deps.sickness.of(to) !== undefined) return false;
     const progress = role.peers.get(to);
-    if (progress === undefined || lastIndex - progress.matchIndex > LAG_MAX) return false;
+    if (progress === undefined || commitIndex - progress.matchIndex > LAG_MAX) return false;
     return now - progress.ackedAt < this.#deps.options.electionTimeoutMs;
   }
 

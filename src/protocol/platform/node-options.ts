@@ -61,6 +61,7 @@ export interface NodeOptions extends Omit<Options, "rank" | "ranks"> {
   /** Whether leadership moves to the region where most appends reach Cloudflare. */
   readonly followWriters: boolean;
   readonly writers: WriterOptions;
+  readonly sickness: SicknessOptions;
   /** How many requests a tenant may have in flight at a node that it has to itself: see `PermitPool`. */
   readonly requestsMax: number;
   /** The maximum number of reads among these requests. */
@@ -166,6 +167,8 @@ export function optionsFrom(given: NodeVars): NodeOptions {
     leaderRegions: listOf(vars.TIMBERLINE_LEADER_REGIONS),
     followWriters: oneOf("TIMBERLINE_FOLLOW_WRITERS", vars.TIMBERLINE_FOLLOW_WRITERS, "on", "off") === "on",
     writers: writerOptions(constant("TIMBERLINE_WRITERS_WINDOW_MS", 10_000)),
+    // The nodes of a local cluster share one thread and one disk, so none is slower than another.
+    sickness: { isDetected: isDistant(vars), intervalMs: 1_000, slowMs: 100 },
     archive: archiveOptions(
       vars.TIMBERLINE_ARCHIVE_AFTER_BYTES,
       constant("TIMBERLINE_ARCHIVE_SEGMENT_BYTES", 8_388_608),
@@ -293,6 +296,15 @@ export interface WriterOptions {
   readonly appendsMin: number;
   /** How long a new leader waits before it hands over, in ms. This keeps leadership from bouncing back. */
   readonly coolDownMs: number;
+}
+
+/** How a leader finds sick members (decision 52). */
+export interface SicknessOptions {
+  readonly isDetected: boolean;
+  /** Nodes take one sample of each kind in this time, in ms. */
+  readonly intervalMs: number;
+  /** A slow call takes this much longer than its distance explains, in ms. A slow write takes twice this. */
+  readonly slowMs: number;
 }
 
 /** How a leader finds the logs that have work for a handler. */

@@ -31,6 +31,10 @@ const fault: Codec<Fault> = {
   write: (given) => Number(given === "damaged"),
   read: (field) => (field === 1 ? "damaged" : "storage-lost"),
 };
+const gossip: Codec<string | undefined> = {
+  write: (given) => given ?? null,
+  read: (field) => nullable(toText).read(field) ?? undefined,
+};
 const entry = { write: packEntry, read: unpackEntry };
 const entries = listOf(entry);
 
@@ -60,6 +64,7 @@ const layouts: Layouts = {
       write: (given) => given ?? null,
       read: (field) => nullable(index).read(field) ?? undefined,
     },
+    gossip,
   },
   AppendEntriesAccepted: {
     round: number,
@@ -68,6 +73,7 @@ const layouts: Layouts = {
     hasReaders: flag,
     storageBytes: number,
     format: number,
+    gossip,
   },
   AppendEntriesRejected: {
     round: number,

@@ -327,6 +327,8 @@ export interface UsageQuery {
 
 /** The fields that any answer can carry. A follower keeps them when it forwards the answer. */
 interface AnswerHeader {
+  /** The members that the leader has found sick. Absent if there are none. */
+  readonly sick?: readonly NodeId[];
   /** The committed splits that the node knew when it answered. Absent if there are none. */
   readonly splitPoints?: readonly SplitPoint[];
   /**

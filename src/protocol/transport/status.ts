@@ -99,12 +99,16 @@ export interface PeerStatus {
   readonly silentMs: number | null;
   readonly mode: "probe" | "replicate" | "snapshot" | null;
   readonly appendShare: number;
+  readonly sickness?: Sickness | undefined;
 }
+
+/** How a member does much worse than the others (decision 52). Frequent restarts count as failing calls. */
+export type Sickness = "failing-calls" | "slow-links" | "slow-writes";
 
 /** A transfer of leadership that has begun. It may have failed. */
 export interface LeadershipTransfer {
   readonly to: NodeId;
-  readonly cause: "writers" | "request";
+  readonly cause: "writers" | "sickness" | "request";
   /** When the transfer began, in ms since the epoch on the old leader's clock. */
   readonly at: number;
 }

@@ -1,7 +1,8 @@
 /** The simulated network. It delays calls and WebSocket messages, and holds or fails them during a fault. */
+
+import { roundTripMs } from "../../protocol/platform/round-trips.ts";
 import { machineNow } from "../strict/account.ts";
 import type { RegionFault } from "./protocol.ts";
-import { roundTripMs } from "./round-trips.ts";
 import type { Wait } from "./timers.ts";
 
 /** One end of a call. */

@@ -16,6 +16,7 @@ const accepted: Message = {
   hasReaders: true,
   storageBytes: 9_900_000_000,
   format: FIRST_FORMAT + 1,
+  gossip: "{}",
 };
 
 test("a follower's answer says how large its storage is, and which entries it understands", () => {
@@ -46,9 +47,9 @@ test.each<[message: Message, packed: readonly unknown[]]>([
       sleep: true,
       slowestIndex: toIndex(9),
     },
-    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 9],
+    [4, 1, 2, 3, 14, 17, 15, 16, entries, 10, 1, 9, null],
   ],
-  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1]],
+  [accepted, [5, 2, 1, 3, 4, 5, 0, 1, 9_900_000_000, FIRST_FORMAT + 1, "{}"]],
   [
     {
       type: "AppendEntriesRejected",
@@ -87,6 +88,6 @@ test("fields that a later version adds are ignored", () => {
 });
 
 test("a message that lacks a field, or is of an unknown type, is refused", () => {
-  expect(() => decodeMessages(pack([fields.slice(0, -1)]))).toThrow(CodecError);
+  expect(() => decodeMessages(pack([fields.slice(0, -2)]))).toThrow(CodecError);
   expect(() => decodeMessages(pack([fields.with(0, 99)]))).toThrow(CodecError);
 });

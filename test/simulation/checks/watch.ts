@@ -79,5 +79,6 @@ export class Watch {
     this.#lastTransfer = lastTransfer;
     if (lastTransfer?.cause === "writers")
       this.#world.coverage.count("reached: the leader followed the writers");
+    if (lastTransfer?.cause === "sickness") this.#world.coverage.count("reached: a sick leader handed over");
   }
 }

@@ -72,7 +72,11 @@ export class Edge {
     return {
       ...nodesOf(this.#world, network),
       ask: (to, request, terms) =>
-        watched(network.ask(null, clocks, to, request, terms), terms.timeoutMs, terms.slow),
+        watched(
+          network.ask(null, clocks, to, request, { ...terms, region: this.#region }),
+          terms.timeoutMs,
+          terms.slow,
+        ),
       socket: (to, opening, timeoutMs, slow) =>
         watched(network.openSocket(to, opening, timeoutMs), timeoutMs, slow),
     };

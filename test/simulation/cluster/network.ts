@@ -3,17 +3,18 @@ import type { NodeId } from "../../../src/core/raft/types.ts";
 import { Clocks } from "../../../src/isolate/time.ts";
 import type { HandlerHost } from "../../../src/node/host.ts";
 import type { Node } from "../../../src/node/node.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { answerTo } from "../../../src/protocol/transport/answers.ts";
 import { askDated } from "../../../src/protocol/transport/dating.ts";
 import type { DatedReply } from "../../../src/protocol/transport/request-codec.ts";
 import type { NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { nullIfUnreachable, TransportError } from "../../../src/protocol/transport/transport-error.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { noHandlers } from "../../node/no-handlers.ts";
 import type { Machine, Terms } from "../splits/machine.ts";
 import { Network } from "../splits/network.ts";
 import type { SplitWorld } from "../splits/world.ts";
+import { sickWayMs } from "../world/sickness.ts";
 import { scopedCall } from "./request-scope.ts";
 import type { Frame } from "./socket.ts";
 import { SocketHost } from "./socket-host.ts";
@@ -108,7 +109,7 @@ export class ClusterNetwork extends Network {
     };
     return (frame: Frame): void => {
       frames.push(world.strikes(world.plan.clients.loss, "socket broken") ? null : frame);
-      if (frames.length === 1) world.after(this.#wayMs(from, to), deliver);
+      if (frames.length === 1) world.after(this.#wayMs(from, to) + sickWayMs(from, to), deliver);
     };
   }
 

@@ -105,8 +105,8 @@ export const splitMutants: readonly SplitMutant[] = [
   {
     name: "split: answers lack the split points",
     file: "src/node/serving/admission.ts",
-    original: "{ splitPoints: splits.splitPoints, ...given }",
-    fault: "given",
+    original: "{ splitPoints: splits.splitPoints, ...answer }",
+    fault: "answer",
     seed: 2,
   },
   {

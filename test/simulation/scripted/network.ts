@@ -42,12 +42,19 @@ export class ScriptedNetwork extends BaseNetwork<Machine | null> implements Wire
 
   stepped(): void {}
 
-  send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
+  send(
+    from: Machine,
+    id: NodeId,
+    messages: readonly Message[],
+    failed: () => void,
+    answered: () => void,
+  ): void {
     const to = this.#machine(`${from.shard}/${id}`);
     const timer = this.#world.scheduler.after(this.#world.timeoutMs, failed);
     const respond = (answers: readonly Message[]): void =>
       this.#carry(to, from, answers, () => {
         timer.cancel();
+        answered();
         if (answers.length > 0) from.receive(answers, () => {});
       });
     this.#carry(from, to, messages, () => {

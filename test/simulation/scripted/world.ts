@@ -33,6 +33,7 @@ export const testOptions: NodeOptions = {
   leaderRegions: [],
   followWriters: true,
   writers: { windowMs: 1_000, windows: 3, share: 0.6, appendsMin: 4, coolDownMs: 5_000 },
+  sickness: { isDetected: false, intervalMs: 1_000, slowMs: 100 },
   archive: {
     rule: { afterBytes: null, afterAgeMs: null },
     segmentBytes: 100,

@@ -17,6 +17,8 @@ export interface Terms {
   readonly timeoutMs: number;
   readonly mayForward: boolean;
   readonly knownIndex?: Index;
+  /** The region of the calling Worker. */
+  readonly region?: string;
 }
 
 /** How a machine reaches the others, and who watches it. */
@@ -29,7 +31,13 @@ export interface Wire {
     left(machine: Machine, answer: Answer): void;
   };
   stepped(machine: Machine, node: Node, before: Status | null): void;
-  send(from: Machine, to: NodeId, messages: readonly Message[], failed: () => void): void;
+  send(
+    from: Machine,
+    to: NodeId,
+    messages: readonly Message[],
+    failed: () => void,
+    answered: () => void,
+  ): void;
   call(
     from: Machine,
     to: NodeAddress,
@@ -181,7 +189,8 @@ export class Machine extends BaseMachine<Disk> {
   send(to: NodeId, messages: readonly Message[]): void {
     const back = this.wayBack();
     const failed = (): void => back((node) => node.unreachable(to));
-    this.#letOut(messages, () => this.#wire.send(this, to, messages, failed));
+    const answered = this.timeCall(to);
+    this.#letOut(messages, () => this.#wire.send(this, to, messages, failed, answered));
   }
 
   forward(id: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

@@ -51,6 +51,7 @@ export class Nemesis extends BaseNemesis<Machine> {
         if (machine.status?.asleep === false && random.chance(0.5)) machine.compact();
     });
     this.startClockJumps();
+    this.startSickness();
     if (plan.decay !== null) {
       this.startFullDisks();
       this.startOverlaps(world.timeoutMs);

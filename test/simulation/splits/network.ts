@@ -6,6 +6,7 @@ import type { NodeAddress, Reply, Request } from "../../../src/protocol/transpor
 import type { Status } from "../../../src/protocol/transport/status.ts";
 import { BaseNetwork } from "../world/base-network.ts";
 import { Bucket } from "../world/bucket.ts";
+import { sickCall } from "../world/sickness.ts";
 import { Machine, type Terms, type Wire } from "./machine.ts";
 import { Oracle } from "./oracle.ts";
 import type { SplitWorld } from "./world.ts";
@@ -49,16 +50,29 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
     if (role === "leader" && split !== undefined && split.step !== before?.split?.step) this.onStep(machine);
   }
 
-  send(from: Machine, id: NodeId, messages: readonly Message[], failed: () => void): void {
+  send(
+    from: Machine,
+    id: NodeId,
+    messages: readonly Message[],
+    failed: () => void,
+    answered: () => void,
+  ): void {
     const { scheduler, plan } = this.#world;
     const to = this.machine(from.shard, id);
     const timer = scheduler.after(plan.network.timeoutMs, failed);
+    const timeoutAt = scheduler.now + plan.network.timeoutMs;
+    const { there, back } = sickCall(this.#world, from, to, () => {
+      timer.cancel();
+      failed();
+    });
     const respond = (answers: readonly Message[]): void =>
       this.travel(to, from, () => {
         timer.cancel();
+        if (scheduler.now < timeoutAt) answered();
         if (answers.length > 0) from.receive(answers, () => {});
       });
-    this.#repeating(() => this.travel(from, to, () => to.receive(messages, respond)));
+    const arrive = (): void => to.receive(messages, (answers) => back(() => respond(answers)));
+    there(() => this.#repeating(() => this.travel(from, to, arrive)));
   }
 
   /** Calls `done` once; with null if no answer comes in time. */
@@ -82,18 +96,21 @@ export class Network extends BaseNetwork<Machine | null> implements Wire {
   ): void {
     const world = this.#world;
     const to = this.machine(shard, id);
-    const settle = this.firstReply<DatedReply>(timeoutMs + world.timeoutMs / 2, (reply) => {
+    const settle = this.firstReply<DatedReply | null>(timeoutMs + world.timeoutMs / 2, (reply) => {
       world.say(() => `${from?.name ?? "Worker"} → ${to.name} ${shown(request)}: ${shown(reply?.answer)}`);
       done(reply);
     });
+    const { there, back } = sickCall(world, from, to, () => this.travel(to, from, () => settle(null)));
     const arrive = (): void => {
       const arrivedAt = to.now();
       to.request(request, timeoutMs, mayForward, (answer, node) => {
         const members = knownIndex === undefined ? null : node.membersAfter(knownIndex);
-        this.travel(to, from, () => settle({ answer, members, arrivedAt, shards: node.identity?.shards }));
+        back(() =>
+          this.travel(to, from, () => settle({ answer, members, arrivedAt, shards: node.identity?.shards })),
+        );
       });
     };
-    const go = (): void => this.travel(from, to, arrive);
+    const go = (): void => there(() => this.travel(from, to, arrive));
     // The platform never repeats a command. Calls between shards, and to non-members, must bear it.
     if (from !== null && (from.shard !== shard || ["join", "decommission"].includes(request.kind)))
       this.#repeating(go);

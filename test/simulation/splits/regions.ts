@@ -1,8 +1,8 @@
 import { defaultMemoryLimits } from "../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
 import { locations, type Region } from "../../../src/protocol/platform/regions.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Call } from "../../../src/routing/world.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { Isolate } from "./isolate.ts";
 import type { Machine } from "./machine.ts";
 import { Network } from "./network.ts";
@@ -38,9 +38,9 @@ export class Regions extends Network {
     return new Isolate(this.world, this, fixed);
   }
 
-  override send(...[from, id, messages, failed]: Parameters<Network["send"]>): void {
+  override send(...[from, id, messages, failed, answered]: Parameters<Network["send"]>): void {
     if (this.#fails(from, this.machine(from.shard, id))) this.world.scheduler.after(1, failed);
-    else super.send(from, id, messages, failed);
+    else super.send(from, id, messages, failed, answered);
   }
 
   override call(...[from, to, request, terms, done]: Parameters<Network["call"]>): void {

@@ -18,6 +18,7 @@ import type { BaseDisk } from "./base-disk.ts";
 import type { Bucket } from "./bucket.ts";
 import { DiskFaults } from "./disk-faults.ts";
 import { OutputGate } from "./output-gate.ts";
+import type { Symptoms } from "./sickness.ts";
 import { SupersededInstance } from "./superseded-instance.ts";
 import type { Thread } from "./thread.ts";
 import { WallClock } from "./wall-clock.ts";
@@ -53,6 +54,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   #nodeAlarm: NodeAlarm;
   #downUntil = 0;
   #restarts = false;
+  #symptoms: Symptoms | null = null;
 
   constructor(name: string, world: Surroundings, bucket: Bucket, createDisk: (faults: DiskFaults) => Disk) {
     this.name = name;
@@ -82,6 +84,16 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** That of the instance that is at work now. */
   get storage(): Storage {
     return this.oldInstance.storage ?? this.disk.storage;
+  }
+
+  /** Null unless the machine is sick: see `sicken`. */
+  get symptoms(): Symptoms | null {
+    return this.#symptoms;
+  }
+
+  set symptoms(symptoms: Symptoms | null) {
+    this.#symptoms = symptoms;
+    this.gate.flushMsMin = symptoms?.writeMs ?? 0;
   }
 
   get isUp(): boolean {
@@ -170,6 +182,7 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
   /** Ends all faults of this machine. Its alarm fires soon. */
   heal(): void {
     this.revive();
+    this.symptoms = null;
     this.faults.heal();
     this.oldInstance.end();
     this.clock.heal();
@@ -213,6 +226,15 @@ export abstract class BaseMachine<Disk extends BaseDisk = BaseDisk> implements H
 
   wakeAt(at: number): void {
     if (!this.oldInstance.isActive) this.#nodeAlarm.ensure(at, this.now());
+  }
+
+  /** Begins to time a call. Returns a function that tells the node of the answer. */
+  protected timeCall(to: NodeId): () => void {
+    const instance = this.workingInstance;
+    const sentAt = this.now();
+    return () => {
+      if (instance === this.instance) this.node?.answered(to, this.now() - sentAt);
+    };
   }
 
   /** The node in memory, which is made from storage if there is none. */

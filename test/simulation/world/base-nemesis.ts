@@ -1,4 +1,5 @@
 import type { BaseMachine } from "./base-machine.ts";
+import { sicken, sicknessesAt } from "./sickness.ts";
 import type { Surroundings } from "./world.ts";
 
 /**
@@ -61,6 +62,16 @@ export abstract class BaseNemesis<Machine extends BaseMachine> {
     this.every(plan.clock.jumpEveryMs, "clock jump", () =>
       this.anyone().clock.jump((2 * random.float() - 1) * plan.clock.jumpMsMax),
     );
+  }
+
+  /** Mostly, the last patient recovers when the next falls sick. */
+  protected startSickness(): void {
+    const { random, plan } = this.#world;
+    const sicknesses = Object.values(sicknessesAt(plan.options.electionTimeoutMs));
+    this.every(plan.nemesis.sickEveryMs, "sick node", () => {
+      for (const machine of this.#machines()) if (random.chance(0.7)) machine.symptoms = null;
+      sicken(this.#world, this.anyone(), { ...random.pick(sicknesses), ...random.pick(sicknesses) });
+    });
   }
 
   /** A partition separates about this fraction of the machines from the rest. */

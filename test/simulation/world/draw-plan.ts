@@ -51,6 +51,7 @@ export function drawPlan(seed: number, timeoutMs?: number): Plan {
     nemesis: {
       ...drawNemesis(random, electionTimeoutMs, every),
       ...sleepUndisturbed,
+      sickEveryMs: hasSickNodes(seed) ? 4 * electionTimeoutMs : 0,
       nonMemberEveryMs: 0,
       splitInstancesEveryMs: 0,
     },
@@ -69,7 +70,11 @@ const speedOf = (seed: number, timeoutMs: number) => ({
   queueDelayMsMax: timeoutMs,
   pingMs: timeoutMs * (seed % 3 === 0 ? 0.25 : 1),
   writesForReads: seed % 5 < 2,
+  // Diagnoses are hasty, so that a short run has many, and many are wrong.
+  sickness: { isDetected: hasSickNodes(seed), intervalMs: timeoutMs / 5, slowMs: timeoutMs / 50 },
 });
+
+const hasSickNodes = (seed: number): boolean => new Random(seed ^ 0x51c4).chance(1 / 3);
 
 /** A third of the seeds drop tombstones within moments. None is a seed that a known fault remembers. */
 function forgettingOf(seed: number, timeoutMs: number): NodeOptions["forgetting"] {
@@ -328,7 +333,10 @@ function drawNemesis(
   random: Random,
   timeoutMs: number,
   every: (timeouts: number) => number,
-): Omit<NemesisPlan, keyof typeof sleepUndisturbed | "nonMemberEveryMs" | "splitInstancesEveryMs"> {
+): Omit<
+  NemesisPlan,
+  keyof typeof sleepUndisturbed | "sickEveryMs" | "nonMemberEveryMs" | "splitInstancesEveryMs"
+> {
   const targeted = (max: number): number => (random.chance(on) ? random.float() * max : 0);
   return {
     crashEveryMs: every(6),

@@ -14,7 +14,7 @@ import type { World } from "./world.ts";
 
 /** How a machine reaches the others. */
 export interface Wire {
-  send(from: Machine, to: NodeId, messages: readonly Message[]): void;
+  send(from: Machine, to: NodeId, messages: readonly Message[], answered: () => void): void;
   forward(
     from: Machine,
     to: NodeId,
@@ -108,7 +108,8 @@ export class Machine extends BaseMachine<Disk> {
 
   send(to: NodeId, messages: readonly Message[]): void {
     if (!this.#sleepsWithout.includes(to)) this.watch.deeds += 1;
-    this.leave(() => this.#wire.send(this, to, messages));
+    const answered = this.timeCall(to);
+    this.leave(() => this.#wire.send(this, to, messages, answered));
   }
 
   forward(to: NodeId, request: Request, timeoutMs: number, answer: (answer: Answer | null) => void): void {

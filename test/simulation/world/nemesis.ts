@@ -37,6 +37,7 @@ export class Nemesis extends BaseNemesis<Machine> {
     this.startOverlaps(nemesis.supersedeEveryMs);
     this.startFullDisks();
     this.startClockJumps();
+    this.startSickness();
     this.every(nemesis.nonMemberEveryMs, "a non-member's message", () =>
       interfere(this.anyone(), this.#world.random),
     );

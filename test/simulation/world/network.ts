@@ -10,6 +10,7 @@ import { BaseNetwork } from "./base-network.ts";
 import { damage, hasEntries } from "./damage.ts";
 import type { Machine, Wire } from "./machine.ts";
 import type { Timer } from "./scheduler.ts";
+import { sickCall } from "./sickness.ts";
 import type { World } from "./world.ts";
 
 /** The clients' end of a link: nothing cuts them off, but their calls get lost. */
@@ -60,8 +61,8 @@ export class Network extends BaseNetwork<NodeId> implements Wire {
     this.#cuts.clear();
   }
 
-  send(from: Machine, to: NodeId, messages: readonly Message[]): void {
-    const call = new Call(this, this.#world, from, to);
+  send(from: Machine, to: NodeId, messages: readonly Message[], answered: () => void): void {
+    const call = new Call(this, this.#world, from, to, answered);
     const delay = this.inspect(from, messages);
     this.sendOnceOrTwice(() => call.deliver(messages, delay));
     if (this.#world.healed) return;
@@ -135,9 +136,11 @@ class Call {
   readonly #world: World;
   readonly #from: Machine;
   readonly #to: NodeId;
+  readonly #answered: () => void;
   #timeout: Timer | null = null;
 
-  constructor(network: Network, world: World, from: Machine, to: NodeId) {
+  constructor(network: Network, world: World, from: Machine, to: NodeId, answered = (): void => {}) {
+    this.#answered = answered;
     this.#network = network;
     this.#world = world;
     this.#from = from;
@@ -151,14 +154,18 @@ class Call {
   deliver(messages: readonly Message[], delayMs: number): void {
     const { random, plan, healed, coverage } = this.#world;
     const target = this.#network.machine(this.#to);
+    // Here the sender learns of a failure by its timeout.
+    const { there, back } = sickCall(this.#world, this.#from, target, () => {});
     const respond = (answers: readonly Message[]): void => {
       const delay = this.#network.inspect(target, answers);
       if (!healed && random.chance(plan.network.lostResponse))
         coverage.count("fault: call failed after delivery");
-      else this.#network.travel(this.#to, this.#from.id, () => this.#settle(answers), delay);
+      else back(() => this.#network.travel(this.#to, this.#from.id, () => this.#settle(answers), delay));
     };
     const arriving = this.#damaged(messages);
-    this.#network.travel(this.#from.id, this.#to, () => target.receive(arriving, respond), delayMs);
+    there(() =>
+      this.#network.travel(this.#from.id, this.#to, () => target.receive(arriving, respond), delayMs),
+    );
   }
 
   #damaged(messages: readonly Message[]): readonly Message[] {
@@ -170,6 +177,7 @@ class Call {
 
   #settle(answers: readonly Message[]): void {
     this.#timeout?.cancel();
+    this.#answered();
     if (answers.length > 0) this.#from.receive(answers, (more) => this.#network.inspect(this.#from, more));
   }
 }

@@ -15,6 +15,8 @@ interface Held {
 export class OutputGate {
   /** While this is set, the disk hangs until `flush`. */
   isManual = false;
+  /** Above 0 while the disk is slow. */
+  flushMsMin = 0;
   readonly #disk: UnsyncedDisk;
   readonly #world: Surroundings;
   readonly #runStep: (done: () => void) => void;
@@ -86,7 +88,7 @@ export class OutputGate {
     if (this.isManual) return Number.POSITIVE_INFINITY;
     const { random, plan, healed, coverage } = this.#world;
     const { syncMsMin, syncMsMax, stall, stallMsMax } = plan.disk;
-    const usual = syncMsMin + random.float() * (syncMsMax - syncMsMin);
+    const usual = Math.max(this.flushMsMin, syncMsMin + random.float() * (syncMsMax - syncMsMin));
     if (healed || !random.chance(stall)) return usual;
     coverage.count("fault: disk stalled");
     return usual + random.float() * stallMsMax;

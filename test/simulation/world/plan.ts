@@ -88,6 +88,7 @@ export interface ClockPlan {
 }
 
 export interface NemesisPlan {
+  readonly sickEveryMs: number;
   readonly crashEveryMs: number;
   readonly crashAllEveryMs: number;
   readonly downMsMax: number;

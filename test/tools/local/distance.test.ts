@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { WebSocket } from "undici";
 import { expect, test } from "vitest";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import { REGION_HEADER } from "../../../src/tools/distance/protocol.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { untilServed } from "../../../src/tools/local/requests.ts";
 import { useCluster } from "../../cluster/local-cluster.ts";
 

@@ -7,10 +7,10 @@ import { Storage } from "../../../src/node/storage/storage.ts";
 import type { Database } from "../../../src/node/store/database.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { optionsFrom } from "../../../src/protocol/platform/node-options.ts";
+import { roundTripMs } from "../../../src/protocol/platform/round-trips.ts";
 import type { Answer, NodeAddress, Request } from "../../../src/protocol/transport/requests.ts";
 import type { Definition } from "../../../src/runner/definition.ts";
 import { Runner } from "../../../src/runner/runner.ts";
-import { roundTripMs } from "../../../src/tools/distance/round-trips.ts";
 import { Activity, type BilledWorld } from "./world.ts";
 
 export const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });

@@ -385,8 +385,11 @@ export const statusOutput = z
       .object({
         to: z.int().describe("The target of the transfer."),
         cause: z
-          .enum(["writers", "request"])
-          .describe("`writers`: most appends entered near that node. `request`: someone asked for it."),
+          .enum(["writers", "sickness", "request"])
+          .describe(
+            "`writers`: most appends entered near that node. `sickness`: the leader was slow or failing. " +
+              "`request`: someone asked for it.",
+          ),
         at: z.int().describe("When the transfer began, in ms since the epoch."),
       })
       .nullable()

@@ -30,7 +30,7 @@ export type Figures = ReturnType<typeof figuresOf>;
 
 const latencyMs = ({ sentAt, endedAt }: Sample): number => endedAt - sentAt;
 
-function percentileMs(samples: readonly Sample[], fraction: number): number {
+export function percentileMs(samples: readonly Sample[], fraction: number): number {
   const sorted = samples.map(latencyMs).sort((a, b) => a - b);
   return Math.round(sorted[Math.floor(fraction * sorted.length)] ?? 0);
 }

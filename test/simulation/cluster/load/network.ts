@@ -1,5 +1,6 @@
 import type { NodeId } from "../../../../src/core/raft/types.ts";
 import type { Node } from "../../../../src/node/node.ts";
+import { roundTripMs } from "../../../../src/protocol/platform/round-trips.ts";
 import type { Status } from "../../../../src/protocol/transport/status.ts";
 import type { Machine } from "../../splits/machine.ts";
 import type { SplitWorld } from "../../splits/world.ts";
@@ -15,6 +16,8 @@ export class LoadNetwork extends ClusterNetwork {
   workerCalls = 0;
   /** The factor for the delays between nodes. */
   detour = 1;
+  /** Whether a Worker is as far from a node as its region is. Otherwise all are equally far. */
+  areWorkersInRegions = false;
   readonly #world: SplitWorld;
   readonly #capacity: number;
   readonly #lost = new Map<Machine | null, OutageMode>();
@@ -49,23 +52,32 @@ export class LoadNetwork extends ClusterNetwork {
     machine.thread?.charge(role === "leader" ? "leader's entry" : "follower's entry", entries);
   }
 
-  override send(...[from, id, messages, failed]: Parameters<ClusterNetwork["send"]>): void {
+  override send(...[from, id, messages, failed, answered]: Parameters<ClusterNetwork["send"]>): void {
     const to = this.machine(from.shard, id);
     if (this.#outageBetween(from, to) === "fail") this.#world.after(usualWayMs(from, to), failed);
-    else super.send(from, id, messages, failed);
+    else super.send(from, id, messages, failed, answered);
   }
 
   protected override exchange(...call: Parameters<ClusterNetwork["exchange"]>): void {
-    const [from, { shard, id }, , , done] = call;
+    const [from, address, request, terms, done] = call;
+    const { shard, id } = address;
     const to = this.machine(shard, id);
     if (from === null) this.workerCalls += 1;
     if (this.#outageBetween(from, to) === "fail") this.#world.after(usualWayMs(from, to), () => done(null));
-    else super.exchange(...call);
+    else if (!this.areWorkersInRegions || terms.region === undefined) super.exchange(...call);
+    else {
+      const { after } = this.#world;
+      const wayMs = roundTripMs(terms.region, address.region) / 2;
+      after(wayMs, () =>
+        super.exchange(from, address, request, terms, (reply) => after(wayMs, () => done(reply))),
+      );
+    }
   }
 
   protected override travel(from: Machine | null, to: Machine | null, arrive: () => void): void {
     const { scheduler, random } = this.#world;
-    const wayMs = usualWayMs(from, to) * (from && to ? this.detour : 1);
+    const workerWayMs = this.areWorkersInRegions ? 1 : usualWayMs(from, to);
+    const wayMs = from && to ? usualWayMs(from, to) * this.detour : workerWayMs;
     if (this.#outageBetween(from, to) === "hang") this.#hanging.push(() => this.travel(from, to, arrive));
     else scheduler.after(wayMs + random.float(), () => deliver(to?.thread ?? null, arrive));
   }

@@ -2,7 +2,7 @@
 
 import { ordersLog, producers, regions } from "../../../../scripts/bench/reference/workload.ts";
 import { defaultMemoryLimits } from "../../../../src/node/store/memory.ts";
-import { optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
+import { type NodeVars, optionsFrom } from "../../../../src/protocol/platform/node-options.ts";
 import { require } from "../../checks/finding.ts";
 import { Histories } from "../../clients/history.ts";
 import { endFaults, FinalPhase } from "../../splits/final-phase.ts";
@@ -37,39 +37,65 @@ export interface LoadRun extends Run {
 
 /** Plays a scenario, and checks both safety and the goals. */
 export async function simulateLoad(seed: number, scenario: Scenario, readable = false): Promise<LoadRun> {
-  const world = new SplitWorld(seed, readable, planOf(seed));
+  let figures: Figures | null = null;
+  let timeline: readonly string[] = [];
+  const run = await withLoad({ seed, scenario, readable }, async (scene) => {
+    const observed = await observe(scene, scenario);
+    figures = figuresOf(scenario, observed);
+    timeline = timelineOf(observed);
+    checkGoals(scenario, figures);
+  });
+  return { ...run, figures, timeline };
+}
+
+/** A cluster with a leader that all isolates know. */
+export interface LoadScene {
+  readonly world: SplitWorld;
+  readonly network: LoadNetwork;
+  readonly traffic: Traffic;
+}
+
+interface LoadSetup {
+  readonly seed: number;
+  readonly scenario: Scenario;
+  readonly readable: boolean;
+  readonly vars?: NodeVars;
+}
+
+/** Sets up a cluster and its clients, lets `drive` use them, and then checks safety. */
+export async function withLoad(
+  { seed, scenario, readable, vars }: LoadSetup,
+  drive: (scene: LoadScene) => Promise<void>,
+): Promise<Run> {
+  const world = new SplitWorld(seed, readable, planOf(seed, vars));
   const network = new LoadNetwork(world, scenario.capacity);
   const edges = producers.slice(0, scenario.isolates).map(({ region }) => new Edge(world, network, region));
   for (const edge of edges) await edge.load();
-  let figures: Figures | null = null;
-  let timeline: readonly string[] = [];
   let isOver = false;
   const play = async (): Promise<void> => {
     bootstrap(world, network);
     // Random faults would blur the figures, so the scenario's fault is the only one.
     endFaults(world, network);
     const scene = sceneOf(world, network);
-    const observed = await observe(world, network, new Traffic(scene, scenario, edges), scenario);
-    figures = figuresOf(scenario, observed);
-    timeline = timelineOf(observed);
-    checkGoals(scenario, figures);
+    const traffic = new Traffic(scene, scenario, edges);
+    await warmUp(world, network, traffic, scenario);
+    await drive({ world, network, traffic });
     await new FinalPhase({ world, network, histories: new Histories() }, new Operator(world, network)).run();
     scene.checker.finish();
     isOver = true;
   };
   const restoreGlobals = simulateGlobals(world);
-  const run = await judged(seed, world, network, async () => {
+  return judged(seed, world, network, async () => {
     world.spawn(play());
     await world.runUntil(() => isOver || world.scheduler.now > runMsMax);
     require(isOver, "the run ends", () => "a call of the client never returns");
   }).finally(restoreGlobals);
-  return { ...run, figures, timeline };
 }
 
 /** The cluster of the reference application: three distant nodes, the paid plan, and default options. */
-function planOf(seed: number): SplitPlan {
+function planOf(seed: number, vars: NodeVars = {}): SplitPlan {
   const plan = drawClusterPlan(seed);
-  const options = optionsFrom({ TIMBERLINE_PLAN: "paid" });
+  const options = optionsFrom({ TIMBERLINE_PLAN: "paid", ...vars });
   return {
     ...plan,
     nodes: regions.length,
@@ -81,13 +107,7 @@ function planOf(seed: number): SplitPlan {
   };
 }
 
-async function observe(
-  world: SplitWorld,
-  network: LoadNetwork,
-  traffic: Traffic,
-  scenario: Scenario,
-): Promise<Observations> {
-  await warmUp(world, network, traffic, scenario);
+async function observe({ world, network, traffic }: LoadScene, scenario: Scenario): Promise<Observations> {
   await traffic.send(scenario.perSecond, beforeMs, reads);
   if (scenario.isLone) await traffic.drain();
   const [faultAt, callsBefore, termBefore] = [world.scheduler.now, network.workerCalls, termOf(network)];

@@ -34,6 +34,8 @@ const answerMsMax = 15_000;
 /** Sends the reference application's orders through its isolates, and times every request. */
 export class Traffic {
   readonly samples: Sample[] = [];
+  /** The calls of the client library, each with all its retries. */
+  readonly clientCalls: Sample[] = [];
   readonly #scene: Scene;
   readonly #scenario: Scenario;
   readonly #callers: readonly { client: Timberline; connection: Connection }[];
@@ -75,7 +77,8 @@ export class Traffic {
       producer: () => client.log(log).append([{ bytes }]),
       none: () => connection.ask<Appended>("POST", logPath(log, "records"), { json }),
     };
-    this.#start(checker.write(appending(log, [record]), calls[key]));
+    const call = checker.write(appending(log, [record]), calls[key]);
+    this.#start(key === "none" ? call : this.#timed(true, call));
   }
 
   /** Waits until all calls so far have returned. */
@@ -85,7 +88,15 @@ export class Traffic {
 
   #read(isolate: number, log: string): void {
     const read = () => this.#callerIn(isolate).client.log(log).page({ from: 0, limit: 2 });
-    this.#start(this.#scene.checker.read(log, read, (page, version) => isPageOf(page, version, 0)));
+    const call = this.#scene.checker.read(log, read, (page, version) => isPageOf(page, version, 0));
+    this.#start(this.#timed(false, call));
+  }
+
+  async #timed(isAppend: boolean, call: Promise<object | null>): Promise<void> {
+    const { scheduler } = this.#scene.world;
+    const sentAt = scheduler.now;
+    const outcome = (await call) === null ? "failed" : "done";
+    this.clientCalls.push({ isAppend, sentAt, endedAt: scheduler.now, outcome });
   }
 
   #callerIn(isolate: number) {

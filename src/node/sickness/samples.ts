@@ -1,0 +1,110 @@
+// What a node remembers of its recent calls and writes. Time is counted in intervals, of one second by
+// default. Each interval adds one sample at most, so a busy node needs no more memory than a quiet one, and a
+// burst of bad luck counts only once.
+
+/** Samples are forgotten after this many intervals. */
+const WINDOW_INTERVALS = 30;
+
+/** Quartiles are taken over the newest samples, and only if there are enough. */
+const SAMPLES_MAX = 12;
+const SAMPLES_MIN = 5;
+
+/** A peer that has answered no call in this many intervals with calls is down, rather than sick. */
+const SILENT_INTERVALS = 3;
+
+/** The lower and the upper quartile of some times, in ms. */
+export interface Quartiles {
+  readonly low: number;
+  readonly high: number;
+}
+
+/** The recent calls of one node to one peer. */
+export interface LinkSummary {
+  readonly answers: number;
+  /** Failures in a row count as one. Otherwise a single short outage would look like a failing link. */
+  readonly failures: number;
+  /** The number of intervals with such a failure. */
+  readonly failingIntervals: number;
+  /** How much longer a call takes than the distance explains. Null if there were too few. */
+  readonly delay: Quartiles | null;
+}
+
+/** One value for each recent interval that has any. */
+export class SlidingWindow<T> {
+  readonly #values = new Map<number, T>();
+
+  get(interval: number): T | undefined {
+    return this.#values.get(interval);
+  }
+
+  set(interval: number, value: T): void {
+    this.#forgetBefore(interval);
+    this.#values.set(interval, value);
+  }
+
+  /** The values of the window that ends with `interval`, oldest first. */
+  upTo(interval: number): readonly T[] {
+    this.#forgetBefore(interval);
+    return [...this.#values.values()];
+  }
+
+  #forgetBefore(newest: number): void {
+    for (const interval of this.#values.keys()) {
+      if (interval > newest - WINDOW_INTERVALS) return;
+      this.#values.delete(interval);
+    }
+  }
+}
+
+export function quartilesOf(samples: readonly number[]): Quartiles | null {
+  if (samples.length < SAMPLES_MIN) return null;
+  const sorted = samples.slice(-SAMPLES_MAX).sort((a, b) => a - b);
+  const quarter = Math.floor(sorted.length / 4);
+  return { low: Math.round(sorted[quarter] ?? 0), high: Math.round(sorted.at(-1 - quarter) ?? 0) };
+}
+
+interface IntervalCalls {
+  answers: number;
+  failures: number;
+  /** The delay of the fastest call. Others may have carried a large batch, or waited in a queue. */
+  delayMs: number;
+}
+
+/** Records the calls to one peer. */
+export class LinkSamples {
+  readonly #calls = new SlidingWindow<IntervalCalls>();
+  #hasFailed = false;
+
+  answered(interval: number, delayMs: number): void {
+    const calls = this.#callsIn(interval);
+    calls.answers += 1;
+    calls.delayMs = Math.min(calls.delayMs, delayMs);
+    this.#hasFailed = false;
+  }
+
+  failed(interval: number): void {
+    const calls = this.#callsIn(interval);
+    if (!this.#hasFailed) calls.failures += 1;
+    this.#hasFailed = true;
+  }
+
+  /** Null if the peer was not called lately, or is down. */
+  summary(interval: number): LinkSummary | null {
+    const all = this.#calls.upTo(interval);
+    if (all.slice(-SILENT_INTERVALS).every(({ answers }) => answers === 0)) return null;
+    return {
+      answers: all.reduce((sum, { answers }) => sum + answers, 0),
+      failures: all.reduce((sum, { failures }) => sum + failures, 0),
+      failingIntervals: all.filter(({ failures }) => failures > 0).length,
+      delay: quartilesOf(all.filter(({ answers }) => answers > 0).map(({ delayMs }) => delayMs)),
+    };
+  }
+
+  #callsIn(interval: number): IntervalCalls {
+    const known = this.#calls.get(interval);
+    if (known !== undefined) return known;
+    const calls = { answers: 0, failures: 0, delayMs: Number.POSITIVE_INFINITY };
+    this.#calls.set(interval, calls);
+    return calls;
+  }
+}

@@ -1,0 +1,70 @@
+/** The command `npm run sim:sickness`, which measures what a sick region costs. */
+
+import { regions } from "../../../../scripts/bench/reference/workload.ts";
+import { integerOption, parseCommandLine, runProgram } from "../../../../scripts/options.ts";
+import {
+  type Incident,
+  type IncidentFigures,
+  missedGoals,
+  sicknesses,
+  simulateIncident,
+  usualIncident,
+} from "./incident.ts";
+
+const USAGE = `Usage: npm run sim:sickness -- [options]
+
+Gives each region each sickness under open load, and compares that with the same run in which the region is dead.
+Then checks that nobody is blamed if all regions are healthy, equally sick or overloaded. Exits with 1 if a goal is
+missed.
+
+  --only PATTERN  Only the cases whose names match this regular expression, such as "enam, slow"
+  --seed SEED     The seed (default 1)
+  --with JSON     Changes the incidents, such as '{"leader":"wnam","faultMs":60000,"plan":"free"}'
+  --help          Shows this help`;
+
+const faults = Object.keys(sicknesses) as (keyof typeof sicknesses)[];
+
+/** An overload has fifty times the requests, and a diagnosis would take about ten seconds. */
+const overloadMs = 30_000;
+
+function report(name: string, figures: IncidentFigures, missed: readonly string[]): void {
+  const { appends, reads, failed, leaderChanges, unnoticedMs, recoveryMs, diagnoses } = figures;
+  const seconds = [unnoticedMs, recoveryMs].map((ms) => (diagnoses.length > 0 ? Math.round(ms / 1_000) : ""));
+  const times = [appends, reads].flatMap(({ count, p50, p99 }) => (count > 0 ? [p50, p99] : ["", ""]));
+  const notes = [...diagnoses, ...missed.map((goal) => `MISSED: ${goal}`)];
+  console.log(rowOf(name, [...times, failed, leaderChanges, ...seconds]), notes.join(", "));
+  if (missed.length > 0) process.exitCode = 1;
+}
+
+const rowOf = (name: string, cells: readonly unknown[]): string =>
+  name.padEnd(26) + cells.map((cell) => String(cell).padStart(10)).join("");
+
+await runProgram(USAGE, async () => {
+  const { values } = parseCommandLine({
+    options: {
+      only: { type: "string", default: "" },
+      seed: { type: "string", default: "1" },
+      with: { type: "string", default: "{}" },
+    },
+  });
+  const seed = integerOption("seed", values.seed, 0, Number.MAX_SAFE_INTEGER);
+  const isChosen = (name: string): boolean => new RegExp(values.only).test(name);
+  const play = (incident: Partial<Incident>) =>
+    simulateIncident(seed, { ...usualIncident, ...JSON.parse(values.with), ...incident });
+  console.log(rowOf("", ["append ms", "p99", "read ms", "p99", "failed", "leaders", "found s", "well s"]));
+  for (const region of regions) {
+    const chosen = faults.filter((fault) => isChosen(`${region}, ${fault}`));
+    if (chosen.length === 0) continue;
+    const dead = await play({ region, fault: "dead" });
+    report(`${region}, dead`, dead, []);
+    for (const fault of chosen) {
+      const sick = await play({ region, fault });
+      report(`${region}, ${fault}`, sick, missedGoals(region, sick, dead));
+    }
+  }
+  for (const fault of ["none", "slow links", "slow writes", "10 % fail", "overload"] as const) {
+    if (!isChosen(`all, ${fault}`)) continue;
+    const figures = await play({ fault, ...(fault === "overload" && { faultMs: overloadMs }) });
+    report(`all, ${fault}`, figures, figures.diagnoses.length > 0 ? ["nobody is blamed"] : []);
+  }
+});
