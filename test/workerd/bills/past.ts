@@ -17,6 +17,7 @@ import { dueId, schema } from "../../../src/core/state-machine/schema.ts";
 import { HANDLER_KEY_BYTES, UsageChanges } from "../../../src/core/state-machine/usage.ts";
 import { StoreMemory } from "../../../src/node/store/memory.ts";
 import { OrderedMap } from "../../../src/node/store/ordered-map.ts";
+import { RowCounter } from "../../../src/node/store/row-counter.ts";
 import type { BilledShard } from "../billed-shard.ts";
 import { options } from "./machine.ts";
 
@@ -47,7 +48,7 @@ export async function loadPast(shard: BilledShard, pasts: Iterable<Past>): Promi
   // This drops the Raft log. A new member would otherwise replay that, and never get the past.
   await shard.checkpoint("requestErasure");
   shard.evict();
-  const map = new OrderedMap(shard.machine(1).database, new StoreMemory(), options.store);
+  const map = new OrderedMap(shard.machine(1).database, new StoreMemory(), options.store, new RowCounter());
   const flush = (): Promise<void> => {
     map.beginCheckpoint(map.indexes.complete);
     while (map.isCheckpointing) map.continueCheckpoint();
