@@ -106,9 +106,14 @@ export class Machine extends BaseMachine<Disk> {
     this.hasDecayed = true;
   }
 
-  /** Drops as much of its log as it may, as an erasure would make it. */
+  /** Drops as much of its log as it may, as an overdue erasure would make it. */
   compact(): void {
-    this.step(({ deps }) => deps?.enter(deps.storage.store.requestErasure));
+    this.step(({ deps }) =>
+      deps?.enter(() => {
+        deps.storage.store.requestErasure();
+        deps.storage.store.log.limitErasures(0);
+      }),
+    );
   }
 
   /** Has a bit flipped in one of its rows. */

@@ -109,7 +109,12 @@ export const goals: Record<BillName, Measure> = {
         goal: 0,
         detail: `it caught up on ${kept} in ${run.catchUpS.toFixed(1)} simulated seconds`,
       },
-      { what: "rows read: a wake with that log", value: run.wakeRows, goal: 300 },
+      {
+        what: "rows read: a wake with that log, after a checkpoint",
+        value: run.wakeRows,
+        goal: 300,
+        detail: `${run.wakeRowsBefore} before the outage`,
+      },
       { what: "bytes: that log's directory", value: run.directoryBytes, goal: 1_000 },
       {
         what: "pages with erased records, during the outage",

@@ -24,7 +24,7 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
     shard,
     leavers.map((name) => createCommand(name, { batch: recordOf(SECRET) })),
   );
-  await shard.checkpoint();
+  const wakeRowsBefore = await rowsOfWake(shard);
   shard.machine(3).isDown = true;
   shard.machine(3).evict();
   for (const [at, name] of leavers.entries()) {
@@ -34,13 +34,15 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
     await sell(shop, outageMs / leavers.length);
     if ((at + 1) % ERASURES_PER_PART === 0) await changeLeaderAndRestart(shard);
   }
-  const wake = await shard.billOf(() => shard.machine(1).node.alarm());
+  const erasedInPages = rowsWithSecret(shard, [1, 2], "pages");
+  const wakeRows = await rowsOfWake(shard);
   const { log } = storeOf(shard, 1);
   const during = {
     kept: log.sizeOf(log.compacted.index, log.lastIndex),
-    wakeRows: wake.rowsRead,
+    wakeRows,
+    wakeRowsBefore,
     directoryBytes: mostOf(shard, [1, 2], "SELECT length(data) FROM wal_directory"),
-    erasedInPages: rowsWithSecret(shard, [1, 2], "pages"),
+    erasedInPages,
     erasedInLog: rowsWithSecret(shard, [1, 2], "wal"),
   };
 
@@ -60,6 +62,14 @@ export async function shopInOutage(disk: DurableObjectStorage, outageMs: number,
   await makeLeader(shard, 1);
   checkHandled(shard);
   return { ...during, catchUpS, ...after };
+}
+
+/** It begins with a checkpoint, because the rows to replay have nothing to do with the log's length. */
+async function rowsOfWake(shard: BilledShard): Promise<number> {
+  await shard.checkpoint();
+  shard.evict();
+  const { rowsRead } = await shard.billOf(() => shard.machine(1).node.alarm());
+  return rowsRead;
 }
 
 async function sell(shop: Shop, ms: number): Promise<void> {
