@@ -30,6 +30,9 @@ const HOLD_INTERVALS = 15;
 /** The platform evicts no object that was idle for less than this. */
 const IDLE_INTERVALS = 5;
 
+/** A follower doubts no leader that it has known for less than this. */
+const SETTLING_INTERVALS = 3;
+
 /** Probes of each peer in an interval. One shows a delay, but it takes many to show that a tenth fail. */
 const probeRates = { none: 0, low: 1, high: 4 };
 
@@ -70,7 +73,8 @@ export class SicknessMonitor {
   readonly #workMs = new SlidingWindow<number>();
   #sick = new Map<NodeId, { readonly sickness: Sickness; readonly at: number }>();
   #probeRate = probeRates.none;
-  #doubt: { readonly term: Term; readonly at: number } | null = null;
+  /** The term of this node's leader, when this node first heard from it, and when it last pinged it. */
+  #following: { readonly term: Term; readonly since: number; doubtedAt: number } | null = null;
   #timedAt = Number.NEGATIVE_INFINITY;
   #probedAt = Number.NEGATIVE_INFINITY;
 
@@ -124,7 +128,10 @@ export class SicknessMonitor {
    * own calls succeed, so it would never ask for probes by itself.
    */
   doubtLeader(): void {
-    this.#doubt = { term: this.#deps.raft.state.currentTerm, at: this.#interval };
+    const following = this.#following;
+    // Pings are normal after an election, and while evicted nodes start.
+    if (following !== null && this.#interval - following.since >= SETTLING_INTERVALS)
+      following.doubtedAt = this.#interval;
   }
 
   /**
@@ -149,8 +156,7 @@ export class SicknessMonitor {
   }
 
   #followerGossip(): Gossip {
-    const doubt = this.#doubt;
-    const doubtsLeader = doubt?.term === this.#deps.raft.state.currentTerm && this.#holds(doubt.at);
+    const doubtsLeader = this.#following !== null && this.#holds(this.#following.doubtedAt);
     return { measurements: this.#measurements(), doubtsLeader };
   }
 
@@ -160,7 +166,10 @@ export class SicknessMonitor {
     const { currentTerm, configuration, leader } = this.#deps.raft.state;
     if (message.term < currentTerm || !isMember(configuration, message.from)) return;
     if (message.gossip !== undefined) this.#hear(this.#peer(message.from), JSON.parse(message.gossip));
-    if (message.type === "AppendEntries" && message.from === leader) this.#probe(message);
+    if (message.type !== "AppendEntries") return;
+    if (this.#following?.term !== message.term)
+      this.#following = { term: message.term, since: this.#interval, doubtedAt: Number.NEGATIVE_INFINITY };
+    if (message.from === leader) this.#probe(message);
   }
 
   #hear(peer: Peer, gossip: Gossip): void {

@@ -1,0 +1,27 @@
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { searchSize } from "../suite/nightly.ts";
+
+const program = join(import.meta.dirname, "cluster/load/sim-sickness.ts");
+
+/** Plays some cases of `npm run sim:sickness`, which checks their goals. Returns how many ran. */
+async function play(only: string, faultMs: number): Promise<number> {
+  const options = ["--only", only, "--with", JSON.stringify({ faultMs })];
+  const { error, output } = await new Promise<{ error: Error | null; output: string }>((resolve) =>
+    execFile(process.execPath, [program, ...options], (error, output) => resolve({ error, output })),
+  );
+  expect(error, output).toBeNull();
+  return output.split("\n").filter((line) => new RegExp(only).test(line)).length;
+}
+
+test("a leader that is slow, stalls or keeps restarting costs little more than a dead one", async () => {
+  expect(await play("enam, (slow|.* inbound|restarts)", 50_000)).toBe(4);
+});
+
+test.each(searchSize({ usual: ["slow links"], nightly: ["slow links", "slow writes", "overload"] }))(
+  "nobody is blamed if all nodes have %s",
+  async (fault) => {
+    expect(await play(`all, ${fault}`, 25_000)).toBe(1);
+  },
+);
