@@ -1,8 +1,18 @@
+import type { Term } from "../core/raft/types.ts";
 import type { Clock } from "../isolate/time.ts";
 import type { NodeDeps } from "./host.ts";
 import type { BackgroundTask } from "./tasks/task.ts";
 
 type Deps = Pick<NodeDeps, "host" | "raft" | "options" | "now">;
+
+/**
+ * For how many election timeouts a node without a leader keeps campaigning: after its last leader or the last
+ * new term, and after it has started or was needed.
+ */
+const campaignTimeouts = { afterLeader: 30, afterNeed: 4 };
+
+/** After that, it pauses for this many election timeouts between its campaigns. */
+const PAUSE_TIMEOUTS = 60;
 
 /** Schedules the node's single alarm for the earliest time at which Raft or a background task needs it. */
 export class AlarmScheduler {
@@ -16,6 +26,9 @@ export class AlarmScheduler {
   #sleepIndex: number;
   /** Cancels the timer that stands in for the alarm. Null unless the alarm is being deferred. */
   #cancelTimer: (() => void) | null = null;
+  /** A campaign that is due after this time, on Raft's clock, is put off. */
+  #campaignsUntil = 0;
+  #term: Term;
 
   constructor(deps: Deps, clock: Clock, tasks: readonly BackgroundTask[]) {
     this.#deps = deps;
@@ -23,6 +36,13 @@ export class AlarmScheduler {
     this.#tasks = tasks;
     this.#sleepIndex = deps.raft.state.lastIndex;
     this.#wasAsleep = deps.raft.state.sleepState !== null;
+    this.#term = deps.raft.state.currentTerm;
+    this.needed();
+  }
+
+  /** Records that somebody waits for this node. If it has no leader, it campaigns at the usual rate. */
+  needed(): void {
+    this.#campaignFor(campaignTimeouts.afterNeed);
   }
 
   /**
@@ -50,8 +70,29 @@ export class AlarmScheduler {
     // task keeps the leader awake, that time lies in the past, and the alarm would fire in a tight loop.
     const isOverdue = this.isKeptAwake && role.name === "leader" && role.peers.size === 0;
     const dueAt = isOverdue ? now() + options.heartbeatMs : raft.wakeAt();
-    if (dueAt !== null) host.wakeAt(this.#clock.toWall(dueAt));
+    if (dueAt !== null) host.wakeAt(this.#clock.toWall(this.#withBackoff(dueAt)));
     for (const { tickAt = null } of this.#tasks) if (tickAt !== null) host.wakeAt(this.#clock.toWall(tickAt));
+  }
+
+  /**
+   * Suppose that a majority is gone for hours, or for good, and the application has moved on. The survivor's
+   * campaigns would cost a request every second, which is most of the free plan. So it backs off. A request,
+   * or a member that comes back and asks for votes, still starts an election at once.
+   *
+   * The pause does not grow, because the object is evicted during it and would have to store its length.
+   */
+  #withBackoff(dueAt: number): number {
+    const { raft, options } = this.#deps;
+    const { leader, currentTerm } = raft.state;
+    if (leader !== null || currentTerm !== this.#term) this.#campaignFor(campaignTimeouts.afterLeader);
+    this.#term = currentTerm;
+    const isPutOff = leader === null && dueAt > this.#campaignsUntil;
+    return isPutOff ? dueAt + PAUSE_TIMEOUTS * options.electionTimeoutMs : dueAt;
+  }
+
+  #campaignFor(timeouts: number): void {
+    const { options, now } = this.#deps;
+    this.#campaignsUntil = Math.max(this.#campaignsUntil, now() + timeouts * options.electionTimeoutMs);
   }
 
   /**

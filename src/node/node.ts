@@ -335,10 +335,12 @@ export class Node {
   /** Tells the node whether it has live readers. If so, it needs to hear of commits without delay. */
   followed(isFollowed: boolean): void {
     this.#member?.deps.readers.followed(isFollowed);
+    if (isFollowed) this.#member?.deps.alarm.needed();
   }
 
-  /** Sets the alarm again if it was lost. */
+  /** Sets the alarm again if it was lost, or put off for lack of callers. */
   keepAlarm(): void {
+    this.#member?.deps.alarm.needed();
     this.#member?.deps.alarm.arm();
   }
 

@@ -24,6 +24,7 @@ export function admit(
 ): () => void {
   const { raft, host, splits, load, waiting, coalescing } = deps;
   const answer = (given: Answer): void => give(withRoutingNews(deps, given));
+  deps.alarm.needed();
   // Slots never move back, so any member can answer `moved` without asking the leader or waking the shard.
   if (splits.hasMoved(asked, splits.committedTo)) {
     deps.alarm.arm();

@@ -6,11 +6,13 @@ import { diskMutants } from "./disk-mutants.ts";
 import { testedCleanupMutants } from "./forgetting-mutants.ts";
 import type { TestedMutant } from "./mutant.ts";
 import { outageMutants } from "./outage-mutants.ts";
+import { sicknessMutants } from "./sickness-mutants.ts";
 import { storeMutants } from "./store-mutants.ts";
 
 export const testedMutants: readonly TestedMutant[] = [
   ...cursorMutants,
   ...expiryMutants,
+  ...sicknessMutants,
   {
     name: "handlers: a replay runs a call that has failed",
     file: "src/node/handlers/stored/app-state.ts",
