@@ -31,6 +31,8 @@ jobs:
             command: npm run sim -- --handlers --from "$FROM" --seeds 10000
           - name: copy
             command: npm run sim -- --copy --from "$FROM" --seeds 10000
+          - name: sick regions
+            command: npm run sim:sickness
           - name: bank
             command: npm run chaos -- --bank --seed "$FROM" --minutes 30
           - name: processes

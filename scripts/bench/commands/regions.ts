@@ -8,11 +8,12 @@ import { newKinds, openKinds } from "../regions/kinds.ts";
 import { latencies, localReadMs, measureLatency } from "../regions/latencies.ts";
 import { type Probe, pauseRows, probeFault, STEADY, unknownOutcomes } from "../regions/pauses.ts";
 import { cellsOf, type Row } from "../regions/row.ts";
+import { measureSickness } from "../regions/sickness.ts";
 import { printTable } from "../table.ts";
 
 export const setupNames = [...Object.keys(setups), "handlers"];
 export const handlerRowNames = Object.keys(handlerGoals);
-export const rowNames = [...Object.keys({ ...latencies, ...faults }), "calm"];
+export const rowNames = [...Object.keys({ ...latencies, ...faults }), "calm", "sick"];
 export const kindNames = [STEADY, ...Object.keys({ ...newKinds, ...openKinds })];
 
 const CALM_S = 600;
@@ -88,6 +89,7 @@ async function* measure(
   for (const [name, latency] of Object.entries(latencies))
     if (isWhole && isChosen(name, true)) yield* await measureLatency(cluster, latency, localMs);
   if (isChosen("calm", false)) yield* await measureCalm(cluster, choice.calmS);
+  if (isChosen("sick", false)) yield* measureSickness(cluster);
   for (const [name, fault] of Object.entries(faults)) {
     if (!isChosen(name, !fault.isExtra) || (fault === split && !isWhole)) continue;
     await cluster.resetLeaders();

@@ -30,6 +30,12 @@ export const network = {
  */
 const POLL_MS = 50;
 
+/** What the fault `slow` adds to a round trip. */
+const SLOW_MS = 150;
+
+/** The chance that the fault `flaky` loses a call, and the same again for its response. */
+const FLAKY_SHARE = 0.165;
+
 /** One direction between two ends. */
 export class Path {
   readonly #from: Endpoint;
@@ -46,7 +52,8 @@ export class Path {
   /** The delay for a message sent now. Jitter never lets it overtake an earlier message. */
   nextDelayMs(): number {
     const factor = network.scale * (1 + Math.random() * (network.jitter - 1));
-    const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region)) / 2;
+    const slowMs = this.#has("slow") ? SLOW_MS : 0;
+    const delayMs = (factor * roundTripMs(this.#from.region, this.#to.region) + slowMs) / 2;
     if (delayMs === 0) return 0;
     const now = machineNow();
     this.#lastArrival = Math.max(this.#lastArrival, now + delayMs);
@@ -55,9 +62,12 @@ export class Path {
 
   get isOpen(): boolean {
     if (this.#isWithinRegion) return true;
-    const canSend = (faultAt(this.#from) ?? "hang-in") === "hang-in";
-    const canReceive = (faultAt(this.#to) ?? "hang-out") === "hang-out";
-    return canSend && canReceive;
+    if (this.#has("hang") || this.#has("fail")) return false;
+    return faultAt(this.#from) !== "hang-out" && faultAt(this.#to) !== "hang-in";
+  }
+
+  throwIfUnlucky(): void {
+    if (this.#has("flaky") && Math.random() < FLAKY_SHARE) throw connectionLost();
   }
 
   /** Waits for `delayMs`, and then while the path hangs. Throws if it fails, or if `signal` aborts. */
@@ -80,10 +90,15 @@ export class Path {
   }
 
   #throwIfFailed(): void {
-    if (!this.#isWithinRegion && [this.#from, this.#to].some((end) => faultAt(end) === "fail"))
-      throw Object.assign(new Error("Network connection lost."), { retryable: true });
+    if (this.#has("fail")) throw connectionLost();
+  }
+
+  #has(fault: RegionFault): boolean {
+    return !this.#isWithinRegion && (faultAt(this.#from) === fault || faultAt(this.#to) === fault);
   }
 }
+
+const connectionLost = (): Error => Object.assign(new Error("Network connection lost."), { retryable: true });
 
 const faultAt = ({ region, isObject }: Endpoint) => (isObject ? network.faults.get(region) : undefined);
 
@@ -105,6 +120,7 @@ export async function carry(
   const { pathname } = new URL(request.url);
   network.calls[pathname] = (network.calls[pathname] ?? 0) + 1;
   if (!there.isOpen) await there.travel(0, request.signal);
+  there.throwIfUnlucky();
   request.headers.set(DELAY_HEADER, String(there.nextDelayMs()));
   const answer = stub.fetch(request);
   await back.watch(answer);
@@ -112,7 +128,10 @@ export async function carry(
   await back.travel(back.nextDelayMs(), request.signal);
   const response = await answer;
   const { webSocket: far, status, headers } = response;
-  if (far === null) return response;
+  if (far === null) {
+    back.throwIfUnlucky();
+    return response;
+  }
   const { 0: webSocket, 1: near } = new WebSocketPair();
   void relay(near, far, there, back);
   return new Response(null, { status, headers, webSocket });

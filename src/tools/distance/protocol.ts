@@ -19,7 +19,9 @@ export const ISOLATE_HEADER = "Local-Isolate";
  * - `hang-out`: nothing leaves them, so they execute calls but the responses never arrive.
  * - `hang`: both of the above.
  * - `fail`: calls in both directions fail immediately, and sockets break.
+ * - `slow`: each round trip takes 150 ms longer.
+ * - `flaky`: three calls in ten fail, some after they were executed. Open sockets stay.
  */
-export const regionFaults = ["hang", "hang-in", "hang-out", "fail"] as const;
+export const regionFaults = ["hang", "hang-in", "hang-out", "fail", "slow", "flaky"] as const;
 
 export type RegionFault = (typeof regionFaults)[number];

@@ -17,7 +17,7 @@ async function unreachable(): Promise<readonly string[]> {
   return members.filter(({ state }) => state === "unreachable").map(({ region }) => region);
 }
 
-test("calls and sockets take the way between their regions, and hang or fail with a region", async () => {
+test("calls and sockets take the way between their regions, and slow down, hang or fail with a region", async () => {
   const { url, distance } = cluster;
   const askedAt = performance.now();
   await untilServed(new URL("/v1/logs/far", url), { method: "PUT", headers });
@@ -33,6 +33,10 @@ test("calls and sockets take the way between their regions, and hang or fail wit
   const sentAt = performance.now();
   // Timers round to whole milliseconds.
   expect((await ping()) - sentAt).toBeGreaterThan(roundTripMs("eeur", "weur") - 4);
+
+  await distance.fault("weur", "slow");
+  const slowedAt = performance.now();
+  expect((await ping()) - slowedAt).toBeGreaterThan(150);
 
   await distance.fault("weur", "hang-out");
   const answeredAt = ping();
